@@ -1,4 +1,4 @@
-"""The stored owners of publisher names."""
+"""The stored owners of publisher names, and the checksums of their messages."""
 
 import pytest
 from grpc.aio import AioRpcError
@@ -28,3 +28,19 @@ async def test_recorded_name_belongs_to_its_last_owner(tmp_path):
         assert await resend("second") == [pb.OUTCOME_DUPLICATE]
     finally:
         await server.close()
+
+
+async def test_recorded_checksums_tell_a_repetition_from_another_message(tmp_path):
+    """Never record the file again. `billing` has sent `a` as number 1 without an owner, then `b` and `c` with Send."""
+    server = StoreServer(tmp_path)
+    server.queue("invoices")
+    extract("fingerprints-v1.tar.xz", server.data)
+    messages = [pb.Message(address="invoices", body=body, headers={"x": "1", "y": "2"}) for body in (b"?", b"b", b"?")]
+    request = pb.PublishRequest(publisher="billing", owner="later", first=1, messages=messages)
+    try:
+        await server.start()
+        async with stub_of(server) as stub:
+            confirms = [each async for response in stub.Publish(once(request)) for each in response.confirms]
+    finally:
+        await server.close()
+    assert [(each.outcome, each.count) for each in confirms] == [(pb.OUTCOME_DUPLICATE, 2), (pb.OUTCOME_REFUSED, 1)]

@@ -179,7 +179,7 @@ async def test_single_message_is_not_stored_if_an_earlier_publisher_has_used_its
         await publisher.publish(job("a"))
     async with real.publisher(name) as publisher:
         with pytest.raises(NotStoredError, match="resume_publisher"):
-            await publisher.publish(job("b"))
+            await publisher.publish(job("a"))
     async with real.publisher(name, first=1) as publisher:
         assert await publisher.publish(job("a")) == pb.OUTCOME_DUPLICATE
 
@@ -193,9 +193,33 @@ async def test_second_replica_waits_for_the_name_and_is_told_of_its_dropped_mess
         second.start()
         await second.send([job("b1")])
         await eventually(lambda: "is in use" in real.problem)
-    with pytest.raises(NotStoredError, match="already has this number"):
+    with pytest.raises(NotStoredError, match="for a different message"):
         await second.flush()
     await second.close()
+
+
+async def test_later_run_may_repeat_messages_but_not_reuse_their_numbers(real):
+    name = token_hex(8)
+    async with real.publisher(name) as publisher:
+        await publisher.send([job("a"), job("b")])
+    with pytest.raises(NotStoredError, match="for a different message"):
+        async with real.publisher(name) as publisher:
+            await publisher.send([job("a"), job("other"), job("c")])
+    assert publisher.counts == PublishCounts(duplicate=1, refused=1, confirmed=1)
+    assert await bodies(real) == [b"a", b"b", b"c"]
+
+
+async def test_repetition_succeeds_after_waiting_for_its_predecessor(real):
+    name = token_hex(8)
+    second = real.publisher(name, 1)
+    async with real.publisher(name) as publisher:
+        await publisher.publish(job("a"))
+        second.start()
+        await second.send([job("a")])
+        await eventually(lambda: "is in use" in real.problem)
+    await second.flush()
+    await second.close()
+    assert second.counts == PublishCounts(duplicate=1)
 
 
 async def test_second_replica_fails_after_the_retry_timeout(real):

@@ -28,12 +28,8 @@ class PublisherName:
         return request.SerializeToString()
 
     def outlasts(self, reason: str) -> bool:
-        """Note why a call has failed, and return whether that is a conflict over the name to wait out."""
-        if reason not in CONFLICTS:
-            return False
-        if self.must_acquire:
-            self._is_new_sequence = True  # Two publishers that run at once are replicas, and not a repetition.
-        return self.must_acquire or not self._owner
+        """Return whether a call has failed because of a conflict over the name that is to be waited out."""
+        return reason in CONFLICTS and (self.must_acquire or not self._owner)
 
     def note_single_message(self) -> None:
         """Note a message with an outcome of its own, which is new unless the application has chosen its number."""

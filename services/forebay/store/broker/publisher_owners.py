@@ -10,7 +10,7 @@ from forebay.store.broker.table import Table
 PREFIX = "publisher/"
 """A key continues with the publisher's name. Its value is the last owner, or empty for a stream without one."""
 MAX_RECORDS = 1024
-"""Names whose last owner is stored. The others are protected only while their stream is open."""
+"""Names whose last owner is stored. Beyond it, the user with the most loses its oldest."""
 RETRY_SECONDS = 0.2
 
 _ORDER = count()
@@ -44,12 +44,15 @@ class PublisherOwners:
     def __init__(self, table: Table) -> None:
         self._table = table
         self._holders: dict[str, NameHolder] = {}
-        self._keys: dict[str, None] = {}
-        """The keys of the records, least recently used first."""
+        self._keys: dict[str, dict[str, None]] = {}
+        """The keys of the records by user, least recently used first."""
 
     def load(self) -> None:
         """Find the records in the table."""
-        self._keys = {key: None for key in self._table.values if key.startswith(PREFIX)}
+        self._keys = {}
+        for key in self._table.values:
+            if key.startswith(PREFIX):
+                self._keys.setdefault(_user_of(key), {})[key] = None
 
     async def hold(self, stream: NameHolder, *, acquire: bool) -> None:
         """Reserve a name until `release`. Raises `FailedPreconditionError` or `AbortedError` if it is another's."""
@@ -62,7 +65,7 @@ class PublisherOwners:
                 raise _in_use(stream.name)
             holder.end(_replaced(stream.name))
         self._holders[stream.name] = stream
-        if owner or key in self._keys:
+        if owner or key in self._table.values:
             self._record(key, owner)
             await self._table.flush()
 
@@ -78,12 +81,22 @@ class PublisherOwners:
 
     def _record(self, key: str, owner: bytes) -> None:
         self._table.put(key, owner)
-        self._keys.pop(key, None)
-        self._keys[key] = None
-        if len(self._keys) > MAX_RECORDS:
-            oldest = next(iter(self._keys))
-            del self._keys[oldest]
+        own = self._keys.setdefault(_user_of(key), {})
+        own.pop(key, None)
+        own[key] = None
+        if sum(map(len, self._keys.values())) > MAX_RECORDS:
+            most = max(self._keys.values(), key=len)
+            oldest = next(iter(most))
+            del most[oldest]
             self._table.delete(oldest)
+            if not most:
+                del self._keys[_user_of(oldest)]
+
+
+def _user_of(key: str) -> str:
+    """Return the prefix that `Session.publisher_name` gives to the names of a user; empty if there is none."""
+    user, separator, _ = key.removeprefix(PREFIX).partition("/")
+    return user if separator else ""
 
 
 def _in_use(name: str) -> FailedPreconditionError:

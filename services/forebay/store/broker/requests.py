@@ -2,10 +2,13 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from operator import attrgetter
 
 from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.publishing.numbering import NumberedRun, Numbering
 from forebay.store.queueing.publishing.pending_confirm import PendingConfirm
+
+_VERIFIED = attrgetter("verified")
 
 
 @dataclass(slots=True)
@@ -34,6 +37,7 @@ def merge(requests: Sequence[Request]) -> Messages:
         parts = [request.messages for request in requests]
         read = [message for part in parts for message in part.read]
         merged = Messages([content for part in parts for content in part.contents], read.copy)
+        merged.verified = any(map(_VERIFIED, parts))
         merged.routes = [names for part in parts for names in part.routes or ()]
     merged.runs = runs
     return merged

@@ -68,7 +68,7 @@ class StreamPublisher:
         if messages.origin:
             _check_origin(messages.origin, count)
         if self._name and self._next is None:
-            self._numbering = Numbering(self._name, self._name.encode(), first)
+            self._numbering = Numbering(self._name, self._name.encode(), first, messages.verified)
         confirm = PendingConfirm(first, count, sum(map(len, messages.contents)), self._done)
         request = Request(messages, confirm, None if messages.origin else self._numbering)
         # A reconnect must not share a batch with the stream that it replaces, or their duplicates would be stored.

@@ -41,6 +41,7 @@ class PublishStream:
         """Number of messages passed to the session."""
         self._written = 0
         """Number of messages whose outcome has been sent."""
+        self._has_owner = False
         self._ended: ServiceError | None = None
         self._reading: asyncio.Task[None] | None = None
 
@@ -116,9 +117,11 @@ class PublishStream:
             return None
         if previous is None:
             self._session.open(request.publisher)
+            self._has_owner = bool(request.publisher and request.owner)
         if not self._has_capacity_now:
             await self._wait_for_capacity(request.size_bytes)
         if count := len(request.messages.contents):
+            request.messages.verified = self._has_owner
             self._session.publish(request.first, request.messages)
             self._submitted += count
         return request.size_bytes if count else 0

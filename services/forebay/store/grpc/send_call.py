@@ -54,11 +54,14 @@ class SendCall:
             self._reading.reschedule(0)
         self._refusal = error
 
-    async def run(self, requests: AsyncIterator[PublishBatch]) -> pb.SendResponse:
-        """Read the request within the memory budget, publish it, and wait for its outcomes."""
+    async def run(self, requests: AsyncIterator[PublishBatch], authorize: Callable[[], object]) -> pb.SendResponse:
+        """Read the request within the memory budget, publish it, and wait for its outcomes.
+
+        `authorize` raises if the caller has lost its access while the request was awaited.
+        """
         response = pb.SendResponse()
         with closing(self._session):
-            count = self._publish(await self._read(requests))
+            count = self._publish(await self._read(requests), authorize)
             while len(response.results) < count:
                 self._wakeup.clear()
                 if confirms := self._session.take():
@@ -89,8 +92,9 @@ class SendCall:
     def _shed(self) -> None:
         self._refuse(out_of_memory())
 
-    def _publish(self, request: PublishBatch) -> int:
+    def _publish(self, request: PublishBatch, authorize: Callable[[], object]) -> int:
         """Return the number of messages."""
+        authorize()
         messages = request.messages
         count = len(messages)
         _check(request)
@@ -100,6 +104,7 @@ class SendCall:
             # Concurrent calls overtake each other, so every number that a queue has not stored may still arrive.
             numbers = range(request.first, request.first + count)
             messages.origin = pb.Origin(publisher=request.publisher, numbers=numbers, ordered=False)
+            messages.verified = True
         self._session.publish(0, messages)
         return count
 

@@ -120,7 +120,8 @@ class StoreServicer(GeneratedServicer):
         broker = session.broker
         call = SendCall(broker.open_publisher, self._blocked, broker.intake, broker.publisher_owners)
         with _registered(self._publishing, call):
-            return await call.run(CheckedBatches(requests, session, self._record_refusal, isolates_faults=True))
+            batches = CheckedBatches(requests, session, self._record_refusal, isolates_faults=True)
+            return await call.run(batches, partial(self._principal, context))
 
     def _record_refusal(self, reason: str) -> None:
         self._connections.refusals.record("MESSAGE_REFUSED", reason, current_client()[1])

@@ -32,7 +32,7 @@ from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
 from forebay.store.queueing.length_limiter import LengthLimiter
 from forebay.store.queueing.publishing import admission
 from forebay.store.queueing.publishing.admission import Admission
-from forebay.store.queueing.publishing.dedup import PublisherSequences
+from forebay.store.queueing.publishing.dedup import NUMBER_REUSED, PublisherSequences
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.pending_confirm import (
     CONFIRMED,
@@ -229,16 +229,23 @@ class LiveQueue:
         """Classify messages of a batch without enqueueing any."""
         core = self.core
         known = self.sequences.duplicates(incoming, positions) if incoming.numbers or incoming.runs else frozenset()
+        reused: Set[int] = frozenset()
+        if known and incoming.messages.verified:
+            known, reused = self.sequences.verify(incoming, known)
         spec = core.spec
         if spec.max_bytes is not None and spec.declared:
             self._limiter.measure([incoming.contents[position] for position in positions])
         needs_consumer = spec.ttl_ms == 0 or (incoming.ttls is not None and 0 in incoming.ttls)
-        if not (known or needs_consumer or spec.overflow != "drop-head"):
+        if not (known or reused or needs_consumer or spec.overflow != "drop-head"):
             return Admission(positions)
+        if reused:
+            positions = [at for at in positions if at not in reused]
         depth = self._limiter.depth
         size = sum(map(incoming.sizes.__getitem__, positions))
         demand = self.dispatcher.demand(depth.ready + len(positions), depth.ready_bytes + size)
-        return admission.admit(spec, incoming, positions, known=known, depth=depth, demand=demand)
+        admitted = admission.admit(spec, incoming, positions, known=known, depth=depth, demand=demand)
+        admitted.reused = sorted(reused)
+        return admitted
 
     def enter(self, arrivals: Arrivals, admitted: Admission, incoming: IncomingBatch, confirm: PendingConfirm) -> None:
         """Enqueue the admitted messages, and record every outcome in `confirm`."""
@@ -265,6 +272,9 @@ class LiveQueue:
             counters.published += len(admitted.expired)
             counters.expired += len(admitted.expired)
             confirm.note(admitted.expired, CONFIRMED)
+        if admitted.reused:
+            counters.refused += len(admitted.reused)
+            confirm.note(admitted.reused, REFUSED, NUMBER_REUSED)
         if admitted.refused:
             self._refuse(admitted, incoming, confirm)
 

@@ -272,7 +272,7 @@ class QueueProcess:
                 return live.enter(arrivals, admitted, incoming, confirm)
             except Exception as error:  # noqa: BLE001 - only this queue crashes
                 self._crash(live, error)
-        lost = [*admitted.kept, *admitted.duplicates, *admitted.expired, *admitted.refused]
+        lost = [*admitted.kept, *admitted.duplicates, *admitted.expired, *admitted.refused, *admitted.reused]
         confirm.note(lost, REFUSED, self._unavailable().message)
         return confirm.broken.update(lost)
 

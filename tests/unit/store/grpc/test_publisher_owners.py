@@ -5,7 +5,10 @@ import pytest
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import AbortedError, FailedPreconditionError, InvalidArgumentError
 from forebay.store.broker import publisher_owners
+from forebay.store.queueing.publishing import fingerprints
 from forebay.store.queueing.publishing.messages import read_batch
+from support.store.calls import once
+from support.store.hub import CONFIRMED, DUPLICATE, REFUSED
 from support.store.socketless import SocketlessStore
 from unit.store.grpc.streams import Requests
 
@@ -110,6 +113,54 @@ async def test_only_the_latest_owners_are_stored(store, monkeypatch):
         await acquire(store, "a", name)
     keys = {key for key in store.session().broker.table.values if key.startswith(publisher_owners.PREFIX)}
     assert keys == {"publisher/x", "publisher/z"}
+
+
+async def test_user_with_many_names_displaces_only_its_own_owners(store, monkeypatch):
+    monkeypatch.setattr(publisher_owners, "MAX_RECORDS", 2)
+    for name in ("quiet/x", "busy/x", "busy/y", "busy/z"):
+        await acquire(store, "a", name)
+    keys = {key for key in store.session().broker.table.values if key.startswith(publisher_owners.PREFIX)}
+    assert keys == {"publisher/quiet/x", "publisher/busy/z"}
+
+
+async def run(store, owner, *bodies, first=1, address="invoices"):
+    messages = [pb.Message(address=address, body=body) for body in bodies]
+    request = pb.PublishRequest(publisher="billing", owner=owner, acquire=bool(owner), first=first, messages=messages)
+    responses = store.handle("Publish", once(read_batch(request.SerializeToString())))
+    return [each.outcome async for response in responses for each in response.confirms for _ in range(each.count)]
+
+
+async def test_reused_number_is_refused_after_a_restart(stopped):
+    async with stopped.running():
+        await run(stopped, "a", b"1", b"2")
+    async with stopped.running():
+        assert await run(stopped, "b", b"1", b"other", b"3") == [DUPLICATE, REFUSED, CONFIRMED]
+
+
+async def test_stream_without_an_owner_is_deduplicated_by_its_numbers(store):
+    await run(store, "", b"1")
+    assert await run(store, "", b"other") == [DUPLICATE]
+    for outcome in (CONFIRMED, DUPLICATE):
+        assert await run(store, "a", b"1", b"2") == [DUPLICATE, outcome]
+
+
+async def test_number_that_went_to_another_queue_is_no_duplicate(store):
+    store.add("StoreQueue", "refunds")
+    await store.apply()
+    messages = [pb.Message(address=address) for address in ("invoices", "refunds", "invoices")]
+    request = pb.PublishRequest(publisher="billing", owner="a", first=1, messages=messages)
+    async for _ in store.handle("Publish", once(read_batch(request.SerializeToString()))):
+        pass
+    for outcome in (CONFIRMED, DUPLICATE):
+        assert await run(store, "b", b"new", first=2) == [outcome]
+
+
+async def test_last_comparison_decides_where_checksums_were_dropped(store, monkeypatch):
+    monkeypatch.setattr(fingerprints, "MAX_BLOCKS", 1)
+    bodies = [b"%d" % number for number in range(300)]
+    await run(store, "a", *bodies)
+    assert set(await run(store, "b", *[b"other"] * 300)) == {REFUSED}
+    assert set(await run(store, "c", *bodies)) == {DUPLICATE}
 
 
 @pytest.mark.parametrize(("owner", "publisher"), [("a" * 65, "billing"), ("", "billing"), ("a", "")])

@@ -2,6 +2,7 @@
 
 import asyncio
 from contextlib import aclosing
+from unittest.mock import Mock
 
 import pytest
 from grpc import StatusCode
@@ -10,6 +11,8 @@ from forebay.client.errors import not_stored
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, InvalidArgumentError, NotFoundError, UnavailableError
 from forebay.runtime.grpc import proto_wire
+from forebay.store.access.grpc_callers import user_changed
+from forebay.store.access.principal import UNRESTRICTED
 from forebay.store.queueing.publishing.messages import read_batch
 from support.common.fake_clock import settle
 from support.store.calls import once
@@ -89,6 +92,41 @@ async def test_concurrent_calls_in_any_order_store_each_number_once(store):
     results = await asyncio.gather(*(outcomes(store, job(n), publisher="till", first=n) for n in numbers))
     assert results.count([DUPLICATE]) == 2
     assert sorted(await store.bodies("jobs")) == [b"1", b"2", b"3", b"4", b"5"]
+
+
+async def test_overlapping_numbers_are_refused_instead_of_dropped(store):
+    await store.send(job(1), job(2), publisher="till", first=100)
+    reused, new = await store.send(job(3), job(4), publisher="till", first=101)
+    assert (reused.outcome, reused.code, new.outcome) == (REFUSED, StatusCode.ALREADY_EXISTS.value[0], CONFIRMED)
+    assert await outcomes(store, job(1), job(2), publisher="till", first=100) == [DUPLICATE] * 2
+
+
+async def test_number_that_only_one_of_two_queues_has_seen_is_not_confirmed(store):
+    await store.send(job(1), publisher="till", first=1)
+    store.add("StoreQueue", "audit", bindings=["jobs"])
+    await store.apply()
+    assert await outcomes(store, job(2), publisher="till", first=1) == [REFUSED]
+
+
+async def test_order_of_the_encoded_headers_makes_no_other_message(store):
+    parts = [pb.Message(address="jobs", headers={name: "x"}).SerializeToString() for name in "ab"]
+    for content, outcome in ((parts[0] + parts[1], CONFIRMED), (parts[1] + parts[0], DUPLICATE)):
+        request = serialized(publisher="till", first=1) + proto_wire.repeated(3, [content])
+        assert (await store.handle("Send", once(read_batch(request)))).results[0].outcome == outcome
+
+
+async def test_call_that_loses_its_access_while_it_waits_stores_nothing(store, monkeypatch):
+    requests = Requests()
+    principal = Mock(return_value=UNRESTRICTED)
+    with monkeypatch.context() as patch:
+        patch.setattr(store.service._servicer, "_principal", principal)
+        call = asyncio.ensure_future(store.handle("Send", requests))
+        await settle()
+        principal.side_effect = user_changed()
+        requests.send(read_batch(serialized(job(1))))
+        with pytest.raises(UnavailableError, match="has changed"):
+            await call
+    assert await store.bodies("jobs") == []
 
 
 async def test_calls_without_a_name_and_those_of_other_users_are_no_duplicates(store):

@@ -12,7 +12,7 @@ from forebay.store.queueing.spec import QueueSpec
 
 @dataclass(slots=True)
 class Admission:
-    """The positions of a batch's messages, partitioned into `kept`, `duplicates`, `expired` and `refused`."""
+    """The positions of a batch's messages, divided into `kept`, `duplicates`, `expired`, `refused` and `reused`."""
 
     kept: Sequence[int]
     duplicates: Sequence[int] = ()
@@ -34,6 +34,8 @@ class Admission:
     """Those of `kept` that the queue only passes on to connected subscribers, so that they do not count as stored."""
     forwarded: Set[int] = frozenset()
     """Those of `passing` that have such a subscriber."""
+    reused: Sequence[int] = ()
+    """Refused because the queue has stored a different message under their number."""
 
     def refuse(self, reasons: Mapping[int, str]) -> None:
         """Refuse some of `kept` after all, given by their positions."""

@@ -3,16 +3,26 @@
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Mapping, Sequence, Set
 
+from grpc import StatusCode
+
 from forebay.msgstore.queue_index.marks import FORGET, MAX_MARKS, PINNED, REMOVED
 from forebay.msgstore.queue_index.records import ranges
 from forebay.store.queueing.publishing.admission import Admission
+from forebay.store.queueing.publishing.fingerprints import Fingerprints, Verdict
 from forebay.store.queueing.publishing.gaps import SequenceGaps
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
+from forebay.store.queueing.publishing.pending_confirm import Fault
 
 REMEMBERED_RUNS = 2048
 """Runs of consecutive numbers that stay apart for a publisher that numbers its messages itself."""
 NAME_BYTES, GAP_BYTES = 200, 350
 """Estimated memory, in the queue and its index, of each entry for a publisher and of each gap, without the name."""
+
+NUMBER_REUSED = Fault(
+    "this publisher name has already used the number for a different message: "
+    "give each message a number of its own and each replica its own name, or omit the name"
+)
+NUMBER_REUSED.code = StatusCode.ALREADY_EXISTS.value[0]
 
 
 class PublisherSequences:
@@ -30,6 +40,7 @@ class PublisherSequences:
         self._highest: dict[bytes, int] = {}
         self._unwritten: dict[bytes, int] = {}
         self._gaps = SequenceGaps(mark)
+        self._fingerprints = Fingerprints(mark)
         self._refused: dict[bytes, int] = {}
         """Highest refused number, or -1, of each publisher that was seen since `interrupt` or the start."""
 
@@ -40,6 +51,7 @@ class PublisherSequences:
                 self._highest[name] = max(number, self._highest.pop(name, -1))
                 self._max_name_length = max(self._max_name_length, len(name))
         self._gaps.restore(marks, self._highest)
+        self._fingerprints.restore(marks, self._highest)
         reached = dict(marks)
         for name, number in sorted(unmarked):
             # The numbers in between may have gone to a priority level whose write the crash prevented.
@@ -53,9 +65,8 @@ class PublisherSequences:
     def memory_bytes(self) -> int:
         """Estimated memory of this state, and of its marks in the index."""
         entries = len(self._highest) + len(self._refused)
-        return entries * (NAME_BYTES + self._max_name_length // 2) + len(self._gaps) * (
-            GAP_BYTES + self._max_name_length
-        )
+        gap_bytes = len(self._gaps) * (GAP_BYTES + self._max_name_length)
+        return entries * (NAME_BYTES + self._max_name_length // 2) + gap_bytes + self._fingerprints.memory_bytes
 
     def highest(self, name: bytes) -> int | None:
         """Return the highest number taken from a publisher, or None."""
@@ -77,6 +88,7 @@ class PublisherSequences:
         self._unwritten.pop(name, None)
         self._refused.pop(name, None)
         self._gaps.forget(name)
+        self._fingerprints.forget(name)
         self._forgotten += 1
 
     def take_forgotten(self) -> int:
@@ -94,9 +106,27 @@ class PublisherSequences:
                 found |= self.known(run.numbering.key, run.base, own)
         return found
 
+    def verify(self, incoming: IncomingBatch, known: Set[int]) -> tuple[Set[int], Set[int]]:
+        """Return those of `duplicates` that are repetitions, and those that reuse the number of another message."""
+        new: set[int] = set()
+        reused: set[int] = set()
+        for name, positions, messages in incoming.fingerprints(sorted(known)):
+            for at, verdict in zip(positions, self._fingerprints.compare(name, messages), strict=True):
+                if verdict is Verdict.SAME:
+                    continue
+                # The calls of an origin are independent, so one says nothing about another.
+                if verdict is Verdict.NEVER_STORED or (incoming.numbers and verdict is not Verdict.DIFFERENT):
+                    new.add(at)
+                elif verdict is not Verdict.PRESUMED_SAME:
+                    reused.add(at)
+        return known - new - reused, reused
+
     def record(self, admitted: Admission, incoming: IncomingBatch, origin_first: int) -> None:
         """Note what the queue takes and refuses of a batch. `origin_first` is the `stream_first` of its origin."""
         taken = sorted([*admitted.kept, *admitted.expired]) if admitted.expired else admitted.kept
+        if incoming.messages.verified:
+            for name, _, messages in incoming.fingerprints(taken):
+                self._fingerprints.add(name, messages, self._highest.get(name))
         if (numbers := incoming.numbers) and (origin := incoming.messages.origin):
             name = incoming.origin_name
             refused = [numbers[at] for at in admitted.refused]

@@ -1,11 +1,12 @@
 """A published batch in columnar form: the bytes to store, and the attributes that queues need."""
 
 from array import array
-from collections.abc import Sequence, Set
+from collections.abc import Iterator, Sequence, Set
 from copy import copy
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from itertools import groupby
 from operator import add, attrgetter, methodcaller
+from zlib import crc32
 
 from forebay.msgstore import embeds
 from forebay.msgstore.queue_index.records import ranges
@@ -18,6 +19,8 @@ from forebay.store.queueing.publishing.numbering import NumberedRun
 
 _TRANSIENT = attrgetter("transient")
 _HAS_TTL = methodcaller("HasField", "ttl_ms")
+_CANONICAL = methodcaller("SerializeToString", deterministic=True)
+"""A client may encode the headers of one message in any order."""
 _FIELDS = {name: field.number for name, field in pb.Message.DESCRIPTOR.fields_by_name.items()}
 _TAKEN = proto_wire.tag(_FIELDS["taken_ms"], proto_wire.VARINT)
 _NUMBER = proto_wire.tag(_FIELDS["number"], proto_wire.VARINT)
@@ -92,6 +95,24 @@ class IncomingBatch:
         if not self._run_at:
             return {self.runs[0]: positions} if positions else {}
         return {run: list(group) for run, group in groupby(positions, self._run_at.__getitem__) if run}
+
+    def fingerprints(self, positions: Sequence[int]) -> Iterator[tuple[bytes, Sequence[int], list[tuple[int, int]]]]:
+        """Divide ascending positions among the verified publishers.
+
+        Yields the name of each, its positions, and the number and fingerprint of each of those messages.
+        """
+        if self.numbers and positions:
+            yield self.origin_name, positions, [(self.numbers[at], self._checksums[at] or 1) for at in positions]
+            return
+        for run, own in self.by_run(positions).items():
+            if run.numbering.verified:
+                yield run.numbering.key, own, [(run.base + at, self._checksums[at] or 1) for at in own]
+
+    @cached_property
+    def _checksums(self) -> list[int]:
+        messages = self.messages
+        is_canonical = not messages.routes and messages.plain_address is not None
+        return list(map(crc32, messages.contents if is_canonical else map(_CANONICAL, messages.read)))
 
     def with_messages(self, messages: Messages) -> "IncomingBatch":
         """Return a batch with edited copies of `contents`."""

@@ -33,6 +33,8 @@ class Messages:
         """Like `targets`, for complete messages that still need every check of unrouted ones."""
         self.runs: Sequence[NumberedRun] = ()
         """The messages of named streams, in order. No name has two runs."""
+        self.verified = False
+        """Whether a message is a duplicate only if its content is the same too. With `runs`: whether any asks so."""
         self.faults: dict[int, Fault] = {}
         """The reasons for refusing some messages, by position. Empty messages stand in for those."""
 

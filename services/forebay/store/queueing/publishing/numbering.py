@@ -13,6 +13,8 @@ class Numbering:
     """The encoded name."""
     taken_from: int
     """The number from which a queue has taken each of its messages; see `PublisherSequences.take`."""
+    verified: bool = False
+    """See `Messages.verified`."""
 
 
 @dataclass(slots=True, eq=False)

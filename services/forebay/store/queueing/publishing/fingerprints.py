@@ -1,0 +1,160 @@
+"""Remembers a checksum of each numbered message, which tells a repetition from another message with its number."""
+
+from collections.abc import Callable, Container, Mapping, Sequence
+from enum import Enum, auto
+from itertools import groupby, islice
+from struct import Struct
+
+from forebay.msgstore.queue_index.marks import REMOVED
+from forebay.store.backing.incarnation import NOT_A_GAP
+
+BLOCK_MARK = NOT_A_GAP + b"fingerprints:"
+"""Followed by `_HEADER`, the block without its outer zeros, and the publisher's name. The highest value wins."""
+COMPLETE_MARK = NOT_A_GAP + b"complete:"
+"""Followed by the publisher's name. The value is the number from which no fingerprint is missing; 0 if it is absent."""
+BLOCK_NUMBERS = 64
+"""Consecutive numbers that share a mark."""
+MAX_BLOCKS = 4096
+"""Blocks of a queue, besides each publisher's first. Beyond it, the publisher with the most loses its older half."""
+BLOCK_OVERHEAD = 300
+"""Estimated memory of a block in the queue and its index, without its mark's name."""
+
+_HEADER = Struct(">QHH")
+"""The block's index, and the offset and length of its stored bytes."""
+_VALUES = Struct(f">{BLOCK_NUMBERS}I")
+"""A fingerprint for each number, or 0."""
+_DATA_START = len(BLOCK_MARK) + _HEADER.size
+
+
+class Verdict(Enum):
+    """How a message relates to the one that a queue has stored under its number."""
+
+    SAME = auto()
+    DIFFERENT = auto()
+    NEVER_STORED = auto()
+    PRESUMED_SAME = auto()
+    """The fingerprint is missing, and the publisher's last comparison, if any, has matched."""
+    PRESUMED_DIFFERENT = auto()
+
+
+class Fingerprints:
+    """The fingerprints of one queue, as marks in its index. Each is marked ahead of its message.
+
+    A publisher's first block is never dropped, so a program that numbers from the start again is always noticed.
+    """
+
+    def __init__(self, mark: Callable[[bytes, int], None]) -> None:
+        self.memory_bytes = 0
+        self._mark = mark
+        self._blocks: dict[bytes, dict[int, bytes]] = {}
+        """The marks' names by publisher and index, oldest first."""
+        self._count = 0
+        self._version = 0
+        self._complete_from: dict[bytes, int] = {}
+        self._diverged: set[bytes] = set()
+        """Publishers whose last comparison has failed."""
+
+    def restore(self, marks: Mapping[bytes, int], publishers: Container[bytes]) -> None:
+        """Load the marks. A crash may have left outdated ones, and those of publishers without a message."""
+        for key in sorted((key for key in marks if key.startswith(BLOCK_MARK)), key=marks.__getitem__):
+            index, _, length = _HEADER.unpack_from(key, len(BLOCK_MARK))
+            self._version = marks[key]
+            self._replace(key[_DATA_START + length :], index, key)
+        for key, value in marks.items():
+            if key.startswith(COMPLETE_MARK):
+                self._complete_from[key.removeprefix(COMPLETE_MARK)] = value
+        for name in {*self._blocks, *self._complete_from}:
+            if name not in publishers:
+                self.forget(name)
+
+    def compare(self, name: bytes, messages: Sequence[tuple[int, int]]) -> list[Verdict]:
+        """Judge messages that a queue would take for duplicates, each given as its number and fingerprint."""
+        blocks = self._blocks.get(name)
+        if not blocks:
+            return [Verdict.PRESUMED_SAME] * len(messages)
+        verdicts = []
+        for index, group in groupby(messages, _block_of):
+            stored = _decode(blocks.get(index))
+            for number, fingerprint in group:
+                verdicts.append(self._judge(name, number, stored[number % BLOCK_NUMBERS], fingerprint))
+        return verdicts
+
+    def _judge(self, name: bytes, number: int, stored: int, fingerprint: int) -> Verdict:
+        if stored == fingerprint:
+            self._diverged.discard(name)
+            return Verdict.SAME
+        if stored:
+            self._diverged.add(name)
+            return Verdict.DIFFERENT
+        if number >= self._complete_from.get(name, 0):
+            return Verdict.NEVER_STORED
+        return Verdict.PRESUMED_DIFFERENT if name in self._diverged else Verdict.PRESUMED_SAME
+
+    def add(self, name: bytes, messages: Sequence[tuple[int, int]], highest: int | None) -> None:
+        """Note the numbers and fingerprints of new messages. `highest` is the publisher's highest number before."""
+        if name not in self._blocks and highest is not None:
+            self._note_missing(name, highest + 1)
+        for index, group in groupby(messages, _block_of):
+            values = _decode(self._blocks.get(name, {}).get(index))
+            for number, fingerprint in group:
+                values[number % BLOCK_NUMBERS] = fingerprint
+            key = _encode(name, index, values)
+            self._version += 1
+            self._mark(key, self._version)
+            self._replace(name, index, key)
+        if self._count - len(self._blocks) > MAX_BLOCKS:
+            self._trim()
+
+    def forget(self, name: bytes) -> None:
+        """Remove everything about a publisher."""
+        for key in self._blocks.pop(name, {}).values():
+            self._remove(key)
+        if self._complete_from.pop(name, None) is not None:
+            self._mark(COMPLETE_MARK + name, REMOVED)
+        self._diverged.discard(name)
+
+    def _replace(self, name: bytes, index: int, key: bytes) -> None:
+        blocks = self._blocks.setdefault(name, {})
+        previous = blocks.get(index)
+        if previous == key:
+            return
+        blocks[index] = key
+        self._count += 1
+        self.memory_bytes += BLOCK_OVERHEAD + len(key)
+        if previous:
+            self._remove(previous)
+
+    def _remove(self, key: bytes) -> None:
+        self._mark(key, REMOVED)
+        self._count -= 1
+        self.memory_bytes -= BLOCK_OVERHEAD + len(key)
+
+    def _trim(self) -> None:
+        name, blocks = max(self._blocks.items(), key=lambda item: len(item[1]))
+        first = min(blocks)
+        older = list(islice((index for index in blocks if index != first), len(blocks) // 2))
+        self._note_missing(name, (max(older) + 1) * BLOCK_NUMBERS)
+        for index in older:
+            self._remove(blocks.pop(index))
+
+    def _note_missing(self, name: bytes, end: int) -> None:
+        self._complete_from[name] = max(self._complete_from.get(name, 0), min(end, REMOVED - 1))
+        self._mark(COMPLETE_MARK + name, self._complete_from[name])
+
+
+def _block_of(message: tuple[int, int]) -> int:
+    return message[0] // BLOCK_NUMBERS
+
+
+def _encode(name: bytes, index: int, values: Sequence[int]) -> bytes:
+    tail = _VALUES.pack(*values).lstrip(b"\0")
+    data = tail.rstrip(b"\0")
+    return BLOCK_MARK + _HEADER.pack(index, _VALUES.size - len(tail), len(data)) + data + name
+
+
+def _decode(key: bytes | None) -> list[int]:
+    if key is None:
+        return [0] * BLOCK_NUMBERS
+    _, offset, length = _HEADER.unpack_from(key, len(BLOCK_MARK))
+    data = bytes(offset) + key[_DATA_START : _DATA_START + length]
+    return list(_VALUES.unpack(data.ljust(_VALUES.size, b"\0")))
