@@ -370,8 +370,7 @@ async def own_queue(store):
 
 @pytest.mark.quick
 @pytest.mark.parametrize("prefetch", [2, 20])
-async def test_failing_jobs_wait_while_later_ones_proceed(store, own_queue, monkeypatch, prefetch):
-    monkeypatch.setattr(worker_module, "FIRST_DELAY_SECONDS", 300)
+async def test_failing_jobs_wait_while_later_ones_proceed(store, own_queue, prefetch):
     await fill(store, 20, own_queue)
     seen = []
 
@@ -381,18 +380,18 @@ async def test_failing_jobs_wait_while_later_ones_proceed(store, own_queue, monk
             raise RuntimeError
 
     async with store.worker(own_queue, handle, concurrency=2, prefetch=prefetch):
-        await eventually(lambda: len(seen) == 20)
-    assert sorted(seen) == list(range(20))
-    assert await remaining(store, own_queue) == [(number, 1) for number in range(0, 20, 4)]
+        await eventually(lambda: len(set(seen)) == 20)
+    assert [number for number, _ in await remaining(store, own_queue)] == list(range(0, 20, 4))
 
 
-async def test_delayed_retries_end_at_the_delivery_limit(store, monkeypatch):
-    monkeypatch.setattr(worker_module, "FIRST_DELAY_SECONDS", 0.001)
-    await fill(store, 1, "limited")
-    attempts = []
-    async with store.worker("limited", lambda job: attempts.append(job.deliveries) or 1 / 0):
-        await until_empty(store, "limited")
-    assert (attempts, await remaining(store, "failed")) == ([0, 1, 2], [(0, 0)])
+async def test_own_loop_with_backoff_gets_past_a_job_that_it_requeues(store, own_queue):
+    await fill(store, 2, own_queue)
+    async with store.consume(own_queue, prefetch=1, backoff=True) as jobs:
+        async for job in jobs:
+            if job.body == b"1":
+                break
+            assert job.deliveries < 5
+            job.requeue()
 
 
 def test_strict_order_needs_one_job_at_a_time():

@@ -453,6 +453,7 @@ class Store(TopologyCalls, Closing):
         no_ack: bool = False,
         priority: int = 0,
         settings: ConsumeSettings | None = None,
+        backoff: bool = False,
     ) -> Consumer:
         """Create a consumer for a queue.
 
@@ -464,12 +465,15 @@ class Store(TopologyCalls, Closing):
             no_ack: Acknowledge deliveries automatically when the store sends them (at-most-once delivery).
             priority: Consumer priority. Higher priorities are served first.
             settings: Settlement batching and retry settings.
+            backoff: Let a requeued message wait for a growing delay while later ones proceed, as in a worker.
+                Otherwise it is delivered again first. Stores before 0.5.0 ignore it.
 
         Returns:
             The consumer, to be iterated with `async for` inside `async with`.
         """
         start = _consume_start(queue, prefetch, consumer)
         start.exclusive, start.no_ack = bool(exclusive), bool(no_ack)
+        start.backoff = bool(backoff)
         start.priority = as_integer("priority", priority or 0, -(2**31), 2**31 - 1)
         return self._consumer(start, settings)
 
@@ -508,8 +512,9 @@ class Store(TopologyCalls, Closing):
             raise ArgumentError("strict_order", "needs one job at a time: set concurrency and prefetch to 1")
         start = _consume_start(queue, prefetch, consumer)
         start.credit = prefetch
+        start.backoff = not strict_order
         stream = self._consumer(start, settings)
-        return Worker(stream, handler, concurrency, timeout, strict_order=strict_order, send_reply=self._send_reply)
+        return Worker(stream, handler, concurrency, timeout, send_reply=self._send_reply)
 
     def _consumer(self, start: pb.ConsumeStart, settings: ConsumeSettings | None) -> Consumer:
         consumer = Consumer(self._route, start, settings or self._consume_settings)

@@ -331,7 +331,7 @@ class Delivery:
 
         Args:
             delay: Seconds until it is delivered again, also after a restart or failover; at most 10 years. With None
-                or 0, the queue's redelivery delay applies.
+                or 0, the queue's redelivery delay or the consumer's `backoff` applies.
 
         Raises:
             ArgumentError: The delay is out of range. The message stays unsettled.

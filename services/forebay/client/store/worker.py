@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable
 from types import TracebackType
 from typing import Self
 
-from forebay.client.errors import ClosedError
+from forebay.client.errors import ClosedError, InvalidMessageError, MissingExchangeError, PublishDeniedError
 from forebay.client.inbox import Inbox
 from forebay.client.store.consumer import Consumer
 from forebay.client.store.delivery import Delivery, ThreadSafeDelivery
@@ -19,9 +19,6 @@ from forebay.util.library_log import LibraryLogger
 Handler = Callable[[Delivery], object]
 """A plain or async function that processes one delivery."""
 
-FIRST_DELAY_SECONDS = 1.0
-MAX_DELAY_SECONDS = 300.0
-"""The delay of a failed job doubles with each delivery, from the first to this."""
 QUICK_RETRIES = 10
 SLOW_RETRY_SECONDS = 1.0
 """In strict order: pause before requeuing a message that has failed more often than `QUICK_RETRIES`."""
@@ -48,7 +45,6 @@ class Worker:
         concurrency: int,
         shutdown_timeout: float | None,
         *,
-        strict_order: bool = False,
         send_reply: Callable[[pb.Message], Awaitable[object]] | None = None,
     ) -> None:
         """Take ownership of a consumer that has not been started. Without `send_reply`, handlers cannot reply."""
@@ -59,7 +55,6 @@ class Worker:
         self._threads = None if is_async(handler) else HandlerThreads()
         self._concurrency = concurrency
         self._shutdown_timeout = shutdown_timeout
-        self._strict_order = strict_order
         self._send_reply = send_reply
         self._inbox: Inbox
         self._jobs: set[asyncio.Task[None]] = set()
@@ -177,7 +172,6 @@ class Worker:
     async def _run_job(self, delivery: Delivery) -> None:
         series = JobSeries(self._as_job(delivery), self._handler, self._take_job)
         has_succeeded = False
-        delay = None
         try:
             await self._handle(series)
             has_succeeded = True
@@ -186,7 +180,7 @@ class Worker:
                 return
             job = series.job
             log.exception("the handler failed", address=job.address, position=job.position, deliveries=job.deliveries)
-            delay = await self._prepare_retry(job)
+            await self._pace_retry(job)
         except (ForcedExit, GeneratorExit):
             raise
         except BaseException as error:  # noqa: BLE001 `run` raises it
@@ -197,7 +191,7 @@ class Worker:
             if has_succeeded:
                 series.job.ack()
             else:
-                series.job.requeue(delay=delay)
+                series.job.requeue()
         if self._threads:
             await asyncio.sleep(0)  # The settlements are a callback on the loop, which must run before `close`.
 
@@ -216,20 +210,21 @@ class Worker:
             await result
         replies, series.job._replies = series.job._replies, None
         if replies and self._send_reply and not (self._abandoned and is_cancelled()):
-            for reply in replies:
-                await self._send_reply(reply)
+            try:
+                for reply in replies:
+                    await self._send_reply(reply)
+            except (InvalidMessageError, MissingExchangeError, PublishDeniedError) as error:
+                # A retry would repeat the handler's work, and then fail in the same way.
+                job = series.job
+                log.error("the reply was refused, so the request is rejected", address=job.address, problem=str(error))
+                if not job.settled:
+                    job.reject()
 
-    async def _prepare_retry(self, job: Delivery) -> float | None:
-        """Return the delay with which to requeue a failed job. None leaves it to the queue."""
-        mode = self._consumer._requeue_mode
-        if job.settled or mode == pb.REQUEUE_MODE_DELAYED:
-            return None
-        # A store that reports no mode may have a single active consumer, whose order a delay would break.
-        if mode == pb.REQUEUE_MODE_IMMEDIATE and not self._strict_order:
-            return min(FIRST_DELAY_SECONDS * 2.0 ** min(job.deliveries, 32), MAX_DELAY_SECONDS)
-        if job.deliveries >= QUICK_RETRIES:
+    async def _pace_retry(self, job: Delivery) -> None:
+        """Pause before a job is requeued if it keeps failing, and the store would deliver it again at once."""
+        is_delayed = self._consumer._requeue_mode == pb.REQUEUE_MODE_DELAYED
+        if job.deliveries >= QUICK_RETRIES and not (is_delayed or job.settled):
             await asyncio.sleep(SLOW_RETRY_SECONDS)
-        return None
 
 
 def is_async(handler: Handler) -> bool:

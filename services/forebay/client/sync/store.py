@@ -328,12 +328,19 @@ class SyncStore(SyncClient[Store]):
         exclusive: bool = False,
         priority: int = 0,
         settings: ConsumeSettings | None = None,
+        backoff: bool = False,
     ) -> SyncConsumer:
         """Start consuming from a queue. See `Store.consume`."""
 
         async def start(store: Store) -> SyncConsumer:
             stream = store.consume(
-                queue, prefetch=prefetch, consumer=consumer, exclusive=exclusive, priority=priority, settings=settings
+                queue,
+                prefetch=prefetch,
+                consumer=consumer,
+                exclusive=exclusive,
+                priority=priority,
+                settings=settings,
+                backoff=backoff,
             )
             return SyncConsumer(await stream.__aenter__(), self._timeout)
 

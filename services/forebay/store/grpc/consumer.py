@@ -63,6 +63,9 @@ class StreamConsumer:
             max_response_bytes=start.max_response_bytes,
             credit_bytes=start.credit_bytes if start.HasField("credit_bytes") else None,
         )
+        self._backoff_is_chosen = start.HasField("backoff")
+        # Consumers that manage their credit predate the backoff, and may rely on the order.
+        self._consumer.backoff = start.backoff if self._backoff_is_chosen else is_automatic and not start.exclusive
         self._reports_bytes = start.HasField("credit_bytes")
         self._reported_active: bool | None = None
         self._reported_spec: object = None
@@ -110,6 +113,9 @@ class StreamConsumer:
             self._credit_is_implied = False
             consumer.credit -= AUTO_CREDIT
             consumer.prefetch = MAX_OUTSTANDING
+            if not self._backoff_is_chosen:
+                consumer.backoff = False
+                self._reported_spec = None
         consumer.credit += credit
         consumer.credit_bytes += credit_bytes
         if was_limited:
@@ -183,7 +189,7 @@ class StreamConsumer:
             self._reported_active = response.active = consumer.active
         if self._reported_spec is not self._queue.spec and not consumer.left:
             self._reported_spec = self._queue.spec
-            response.requeue_mode = _requeue_mode(self._queue.spec)
+            response.requeue_mode = _requeue_mode(self._queue.spec, backoff=consumer.backoff)
         return response
 
     def _ask(self) -> None:
@@ -246,10 +252,12 @@ def _implies_auto_credit(start: pb.ConsumeStart) -> bool:
     return not (has_limit or start.no_ack or start.auto_credit)
 
 
-def _requeue_mode(spec: QueueSpec) -> pb.RequeueMode:
+def _requeue_mode(spec: QueueSpec, *, backoff: bool) -> pb.RequeueMode:
     if spec.redelivery_delay_ms or spec.requeue_delay_ms:
         return pb.REQUEUE_MODE_DELAYED
-    return pb.REQUEUE_MODE_ORDERED if spec.single_active_consumer else pb.REQUEUE_MODE_IMMEDIATE
+    if spec.single_active_consumer:
+        return pb.REQUEUE_MODE_ORDERED
+    return pb.REQUEUE_MODE_DELAYED if backoff else pb.REQUEUE_MODE_IMMEDIATE
 
 
 def _invalid_settlement(index: int, field: str, problem: str) -> InvalidArgumentError:

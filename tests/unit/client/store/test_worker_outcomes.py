@@ -5,6 +5,7 @@ from contextlib import nullcontext, suppress
 
 import pytest
 
+from forebay.client.errors import PublishDeniedError
 from forebay.client.store import worker as worker_module
 from forebay.client.store.delivery import Delivery, SettlementBuffer
 from forebay.client.store.worker import QUICK_RETRIES, Worker
@@ -146,32 +147,20 @@ async def test_job_that_keeps_failing_is_requeued_only_after_a_delay(monkeypatch
     assert consumer.settled == expected
 
 
-@pytest.mark.parametrize(
-    ("mode", "strict_order", "deliveries", "delay_ms"),
-    [
-        (pb.REQUEUE_MODE_IMMEDIATE, False, 0, 1000),
-        (pb.REQUEUE_MODE_IMMEDIATE, False, 3, 8000),
-        (pb.REQUEUE_MODE_IMMEDIATE, False, 65_535, 300_000),
-        (pb.REQUEUE_MODE_IMMEDIATE, True, 0, 0),
-        (pb.REQUEUE_MODE_ORDERED, False, 0, 0),
-        (pb.REQUEUE_MODE_DELAYED, False, QUICK_RETRIES, 0),
-    ],
-)
-async def test_failed_job_gets_a_growing_delay_unless_the_queue_or_the_order_decides(
-    monkeypatch, mode, strict_order, deliveries, delay_ms
-):
+async def test_failed_job_is_requeued_at_once_if_the_store_delays_it(monkeypatch):
     async def handle(_job):
         worker.stop()
         raise RuntimeError
 
     monkeypatch.setattr(worker_module, "SLOW_RETRY_SECONDS", 3600)
-    worker = Worker(consumer := OneMessage(deliveries, mode), handle, 1, None, strict_order=strict_order)
+    worker = Worker(consumer := OneMessage(QUICK_RETRIES, pb.REQUEUE_MODE_DELAYED), handle, 1, None)
     await worker.run()
-    assert consumer.settled == [(pb.DISPOSITION_REQUEUE, delay_ms)]
+    assert consumer.settled == [REQUEUE]
 
 
 @pytest.mark.parametrize(
-    ("failing", "expected"), [(None, (1, ACK)), ("handler", (0, REQUEUE)), ("store", (1, REQUEUE))]
+    ("failing", "expected"),
+    [(None, (1, ACK)), ("handler", (0, REQUEUE)), ("store", (1, REQUEUE)), ("access", (1, REJECT))],
 )
 async def test_request_is_acknowledged_only_once_its_reply_is_stored(failing, expected):
     async def handle(job):
@@ -185,6 +174,8 @@ async def test_request_is_acknowledged_only_once_its_reply_is_stored(failing, ex
         sent.append(message)
         if failing == "store":
             raise RuntimeError
+        if failing == "access":
+            raise PublishDeniedError(1, pb.Confirm(outcome=pb.OUTCOME_REFUSED, reason="denied"))
 
     sent = []
     worker = Worker(consumer := OneMessage(), handle, 1, None, send_reply=send_reply)

@@ -82,6 +82,8 @@ class Consumer:
         self.unreported: list[range] | None = None
         """Acknowledgements that are reported on request only; None if each one is reported."""
         self.shared = shared
+        self.backoff = False
+        """Whether its failed deliveries wait for a growing delay, unless the queue has its own or keeps the order."""
         self.awaits_commits = True
         """Whether its settlements are reported when they are durable, and `no_ack` waits for a durable removal."""
         self.uncertain_below: Sequence[int] = ()

@@ -24,7 +24,7 @@ from forebay.store.queueing.delivery.consumers import (
     ConsumerSet,
 )
 from forebay.store.queueing.delivery.oversized import fits
-from forebay.store.queueing.delivery.redelivery import Redelivery
+from forebay.store.queueing.delivery.redelivery import SPARED_ENDS, Redelivery
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
 from forebay.store.queueing.delivery.stall import Sample, StallDetector
 from forebay.store.queueing.delivery.uncertainty import HANDOVER_MARK, restore_bounds
@@ -412,7 +412,7 @@ class DeliveryDispatcher:
         elif disposition == pb.DISPOSITION_REQUEUE and (delay_ms := delay_ms or core.spec.requeue_delay_ms):
             self.redelivery.postpone(spans, delay_ms, lambda: self._guarded(lambda: self._report(waiter)))
         elif disposition == pb.DISPOSITION_REQUEUE:
-            self.redelivery.failed(spans)
+            self.redelivery.failed(spans, backoff=consumer.backoff)
             self._report(waiter)
         elif move := self._moves.all.current:
             core.counters.acked += len(numbers)
@@ -483,7 +483,7 @@ class DeliveryDispatcher:
             consumer.batch = []
         if last_seen is not None:
             redelivery.unseen(outstanding.take_from(last_seen + 1))
-            redelivery.failed(outstanding.take_all())
+            redelivery.failed(outstanding.take_all(), backoff=consumer.backoff, spared=SPARED_ENDS)
         elif outstanding.count:
             self._take_back(consumer)
         self._core.wake()
@@ -501,7 +501,7 @@ class DeliveryDispatcher:
         others = [run.span for run in held if run is not suspect]
         self.redelivery.uncertain([*others, *(span for span in around if span.count)])
         if fits(blamed.size_bytes, limit):
-            self.redelivery.failed([blamed.span])
+            self.redelivery.failed([blamed.span], backoff=consumer.backoff, spared=SPARED_ENDS)
         else:
             self.pass_over(blamed, in_order=consumer.exclusive)
 

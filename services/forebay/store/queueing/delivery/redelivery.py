@@ -15,6 +15,10 @@ from forebay.store.queueing.delivery.oversized import OversizedMessages
 from forebay.store.queueing.queue_core import QueueCore
 from forebay.store.queueing.spec import QueueSpec
 
+FIRST_BACKOFF_MS, MAX_BACKOFF_MS = 1000, 300_000
+"""The delay of a consumer with `backoff` doubles with each delivery, from the first to the maximum."""
+SPARED_ENDS = 2
+"""Deliveries of a message that may end with their consumer before it is delayed. A restart then keeps the order."""
 _MAX_DOUBLINGS = 32
 
 
@@ -49,6 +53,8 @@ class Redelivery:
         self._returned = returned
         self._schedule: list[tuple[float, Span, int]] = []
         """A heap of due time, messages and their bytes."""
+        self._backing_off: list[tuple[float, Span, int]] = []
+        """The same for the delays of `backoff`, which do not depend on the queue's settings."""
         self._postponed: list[tuple[float, Span, int]] = []
         """The same for the stored delays."""
         self.stored: StoredDelays | None = None
@@ -81,11 +87,15 @@ class Redelivery:
                 else:
                     yield part
 
-    def failed(self, spans: Sequence[Span]) -> None:
-        """Take back messages that the application saw and did not finish. The delivery counts."""
+    def failed(self, spans: Sequence[Span], *, backoff: bool = False, spared: int = 0) -> None:
+        """Take back messages that the application saw and did not finish. The delivery counts.
+
+        `backoff` is that of their consumer. It does not apply to the first `spared` deliveries of a message.
+        """
         core, spec = self._core, self._core.spec
         self.failures += bool(spans)
-        if not (spec.delivery_limit or spec.redelivery_delay_ms):
+        backoff = backoff and not spec.single_active_consumer
+        if not (spec.delivery_limit or spec.redelivery_delay_ms or backoff):
             self._requeue(spans)
             return
         ready = []
@@ -95,6 +105,8 @@ class Redelivery:
                 self._dead_letter(run)
             elif spec.redelivery_delay_ms:
                 self._delay(run, delay_seconds(spec, before), self._schedule)
+            elif backoff and before >= spared:
+                self._delay(run, _doubled_seconds(FIRST_BACKOFF_MS, MAX_BACKOFF_MS, before - spared), self._backing_off)
             else:
                 ready.append(run.span)
         self._requeue(ready)
@@ -159,7 +171,7 @@ class Redelivery:
 
     def due_in(self) -> float | None:
         """Return the seconds until the next delay ends, or None if no message is delayed."""
-        times = [heap[0][0] for heap in (self._schedule, self._postponed) if heap]
+        times = [heap[0][0] for heap in (self._schedule, self._backing_off, self._postponed) if heap]
         if self.oversized.sizes:
             times.append(self.oversized.due)
         return min(times) - self._core.clock.monotonic() if times else None
@@ -176,7 +188,8 @@ class Redelivery:
         if postponed and self.stored:
             self.stored.forget(postponed)
         oversized = self._take_oversized(inf) if self.oversized.sizes and self.oversized.due <= until else []
-        return self._pop(self._schedule, until if self._core.spec.redelivery_delay_ms else inf) + postponed + oversized
+        scheduled = self._pop(self._schedule, until if self._core.spec.redelivery_delay_ms else inf)
+        return scheduled + self._pop(self._backing_off, until) + postponed + oversized
 
     def _pop(self, heap: list[tuple[float, Span, int]], until: float) -> list[Span]:
         spans = []
@@ -211,7 +224,11 @@ class Redelivery:
 
 def delay_seconds(spec: QueueSpec, earlier_deliveries: int) -> float:
     """Return the delay after a failed delivery."""
-    return min(spec.redelivery_delay_ms << min(earlier_deliveries, _MAX_DOUBLINGS), spec.max_redelivery_delay_ms) / 1000
+    return _doubled_seconds(spec.redelivery_delay_ms, spec.max_redelivery_delay_ms, earlier_deliveries)
+
+
+def _doubled_seconds(first_ms: int, max_ms: int, times: int) -> float:
+    return min(first_ms << min(times, _MAX_DOUBLINGS), max_ms) / 1000
 
 
 def _by_count(runs: Sequence[Run]) -> Iterator[tuple[Run, int]]:

@@ -10,7 +10,7 @@ REPEATED_FAILURES = 3
 
 FAILING = (
     "its deliveries keep failing, and no message is finished: fix the cause in the consumers, "
-    "or set a redelivery delay or a delivery limit so that later messages proceed"
+    "or set their backoff, a redelivery delay or a delivery limit so that later messages proceed"
 )
 NOT_TAKING = "its consumers take no messages: check that they read their streams and grant credit"
 
