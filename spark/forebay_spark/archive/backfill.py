@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from deltalake import DeltaTable
 
 from forebay_spark.archive.backfill_task import BackfillTask
-from forebay_spark.archive.delta_log import Change, DeltaLog
+from forebay_spark.archive.delta_log import DeltaLog, Revision
 from forebay_spark.archive.delta_protocol import constraints
 from forebay_spark.archive.delta_rewrites import Replacement, Rewrite, in_waves
 from forebay_spark.archive.destination import Destination
@@ -40,7 +40,7 @@ class Backfill:
         """Rewrite the selected files. One that fails does not stop the others. Raises `ForebayError` or `OSError`."""
         files = list(filter(selects, self._pending()))
         odd = [file for file in files if not file.is_replaceable]
-        failures = [f"{file.location}: rewrite it with its own engine first, e.g. by OPTIMIZE" for file in odd]
+        failures = [f"{file.location}: its queue or date is null: set both with UPDATE" for file in odd]
         self._done.update(file.location for file in odd)
         for _ in range(MAX_PASSES):
             files = sorted((file for file in files if file.is_replaceable), key=lambda file: -file.size)
@@ -72,7 +72,7 @@ class Backfill:
             else:
                 destination.storage.delete(result.files[0].location)
 
-        def prepare(table: DeltaTable) -> Change | None:
+        def prepare(table: DeltaTable) -> Revision | None:
             if constraints(table) != self._rules.constraints:
                 replacement.rewrites.clear()
             return replacement.prepare(table)

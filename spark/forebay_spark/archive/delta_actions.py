@@ -1,31 +1,59 @@
 """Describes files for a Delta table's log."""
 
 import time
+from typing import Any
+from urllib.parse import quote
 
 import pyarrow as pa  # type: ignore[import-untyped]
-from deltalake.transaction import AddAction, RemoveAction
+from deltalake.transaction import AddAction
 
 from forebay_spark.archive.files import DataFile
 from forebay_spark.archive.statistics import statistics
 from forebay_spark.archive.table import TableFile
 from forebay_spark.runtime.locations import Location
 
+Entry = dict[str, dict[str, Any]]
+"""An action as a line of the log has it."""
 
-def add_action(root: Location, queue: str, file: DataFile, schema: pa.Schema, *, data_change: bool = True) -> AddAction:
-    """Return the action that adds a file to a table. `data_change` is false if the table has its rows already."""
-    path = _path(root, file.location)
+_UNESCAPED = "/!$&'()+,:;=@"
+"""As in deltalake, so that its DELETE names a file as the log does."""
+
+
+def add_action(root: Location, queue: str, file: DataFile, schema: pa.Schema) -> AddAction:
+    """Return the action by which deltalake adds new rows to a table."""
     partition = {"queue": queue, "date": str(file.date)}
-    return AddAction(path, file.size, partition, _now_ms(), data_change, statistics(file.footer, schema))
+    return AddAction(_path(root, file), file.size, partition, _now_ms(), True, statistics(file.footer, schema))
 
 
-def remove_action(root: Location, file: TableFile, *, data_change: bool) -> RemoveAction:
-    """Return the action that removes a file. `data_change` is false if the same rows are in another one."""
-    partition: dict[str, str | None] = {"queue": file.queue, "date": str(file.date)}
-    return RemoveAction(_path(root, file.location), data_change, _now_ms(), file.size, partition)
+def logged_path(root: Location, file: DataFile) -> str:
+    """Return the name that a new file gets in the log."""
+    return quote(_path(root, file), _UNESCAPED)
 
 
-def _path(root: Location, file: Location) -> str:
-    return str(file.path.relative_to(root.path))
+def add_entry(path: str, queue: str, file: DataFile, schema: pa.Schema, *, data_change: bool) -> Entry:
+    """Return the entry that adds a file, or describes it anew. `data_change` is false if the table has its rows."""
+    details = {"modificationTime": _now_ms(), "stats": statistics(file.footer, schema)}
+    return {"add": _file_fields(path, queue, file, data_change) | details}
+
+
+def remove_entry(file: TableFile, *, data_change: bool) -> Entry:
+    """Return the entry that removes a file. `data_change` is false if the same rows are in another one."""
+    details = {"deletionTimestamp": _now_ms(), "extendedFileMetadata": True}
+    return {"remove": _file_fields(file.logged_path, file.queue, file, data_change) | details}
+
+
+def commit_entry() -> Entry:
+    """Return the entry that describes a commit in the table's history."""
+    return {"commitInfo": {"timestamp": _now_ms(), "operation": "WRITE", "engineInfo": "Forebay"}}
+
+
+def _file_fields(path: str, queue: str, file: DataFile | TableFile, data_change: bool) -> dict[str, Any]:
+    partition = {"queue": queue, "date": str(file.date)}
+    return {"path": path, "partitionValues": partition, "size": file.size, "dataChange": data_change}
+
+
+def _path(root: Location, file: DataFile) -> str:
+    return str(file.location.path.relative_to(root.path))
 
 
 def _now_ms() -> int:

@@ -118,7 +118,7 @@ class DeltaLedger:
             if record.get(store) == progress:
                 return None
             self._check_current(record)
-            # See `Maintenance` for why this keeps a vacuum from deleting the files.
+            # See `Vacuum` for why this keeps a vacuum from deleting the files.
             if files and time.time() - self._writing_since > (limit := retention(table) / 2).total_seconds():
                 raise ArchiveError(
                     f"a batch took longer than half the table's retention, {format_duration(limit)}: "

@@ -1,5 +1,6 @@
 """Commits to a Delta table by compare-and-swap, durably, from any thread."""
 
+import json
 import random
 import threading
 import time
@@ -10,17 +11,20 @@ from typing import NamedTuple, TypeVar
 
 from deltalake import CommitProperties, DeltaTable, PostCommitHookProperties, Schema, Transaction
 from deltalake.exceptions import CommitFailedError, DeltaError
-from deltalake.transaction import AddAction, RemoveAction, create_table_with_add_actions
+from deltalake.transaction import AddAction, create_table_with_add_actions
 
 from forebay.api.table_schema import Column
 from forebay_spark.archive.columns import PARTITION_COLUMNS, full_schema
-from forebay_spark.archive.delta_protocol import check_writable
+from forebay_spark.archive.delta_actions import Entry, commit_entry
+from forebay_spark.archive.delta_protocol import check_removals, check_writable
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import sync
 from forebay_spark.archive.statistics import STATISTICS_PROPERTY, bounded_columns
 from forebay_spark.archive.table import LOG, check_table, delta_errors, open_table
 from forebay_spark.errors import BusyError
+from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import delta_location
+from forebay_spark.storage.base import ConflictError
 
 T = TypeVar("T")
 
@@ -31,10 +35,16 @@ SYNCED_VERSIONS = 20
 
 
 class Change(NamedTuple):
-    """The contents of a commit."""
+    """A commit that adds new rows or positions."""
 
-    actions: Sequence[AddAction | RemoveAction] = ()
+    actions: Sequence[AddAction] = ()
     transactions: Sequence[Transaction] = ()
+
+
+class Revision(NamedTuple):
+    """A commit that changes what a table has. deltalake would spell its paths anew, and cannot change a type."""
+
+    entries: Sequence[Entry]
 
 
 def create_table(
@@ -94,7 +104,7 @@ class DeltaLog:
             yield table
             self._table = table
 
-    def commit(self, prepare: Callable[[DeltaTable], Change | None]) -> None:
+    def commit(self, prepare: Callable[[DeltaTable], Change | Revision | None]) -> None:
         """Commit a change as the very next version after the one that it was prepared for.
 
         If another writer takes that version, `prepare` is called again. It returns None if nothing is left to do:
@@ -105,6 +115,11 @@ class DeltaLog:
             if (change := prepare(table)) is None:
                 return
             version = table.version() + 1
+            if isinstance(change, Revision):
+                check_removals(table, self._destination.root, change.entries)
+                lines = "".join(f"{json.dumps(entry)}\n" for entry in (commit_entry(), *change.entries))
+                self._destination.storage.replace(self._file(version, "json"), lines.encode(), None)
+                return
             table.create_write_transaction(
                 list(change.actions),
                 "append",
@@ -124,12 +139,24 @@ class DeltaLog:
                 version = table.version()
                 try:
                     return operation(table)
-                except CommitFailedError:
+                except (CommitFailedError, ConflictError):
                     table.update_incremental()
                     if table.version() == version:  # not a conflict
                         raise
             time.sleep(random.uniform(0, min(0.02 * 2**attempt, MAX_BACKOFF_SECONDS)))  # noqa: S311
         raise BusyError(f"other writers keep committing to {self._destination.root} first: run fewer jobs on it")
+
+    def checkpoint(self) -> None:
+        """Summarize the latest version, without which no earlier one can ever leave the log."""
+        with self.latest() as table:
+            file = self._file(table.version(), "checkpoint.parquet")
+            if not self._destination.storage.exists(file):
+                table.create_checkpoint()
+                self._synced = table.version() - 1
+                self._sync(table.version())
+
+    def _file(self, version: int, kind: str) -> Location:
+        return self._destination.root / LOG / f"{version:020}.{kind}"
 
     def _sync(self, version: int) -> None:
         """Make a local log durable up to a version, which deltalake does not do."""

@@ -4,33 +4,24 @@ import math
 import time
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from datetime import timedelta
+from typing import TYPE_CHECKING
 
 import pyarrow as pa  # type: ignore[import-untyped]
-from deltalake import DeltaTable
 
 from forebay.runtime import ForebayError
 from forebay_spark.archive.columns import LEVEL_BITS, file_schema
-from forebay_spark.archive.delta_log import Change, DeltaLog
-from forebay_spark.archive.delta_records import record_number
+from forebay_spark.archive.delta_log import DeltaLog
 from forebay_spark.archive.delta_repair import repair_statistics
 from forebay_spark.archive.delta_rewrites import Replacement, Rewrite, in_waves
+from forebay_spark.archive.delta_vacuum import Vacuum
 from forebay_spark.archive.destination import Count, Destination
 from forebay_spark.archive.files import open_parquet, verify_files
-from forebay_spark.archive.parts import find_parts, small_neighbors
-from forebay_spark.archive.progress import DATE_PREFIX, QUEUE_PREFIX, QueueLayout, read_progress
-from forebay_spark.archive.table import (
-    OWN_NAME,
-    TableFile,
-    delta_errors,
-    open_table,
-    retention,
-    table_files,
-    table_schema,
-)
+from forebay_spark.archive.parts import small_neighbors
+from forebay_spark.archive.table import OWN_NAME, TableFile, table_files, table_schema
 from forebay_spark.archive.tasks import MergeTask
-from forebay_spark.runtime.locations import Location
-from forebay_spark.storage import FileInfo
+
+if TYPE_CHECKING:
+    from forebay_spark.runtime.locations import Location
 
 VACUUM_SECONDS = 3600.0
 ALWAYS_MERGED_BYTES = 256 << 10
@@ -56,12 +47,7 @@ def plan_merges(files: Iterable[TableFile], target_bytes: int) -> Iterator[list[
 
 
 class Maintenance:
-    """The housekeeping of some queues in a table. It is safe beside other writers.
-
-    A vacuum also deletes uncommitted files that are older than the retention. It commits a version between choosing
-    and deleting them, which makes every writer prepare its commit again; and no writer commits files that are older
-    than half the retention.
-    """
+    """The housekeeping of some queues in a table. It is safe beside other writers."""
 
     def __init__(self, destination: Destination, log: DeltaLog, queues: Collection[str]) -> None:
         self._destination = destination
@@ -69,6 +55,7 @@ class Maintenance:
         self._log = log
         self._queues = queues
         self._checked: set[TableFile] = set()
+        self._vacuum = Vacuum(destination, log)
         self._next_vacuum = -math.inf
 
     def run(self, count: Count, stopping: Callable[[], bool]) -> None:
@@ -95,7 +82,7 @@ class Maintenance:
             failures.append(error)
         failures += (error for _, error in in_waves(groups, self._destination.cores, merge))
         if time.monotonic() >= self._next_vacuum and not stopping():
-            self._vacuum(count, stopping)
+            self._vacuum.run(count, stopping)
             self._next_vacuum = time.monotonic() + VACUUM_SECONDS
         if failures:
             raise failures[0]
@@ -129,51 +116,3 @@ class Maintenance:
         replacement.rewrites = [Rewrite(group, [file]) for group, file in zip(groups, merged, strict=True)]
         self._log.commit(replacement.prepare)
         return sum(len(rewrite.old) for rewrite in replacement.rewrites)
-
-    def _vacuum(self, count: Count, stopping: Callable[[], bool]) -> None:
-        table = open_table(self._root, self._destination.spark)  # listing takes long, and must not delay commits
-        storage, kept = self._destination.storage, retention(table)
-        with delta_errors(f"vacuum the table {self._root}"):
-            hours = math.ceil(kept / timedelta(hours=1))
-            paths = table.vacuum(hours, dry_run=True, enforce_retention_duration=False, full=True)
-            table.cleanup_metadata()
-            records = [file for queue in self._queues for file in self._old_records(table, queue, kept)]
-        expired = {self._root / path for path in paths}
-        files = {file for queue in self._queues for file in self._own_files(queue, expired)}
-
-        def prepare(latest: DeltaTable) -> Change | None:
-            files.difference_update(self._live_files(latest))
-            return Change() if files else None
-
-        self._log.commit(prepare)
-        for file in (*files, *records):
-            if stopping():
-                return
-            storage.delete(file)
-            count({"filesVacuumed": int(file in files)})
-
-    def _own_files(self, queue: str, expired: set[Location]) -> Iterator[Location]:
-        """Yield the expired files of a queue that still exist. Anything but the table's own files is left alone."""
-        storage, layout = self._destination.storage, QueueLayout(self._root, queue)
-        if not any(file.parent.parent == layout.data for file in expired):
-            return
-        # An earlier release does not know tables, and would write a Parquet archive into one.
-        parquet = read_progress(storage, layout, has_parts=False)
-        for file in storage.files(layout.data):
-            foreign = parquet and not parquet.converted and find_parts([file])
-            if file.location in expired and _is_data_file(file) and not foreign:
-                yield file.location
-
-    def _old_records(self, table: DeltaTable, queue: str, kept: timedelta) -> Iterator[Location]:
-        current = record_number(table, queue)
-        for file in self._destination.storage.files(QueueLayout(self._root, queue).positions):
-            number = file.location.path.stem
-            if number.isdecimal() and int(number) < current and file.modified < time.time() - kept.total_seconds():
-                yield file.location
-
-    def _live_files(self, table: DeltaTable) -> set[Location]:
-        return {file.location for file in table_files(table, self._root)}
-
-
-def _is_data_file(file: FileInfo) -> bool:
-    return file.location.path.match(f"{QUEUE_PREFIX}*/{DATE_PREFIX}*/part-*.parquet")

@@ -1,7 +1,7 @@
 """What Delta's protocol demands of those who read and write a table: its features and its constraints."""
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from forebay_spark.archive.progress import ArchiveError
@@ -44,6 +44,17 @@ def check_writable(table: "DeltaTable", root: Location) -> None:
     if protocol.min_writer_version > MAX_WRITER_VERSION:
         unknown.add(f"writer version {protocol.min_writer_version}")
     _refuse(unknown, root)
+
+
+def is_append_only(table: "DeltaTable") -> bool:
+    """Return whether the table's rows must not change."""
+    return table.metadata().configuration.get("delta.appendOnly", "").lower() == "true"
+
+
+def check_removals(table: "DeltaTable", root: Location, entries: Iterable[Mapping[str, Mapping[str, Any]]]) -> None:
+    """Raise `ArchiveError` if entries of the log would change the rows of an append-only table."""
+    if is_append_only(table) and any(entry.get("remove", {}).get("dataChange") for entry in entries):
+        raise ArchiveError(f"the table {root} has delta.appendOnly: unset that property to change its rows")
 
 
 def _refuse(features: set[str], root: Location) -> None:

@@ -8,11 +8,10 @@ from typing import Any
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.parquet as pq  # type: ignore[import-untyped]
 from deltalake import DeltaTable
-from deltalake.transaction import AddAction
 
 from forebay_spark.archive.columns import conform
-from forebay_spark.archive.delta_actions import add_action
-from forebay_spark.archive.delta_log import Change, DeltaLog
+from forebay_spark.archive.delta_actions import Entry, add_entry
+from forebay_spark.archive.delta_log import DeltaLog, Revision
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import FOOTER_READERS, UNIQUE_NAME, DataFile, open_parquet
 from forebay_spark.archive.statistics import STATISTICS_PROPERTY, bounded_columns
@@ -39,7 +38,7 @@ def repair_statistics(destination: Destination, log: DeltaLog, stopping: Callabl
         if stopping():
             return
         access = destination.arrow_files()
-        describe = partial(_describe, access, access.open(), root, schema)
+        describe = partial(_describe, access, access.open(), schema)
         with ThreadPoolExecutor(FOOTER_READERS) as pool:
             actions = dict(pool.map(describe, pending[start : start + FILES_PER_COMMIT]))
         log.commit(partial(_of_live_files, root, actions))
@@ -47,19 +46,17 @@ def repair_statistics(destination: Destination, log: DeltaLog, stopping: Callabl
         log.update(lambda latest: latest.alter.set_table_properties({STATISTICS_PROPERTY: ",".join(wanted)}))
 
 
-def _of_live_files(root: Location, actions: Mapping[Location, AddAction], table: DeltaTable) -> Change | None:
+def _of_live_files(root: Location, actions: Mapping[Location, Entry], table: DeltaTable) -> Revision | None:
     live = [actions[file.location] for file in table_files(table, root) if file.location in actions]
-    return Change(live) if live else None
+    return Revision(live) if live else None
 
 
-def _describe(
-    access: ArrowFiles, file_system: Any, root: Location, schema: pa.Schema, file: TableFile
-) -> tuple[Location, AddAction]:
+def _describe(access: ArrowFiles, file_system: Any, schema: pa.Schema, file: TableFile) -> tuple[Location, Entry]:
     with open_parquet(access, file_system, file.location) as parquet:
         is_own = UNIQUE_NAME.fullmatch(file.location.name)
         footer = parquet.metadata if is_own else _measure(parquet, bounded_columns(schema))
     described = DataFile(file.location, file.date, file.size, footer)
-    return file.location, add_action(root, file.queue, described, schema, data_change=False)
+    return file.location, add_entry(file.logged_path, file.queue, described, schema, data_change=False)
 
 
 def _measure(parquet: pq.ParquetFile, columns: pa.Schema) -> pq.FileMetaData:

@@ -2,20 +2,18 @@
 
 import time
 from collections.abc import Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import NamedTuple, TypeVar
 
+import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable
 
 from forebay.runtime import ForebayError
-from forebay_spark.archive.delta_actions import add_action, remove_action
-from forebay_spark.archive.delta_log import Change
+from forebay_spark.archive.delta_actions import Entry, add_entry, logged_path, remove_entry
+from forebay_spark.archive.delta_log import Revision
 from forebay_spark.archive.files import DataFile
 from forebay_spark.archive.table import TableFile, retention, table_files, table_schema
 from forebay_spark.archive.tasks import SparkStoppedError
 from forebay_spark.runtime.locations import Location
-
-if TYPE_CHECKING:
-    from deltalake.transaction import AddAction, RemoveAction
 
 T = TypeVar("T")
 
@@ -25,6 +23,12 @@ class Rewrite(NamedTuple):
 
     old: Sequence[TableFile]
     new: Sequence[DataFile]
+
+    def entries(self, root: Location, schema: pa.Schema, *, data_change: bool) -> Iterator[Entry]:
+        """Yield the entries of the log that make the exchange."""
+        for file in self.new:
+            yield add_entry(logged_path(root, file), self.old[0].queue, file, schema, data_change=data_change)
+        yield from (remove_entry(file, data_change=data_change) for file in self.old)
 
 
 class Replacement:
@@ -36,21 +40,18 @@ class Replacement:
         self._began = time.time()
         self.rewrites: list[Rewrite] = []
 
-    def prepare(self, table: DeltaTable) -> Change | None:
+    def prepare(self, table: DeltaTable) -> Revision | None:
         """Return the change, and drop those `rewrites` of which another writer has removed a file meanwhile."""
         live = {file.location for file in table_files(table, self._root)}
         if any(file.location in live for rewrite in self.rewrites for file in rewrite.new):  # its answer was lost
             return None
-        in_time = time.time() - self._began < retention(table).total_seconds() / 2  # see `Maintenance`
+        in_time = time.time() - self._began < retention(table).total_seconds() / 2  # see `Vacuum`
         self.rewrites = [each for each in self.rewrites if in_time and live >= {file.location for file in each.old}]
         schema = table_schema(table)
-        actions: list[AddAction | RemoveAction] = []
-        for old, new in self.rewrites:
-            actions += (
-                add_action(self._root, old[0].queue, file, schema, data_change=self._data_change) for file in new
-            )
-            actions += (remove_action(self._root, file, data_change=self._data_change) for file in old)
-        return Change(actions) if actions else None
+        entries: list[Entry] = []
+        for rewrite in self.rewrites:
+            entries += rewrite.entries(self._root, schema, data_change=self._data_change)
+        return Revision(entries) if entries else None
 
 
 def in_waves(items: Sequence[T], size: int, work: Callable[[Sequence[T]], None]) -> Iterator[tuple[T, Exception]]:

@@ -18,7 +18,7 @@ PartNumber = tuple[int, int]
 SMALL_FRACTION = 4
 """A file is merged while it is below the target size divided by this, which limits how often rows are rewritten."""
 MAX_MERGED_FILES = 1000
-_NAME = re.compile(r"part-(\d+)-(\d+)(?:-to-(\d+)-(\d+))?\.parquet")
+PART_NAME = re.compile(r"part-(\d+)-(\d+)(?:-to-(\d+)-(\d+))?\.parquet")
 
 
 class _File(Protocol):
@@ -48,7 +48,7 @@ def find_parts(files: Iterable[FileInfo]) -> list[Part]:
     """Return the archive's own files in a listing, in order. A merged file precedes its inputs."""
     parts = []
     for file in files:
-        if match := _NAME.fullmatch(file.location.name):
+        if match := PART_NAME.fullmatch(file.location.name):
             first = int(match[1]), int(match[2])
             parts.append(Part(file.location, file.size, first, (int(match[3]), int(match[4])) if match[3] else first))
     return sorted(parts, key=lambda part: (part.location.parent, part.first, -part.last[0], -part.last[1]))

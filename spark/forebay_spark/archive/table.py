@@ -30,8 +30,6 @@ MAX_ERROR_LENGTH = 500
 _DESCRIBED = ("position", "timestamp", "store", "incarnation")
 OWN_NAME = re.compile(r"part-([0-9a-f]{32}|[\dto-]+)\.parquet")
 """Matches the names of the job's own files, also of converted ones."""
-_REPLACEABLE_PATH = re.compile(rf"\w([\w=./-]|%2[05])*|queue=[^/]+/date=[\d-]+/{OWN_NAME.pattern}", re.ASCII)
-"""Matches the paths that deltalake encodes as their writer did. An action must name a file exactly as the log does."""
 
 
 class TableFile(NamedTuple):
@@ -51,7 +49,9 @@ class TableFile(NamedTuple):
     lacks_bounds: bool = False
     """Whether a column that should have bounds has none."""
     is_replaceable: bool = True
-    """False for the rare files of other engines with a null partition or an unusual path, which are only read."""
+    """False for the rare files of other engines with a null partition, which are only read."""
+    logged_path: str = ""
+    """Its name in the log. Engines escape names differently, and an action must repeat this one exactly."""
 
 
 def is_table(storage: Storage, root: Location) -> bool:
@@ -128,6 +128,12 @@ def table_files(table: "DeltaTable", root: Location) -> list[TableFile]:
     return [_describe(action, root) for batch in batches for action in batch.to_pylist()]
 
 
+def logged_location(root: Location, logged_path: str) -> Location:
+    """Return the file that a relative or absolute name in the log refers to."""
+    path = unquote(logged_path)
+    return Location.parse(path) if re.match(r"\w+:/", path) else root / path
+
+
 def _describe(action: dict[str, Any], root: Location) -> TableFile:
     def bounds(column: str) -> tuple[Any, Any] | None:
         minimum, maximum = action.get(f"min.{column}"), action.get(f"max.{column}")
@@ -138,10 +144,9 @@ def _describe(action: dict[str, Any], root: Location) -> TableFile:
         return found[0] if found and found[0] == found[1] and not action.get(f"null_count.{column}") else None
 
     positions = bounds("position")
-    path = unquote(action["path"])
     has_partition = action["partition.queue"] and action["partition.date"]
     return TableFile(
-        Location.parse(path) if re.match(r"\w+:/", path) else root / path,
+        logged_location(root, action["path"]),
         action["size_bytes"],
         action["num_records"],
         action["partition.queue"] or "",
@@ -151,5 +156,6 @@ def _describe(action: dict[str, Any], root: Location) -> TableFile:
         None if positions is None else range(positions[0], positions[1] + 1),
         bounds("timestamp"),
         action["lacks_bounds"],
-        bool(has_partition and _REPLACEABLE_PATH.fullmatch(action["path"])),
+        bool(has_partition),
+        action["path"],
     )

@@ -1,6 +1,7 @@
 """Every reader of a table gives the same answer to a filtered query."""
 
 import random
+import re
 import tarfile
 
 import duckdb
@@ -40,6 +41,29 @@ def test_readers_agree_after_a_delete_and_the_next_run(table):
     table.delta.delete("id = 0")
     table.archive()
     assert list(wrong_answers(table.path, rows[1:], random_filters(generator, SCALE))) == []
+
+
+def test_the_manuals_readers_work_straight_after_a_delete(table):
+    generator = random.Random(SEED)
+    rows = random_rows(generator, range(12))
+    table.store.publish(table.queue, encode(rows))
+    table.archive("--schema", f"{SCHEMA}, total INT")
+    table.delta.delete("id = 0")
+
+    page = (CHECKOUT / "docs" / "store" / "archive.md").read_text()
+    program = re.search(r'```python title="query.py"\n(.*?)```', page, re.DOTALL)[1]
+    names = {}
+    exec(program.replace("lake/shop", str(table.path)), names)  # noqa: S102
+
+    def select(condition):
+        with duckdb.connect() as connection:
+            found = connection.register("orders", names["orders"]).table("orders").filter(condition).select("id")
+            return sorted(number for (number,) in found.fetchall())
+
+    for each in random_filters(generator, SCALE):
+        assert select(each.sql) == each.select(rows[1:]), each
+    assert select("place.city = 'Oslo'") == [row["id"] for row in rows[1:] if row["place"] == {"city": "Oslo"}]
+    assert select("body = 'other'") == []
 
 
 def test_the_next_run_repairs_a_table_of_release_0_3(store, tmp_path):

@@ -147,7 +147,7 @@ def test_a_privacy_delete_beside_a_merge_leaves_no_copy(table, first):
             erase(table)
     assert table.rows("customer_id") == [(41,), (43,), (44,)]
 
-    with patch("forebay_spark.archive.delta_maintenance.retention", return_value=timedelta()):  # as if it had passed
+    with patch("forebay_spark.archive.delta_vacuum.retention", return_value=timedelta()):  # as if it had passed
         table.archive()
     bodies = [
         body for file in table.path.glob("queue=*/*/*") for body in pq.ParquetFile(file).read()["body"].to_pylist()

@@ -16,6 +16,7 @@ from forebay_spark.archive.delta_archive import DeltaLedger
 from forebay_spark.archive.delta_log import Change, DeltaLog
 from forebay_spark.archive.delta_maintenance import Maintenance
 from forebay_spark.archive.delta_settings import TableOptions
+from forebay_spark.archive.delta_vacuum import Vacuum
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.errors import BusyError
@@ -79,14 +80,16 @@ def test_vacuum_deletes_only_abandoned_files_and_former_records_after_the_retent
 
 
 def test_vacuum_keeps_a_file_that_is_committed_while_it_lists_the_table(table, tmp_path, monkeypatch):
-    file, own_files = write_rows(table, [row(1)]), Maintenance._own_files
+    file = write_rows(table, [row(1)])
+    expired_files = Vacuum._expired_files
 
-    def commit_and_list(*arguments):
+    def list_and_commit(*arguments):
+        expired = expired_files(*arguments)
         DeltaLog(table).commit(lambda _: Change([add_action(table.root, "orders", file, TABLE_SCHEMA)]))
-        return own_files(*arguments)
+        return expired
 
     age(files_of(table), 8)
-    monkeypatch.setattr(Maintenance, "_own_files", commit_and_list)
+    monkeypatch.setattr(Vacuum, "_expired_files", list_and_commit)
     vacuum(table)
     assert committed_bodies(tmp_path) == [b"0", b"1"]
 

@@ -8,7 +8,6 @@ from types import SimpleNamespace
 
 import pytest
 from deltalake import DeltaTable
-from deltalake.exceptions import CommitFailedError
 
 from forebay.api.table_schema import parse_schema
 from forebay_spark.archive import backfill_task, delta_rewrites
@@ -20,6 +19,7 @@ from forebay_spark.archive.destination import Destination
 from forebay_spark.errors import SparkFailedError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.result import JobResult
+from forebay_spark.storage.base import ConflictError
 from support.spark.archive_files import DAY, START, create_with_rows, row
 from support.spark.archives import committed_files, read_file
 from support.spark.tables import before_first_commit
@@ -68,14 +68,14 @@ def expected(job, positions=(0, 1, 2)):
 
 @pytest.mark.parametrize(("job", "figure"), [(merge, "filesCompacted"), (backfill, "filesRewritten")])
 def test_rewrite_whose_commit_got_no_reply_keeps_each_row_once(table, monkeypatch, job, figure):
-    commit = DeltaTable.create_write_transaction
+    commit = type(table.storage).replace
 
     def commit_and_fail(*arguments, **options):
         commit(*arguments, **options)
-        raise CommitFailedError("the version exists")  # as S3 answers the client's retry
+        raise ConflictError("the version exists")  # as S3 answers the client's retry
 
     before = committed_files(table.root.path)
-    monkeypatch.setattr(DeltaTable, "create_write_transaction", commit_and_fail)
+    monkeypatch.setattr(type(table.storage), "replace", commit_and_fail)
     assert job(table).values[figure] == 2
     assert stored(table) == expected(job)
     assert set(before).isdisjoint(committed_files(table.root.path))
