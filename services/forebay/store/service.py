@@ -61,7 +61,7 @@ from forebay.store.replication.mirror import forwarding, state_file
 from forebay.store.replication.mirror.volume import RETAINED, Volume, leave_cluster
 from forebay.store.replication.pod import Pod
 from forebay.store.replication.primary.disk_monitor import DiskMonitor
-from forebay.store.replication.primary.role import Primary
+from forebay.store.replication.primary.role import Primary, ServiceLinks
 from forebay.store.serving import ServingStore
 from forebay.store.storage import INDEXES
 
@@ -94,9 +94,14 @@ class StoreService(BaseService[Store, Selection]):
         """`identity` is the Store's namespace and name. `cluster` is required for a Store with mirrors."""
         super().__init__(identity, directory, clock)
         self._disk = DiskMonitor(directory, self._saving_indexes)
-        self._minimum = MinimumReplicas(self._clock)
-        volume = Volume(directory, self.resource, self._clock, self._disk)
-        self._pod = Pod(cluster, volume, self._clock) if cluster else None
+        self._minimum = MinimumReplicas(self._clock, self._minimum_changed)
+        self._pod: Pod | None = None
+        relay = None
+        if cluster:
+            relay = Relay(cluster, self._primary_name)
+            volume = Volume(directory, self.resource, self._clock, self._disk)
+            links = ServiceLinks(self._minimum.count, self._wait_for_recorder)
+            self._pod = Pod(cluster, volume, self._clock, links, relay.offer)
         self._refusal: Degradation | None = None
         """Why a Store without mirrors does not serve its data."""
         self._election: asyncio.Task[None] | None = None
@@ -105,7 +110,8 @@ class StoreService(BaseService[Store, Selection]):
         self._backups = BackupServicer(directory, self._backup_source)
         self._serving: ServingStore | None = None
         """Set once this pod has opened the queues."""
-        self._recorder: LossRecorder | None = None
+        self._recorder: LossRecorder
+        self._has_recorder = asyncio.Event()
         self._desired: DesiredState
         self._backend = QueueBackend(directory, self._open)
         self._lifecycle = LifecycleManager(directory, self.resource, self._backend, self._clock, self.data_changed)
@@ -123,10 +129,6 @@ class StoreService(BaseService[Store, Selection]):
         )
         self._calls: OpenCalls | None = None
         """Set once the gRPC server listens."""
-        relay = None
-        if cluster and (pod := self._pod):
-            relay = Relay(cluster, lambda: pod.forwarder.primary)
-            pod.servicer.relay_offer = relay.offer
         self._listeners = Listeners(self._connections, relay)
 
     def listening(self, server: GrpcServerInfo) -> None:
@@ -245,14 +247,24 @@ class StoreService(BaseService[Store, Selection]):
         return violations
 
     def _start_recording_losses(self, hub: QueueHub) -> None:
-        if self._recorder:
+        if self._has_recorder.is_set():
             return
         report_vanished_queues(hub, self._lifecycle.report)
         self._recorder = LossRecorder(hub.storage.damage, self._lifecycle, partial(loss_subject, hub))
-        if self._pod and self._pod.primary:
-            self._pod.primary.record_losses_with(self._recorder)
-        else:
+        self._has_recorder.set()
+        if not (self._pod and self._pod.primary):
             self._tasks.spawn("record of losses", self._recorder.run)
+
+    async def _wait_for_recorder(self) -> LossRecorder:
+        await self._has_recorder.wait()
+        return self._recorder
+
+    def _minimum_changed(self) -> None:
+        if self._serving:
+            self._serving.hub.minimum_changed()
+
+    def _primary_name(self) -> str:
+        return self._pod.forwarder.primary if self._pod else ""
 
     @property
     def _replica(self) -> Pod | None:
@@ -291,6 +303,7 @@ class StoreService(BaseService[Store, Selection]):
             minimum=self._minimum,
             on_blocked=self._servicer.block,
         )
+        hub.minimum_changed()
         self._servicer.block(hub.blocked)
         self._serving = ServingStore(
             self._identity[1], hub, self._lifecycle, self._connections, self._tasks, self._clock
@@ -302,7 +315,6 @@ class StoreService(BaseService[Store, Selection]):
 
     async def _become_primary(self, pod: Pod) -> None:
         primary = await pod.elected()
-        primary.in_sync.on_copies = self._minimum.count
         self._minimum.count(primary.in_sync.copies)
         self._tasks.spawn("replication", partial(_replicate, primary))
         self._backend.followers = primary.followers

@@ -46,7 +46,7 @@ async def mqtt_qos_2(core):
 async def core():
     """A broker that has the two replicas that it requires."""
     harness = BrokerHarness()
-    harness.minimum = MinimumReplicas(harness.clock)
+    harness.minimum = MinimumReplicas(harness.clock, lambda: harness.hub.minimum_changed())
     harness.minimum.require(2)
     harness.minimum.count(2)
     await harness.open(queue("orders"))

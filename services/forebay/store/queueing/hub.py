@@ -116,7 +116,6 @@ class QueueHub:
         self._publishers: dict[HubPublisher, None] = {}
         self._running: list[asyncio.Task[None]] = []
         self._apply_settings(spec)
-        minimum.on_change = self._minimum_changed
 
     @classmethod
     async def open(
@@ -243,7 +242,8 @@ class QueueHub:
             raise UnavailableError(problem, reason="TOO_FEW_REPLICAS", retry_after=1.0)
         return highest
 
-    def _minimum_changed(self) -> None:
+    def minimum_changed(self) -> None:
+        """Block or release the publishers, after a change of the `MinimumReplicas`."""
         self._update_blocked()
         for publisher in [*self._publishers]:
             publisher.wake()

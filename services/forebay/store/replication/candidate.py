@@ -142,17 +142,19 @@ class Candidate:
                 replicas = await self._survey([each.name for each in replicas], epoch)
                 decision = self._decide(replicas, evidence)
                 if decision.problem if forced else name in decision.eligible:
-                    anew = forced or decision.damaged
-                    self.won = await self._record(epoch, Decision() if anew else decision, anew=anew)
+                    new_identity = forced or decision.damaged
+                    self.won = await self._record(
+                        epoch, Decision() if new_identity else decision, new_identity=new_identity
+                    )
             if not self.won:
                 await self._lease.write(self._lease.record._replace(holder=""))
         finally:
             self._mirror.accepting = not self.won
         return self.won
 
-    async def _record(self, epoch: int, decision: Decision, *, anew: bool) -> bool:
+    async def _record(self, epoch: int, decision: Decision, *, new_identity: bool) -> bool:
         name, volume = self._cluster.name, self._mirror.volume
-        if anew:
+        if new_identity:
             if volume.state.damaged and not volume.damage.pending:
                 volume.damage.add(records=1)  # so that the loss is recorded
             # A new identity makes the other replicas set their data aside rather than overwrite it.

@@ -4,15 +4,12 @@ Commits continue, because consumers depend on them. A mirror has every earlier c
 so the held confirms are true once the minimum is reached again.
 """
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 import structlog
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -22,13 +19,14 @@ KIND = "REPLICAS"
 class MinimumReplicas:
     """Raises an alarm while too few replicas are in sync."""
 
-    def __init__(self, clock: Clock) -> None:
+    def __init__(self, clock: Clock, on_change: Callable[[], None] = lambda: None) -> None:
+        """`on_change` is called when `problem` or `ended` has changed."""
         self.problem = ""
         """The alarm's message; empty while there are enough replicas."""
-        self.on_change: Callable[[], None] = lambda: None
         self.ended = False
         """The service is stopping, so held confirms will never be released."""
         self._clock = clock
+        self._on_change = on_change
         self._minimum = 1
         self._in_sync = 0
         """0 until this pod serves clients."""
@@ -43,7 +41,7 @@ class MinimumReplicas:
     def end(self) -> None:
         """End the streams that wait for held confirms."""
         self.ended = True
-        self.on_change()
+        self._on_change()
 
     def count(self, in_sync: int) -> None:
         """Set the number of replicas that hold every commit, including the primary."""
@@ -64,7 +62,7 @@ class MinimumReplicas:
         elif before and not self.problem:
             log.info("alarm cleared", kind=KIND, seconds=round(self._clock.monotonic() - self._raised_at[1], 3))
         if self.problem != before:
-            self.on_change()
+            self._on_change()
 
     @property
     def blocked(self) -> str:

@@ -1,6 +1,6 @@
 """A pod of a Store with mirrors: a mirror until it is elected, then the primary until its process ends."""
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
@@ -18,7 +18,7 @@ from forebay.store.replication.mirror.role import Mirror
 from forebay.store.replication.mirror.servicer import MirrorServicer
 from forebay.store.replication.mirror.volume import Volume, boot_id
 from forebay.store.replication.primary.in_sync import MAX_WINDOW_BYTES
-from forebay.store.replication.primary.role import Primary
+from forebay.store.replication.primary.role import Primary, ServiceLinks
 
 RETRY_SECONDS = 1.0
 WINDOW_FRACTION = 1 / 16
@@ -29,7 +29,9 @@ PROMOTE = "bring the missing pods back, or see what a promotion would lose: kube
 class Pod:
     """Connects the roles of a pod, and reports on them."""
 
-    def __init__(self, cluster: Cluster, volume: Volume, clock: Clock) -> None:
+    def __init__(
+        self, cluster: Cluster, volume: Volume, clock: Clock, service: ServiceLinks, relay_offer: Callable[[], bytes]
+    ) -> None:
         self.name = cluster.name
         self.volume = volume
         self.forwarder = forwarding.Forwarder(cluster.name, cluster.connect)
@@ -37,10 +39,11 @@ class Pod:
         self.primary: Primary | None = None
         self._cluster = cluster
         self._clock = clock
+        self._service = service
         self._candidate = Candidate(cluster, self.mirror)
         self._relaxed = False
         self._window_bytes = MAX_WINDOW_BYTES
-        self.servicer = MirrorServicer(cluster.certified, self.mirror, self._candidate)
+        self.servicer = MirrorServicer(cluster.certified, self.mirror, self._candidate, relay_offer)
 
     async def configure(self, spec: StoreSpec) -> None:
         """Apply the settings that concern replication, before the queues get them."""
@@ -66,7 +69,7 @@ class Pod:
         self.forwarder.set_primary(self._cluster.name)
         await self.volume.discard_incoming()
         await self.volume.replica.checkpoints.stop()
-        self.primary = Primary(self._cluster, self.volume, await self.volume.catalog(), self._clock)
+        self.primary = Primary(self._cluster, self.volume, await self.volume.catalog(), self._clock, self._service)
         await self._configure_primary()
         return self.primary
 

@@ -17,12 +17,12 @@ from forebay.store.replication.mirror.role import Mirror
 class MirrorServicer(MirrorServiceServicer):
     """Checks the caller, and passes calls to the pod's roles."""
 
-    def __init__(self, certified: str, mirror: Mirror, candidate: Candidate) -> None:
+    def __init__(self, certified: str, mirror: Mirror, candidate: Candidate, relay_offer: Callable[[], bytes]) -> None:
         """`certified` is the name in the certificate of every pod; empty without TLS."""
-        self.relay_offer: Callable[[], bytes] = bytes
         self._certified = certified
         self._mirror = mirror
         self._candidate = candidate
+        self._relay_offer = relay_offer
 
     def register(self, server: grpc.aio.Server) -> str:
         """Add the service to a server, and return its full name."""
@@ -50,7 +50,7 @@ class MirrorServicer(MirrorServiceServicer):
             raise UnavailableError("the disk of this pod is stalled")
         if request.fence_epoch and self._mirror.volume.is_open and not self._candidate.won:
             await self._mirror.fence(request.fence_epoch)
-        if (offer := self.relay_offer()) and any(key == RELAY_OFFER for key, _ in context.invocation_metadata() or ()):
+        if (offer := self._relay_offer()) and any(key == RELAY_OFFER for key, _ in context.invocation_metadata() or ()):
             context.set_trailing_metadata(((RELAY_OFFER, offer),))
         replica = self._mirror.status()
         replica.primary = self._candidate.won and self._mirror.available

@@ -45,16 +45,20 @@ Save = Callable[[Position, pb.ReplicaSetRecord], Awaitable[None]]
 class InSyncSet:
     """Broadcasts steps and decides when they are committed. `run` has to be running."""
 
-    def __init__(self, lease: StoreLease, save: Save, damage: DamageLog, clock: Clock) -> None:
-        """`lease` has just been written by this pod. `save` stores a checkpoint on the local replica."""
+    def __init__(
+        self, lease: StoreLease, save: Save, damage: DamageLog, clock: Clock, on_copies: Callable[[int], None]
+    ) -> None:
+        """`lease` has just been written by this pod. `save` stores a checkpoint on the local replica.
+
+        `on_copies` is called with `copies` whenever it may have changed, before any commit can depend on that.
+        """
         self.term = lease.record
         """This primary's name, epoch and cluster."""
         self.links: dict[str, Link] = {}
         self.window_bytes = MAX_WINDOW_BYTES
         """Commits slow down to the pace of a mirror that is catching up once it is this far behind."""
         self.delays = Delays(clock)
-        self.on_copies: Callable[[int], None] = lambda _: None
-        """Called with `copies` whenever it may have changed, before any commit can depend on that."""
+        self._on_copies = on_copies
         self._lease = lease
         self._save = save
         self._damage = damage
@@ -205,7 +209,7 @@ class InSyncSet:
             self._stable, self._floor = step, Position(self.term.epoch, step)
             self._listed = tuple(self._checkpoint.checkpoint.members)
         self._update_lead()
-        self.on_copies(self.copies)
+        self._on_copies(self.copies)
         self._changed.set()
         self._changed = asyncio.Event()
 

@@ -1,6 +1,8 @@
 """A pod's role as the primary: it replicates to the mirrors until it is replaced or hands over."""
 
 import asyncio
+from collections.abc import Awaitable, Callable
+from typing import NamedTuple
 
 from forebay.lifecycle.loss_recorder import LossRecorder
 from forebay.pb.store.v1 import mirror_pb2 as pb
@@ -16,17 +18,26 @@ from forebay.store.replication.primary.followers import Followers
 from forebay.store.replication.primary.in_sync import HEARTBEAT_SECONDS, InSyncSet
 
 
+class ServiceLinks(NamedTuple):
+    """What a primary needs from the service that runs the queues."""
+
+    on_copies: Callable[[int], None]
+    """See `InSyncSet`."""
+    recorder: Callable[[], Awaitable[LossRecorder]]
+    """Returns the record of losses, once the catalog is open."""
+
+
 class Primary:
     """The replication tasks of a pod that has won an election."""
 
-    def __init__(self, cluster: Cluster, volume: Volume, catalog: bytes, clock: Clock) -> None:
-        self.in_sync = InSyncSet(cluster.lease, self._save, volume.damage, clock)
+    def __init__(self, cluster: Cluster, volume: Volume, catalog: bytes, clock: Clock, service: ServiceLinks) -> None:
+        self.in_sync = InSyncSet(cluster.lease, self._save, volume.damage, clock, service.on_copies)
         self.followers = Followers(self.in_sync, volume.replica.storage.persistent, volume.replica.queues, catalog)
         self.connector = Connector(self.followers, volume, cluster.stub, clock)
         self._cluster = cluster
         self._volume = volume
         self._clock = clock
-        self._recorder: asyncio.Future[LossRecorder] = asyncio.get_running_loop().create_future()
+        self._service = service
         self._tasks: list[asyncio.Task[None]] = []
 
     async def run(self) -> None:
@@ -34,10 +45,6 @@ class Primary:
         async with asyncio.TaskGroup() as group:
             works = self.in_sync.run, self.connector.run, self._watch_damage, self._watch_disk
             self._tasks = [group.create_task(work()) for work in works]
-
-    def record_losses_with(self, recorder: LossRecorder) -> None:
-        """Provide the record of losses, once the catalog is open."""
-        self._recorder.set_result(recorder)
 
     async def hand_over(self) -> None:
         """Stop committing and release the Lease. The end of their streams makes the mirrors elect a successor."""
@@ -58,7 +65,7 @@ class Primary:
             await in_sync.until(lambda: in_sync.has_successor or not in_sync.fenced)
             if in_sync.has_successor:
                 break
-            recorder = await asyncio.shield(self._recorder)
+            recorder = await self._service.recorder()
             await recorder.record()
             in_sync.notify()
         await in_sync.hand_over()
