@@ -2,13 +2,12 @@
 
 import asyncio
 import os
-import subprocess
 import sys
 
 import pytest
 
+from compat.released_code import extract
 from forebay.client.conduit import ConduitNodeSettings, Node
-from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 from support.common.lossy_proxy import LossyProxy
 
@@ -32,11 +31,7 @@ asyncio.run(main())
 
 @pytest.fixture
 def released(tmp_path):
-    archive = subprocess.run(["git", "archive", "84a5cdb", "services"], cwd=CHECKOUT, capture_output=True, check=False)
-    if archive.returncode:
-        pytest.skip("the checkout has no git history")
-    subprocess.run(["tar", "-x", "-C", tmp_path], input=archive.stdout, check=True)
-    return str(tmp_path / "services")
+    return str(extract("84a5cdb", tmp_path, "services") / "services")
 
 
 async def test_released_node_echoes_all_samples_over_a_lossy_link_in_two_sessions(released):

@@ -25,11 +25,18 @@ class StorePods:
     A pod that exits after losing its lease is restarted, as on Kubernetes.
     """
 
-    def __init__(self, directory: Path, mirrors: int = 2, lease: float = LEASE_SECONDS, **spec: Any) -> None:
+    def __init__(
+        self,
+        directory: Path,
+        mirrors: int = 2,
+        lease: float = LEASE_SECONDS,
+        server: type[StoreServer] = StoreServer,
+        **spec: Any,
+    ) -> None:
         self._lease = lease
         self.api = FakeLeaseApi()
         self.names = [f"main-{number}" for number in range(mirrors + 1)]
-        self.pods = {name: StoreServer(directory / name, mirrors=mirrors, **spec) for name in self.names}
+        self.pods = {name: server(directory / name, mirrors=mirrors, **spec) for name in self.names}
         self._account = directory / "account"
         self._ports = {name: free_port() for name in self.names}
         self._node: asyncio.Task[None] | None = None
@@ -39,9 +46,9 @@ class StorePods:
         (self._account / "token").write_text(TOKEN)
         (self._account / "namespace").write_text(IDENTITY[0])
         first = self.pods[self.names[0]]
-        for server in self.pods.values():
-            server.uids, server.children = first.uids, first.children
-            server.users, server.exchanges, server.secrets = first.users, first.exchanges, first.secrets
+        for pod in self.pods.values():
+            pod.uids, pod.children = first.uids, first.children
+            pod.users, pod.exchanges, pod.secrets = first.users, first.exchanges, first.secrets
 
     def enable_amqp(self) -> None:
         """Give each pod its own `amqp_port` and `amqp_url`, and add the user guest."""

@@ -1,0 +1,18 @@
+"""The source of a release, for tests that run it."""
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from support.common.environment import CHECKOUT
+
+
+def extract(commit: str, directory: Path, *paths: str) -> Path:
+    """Extract these paths of a commit into a directory, and return that."""
+    archive = subprocess.run(["git", "archive", commit, *paths], cwd=CHECKOUT, capture_output=True, check=False)
+    if archive.returncode:
+        pytest.skip("the checkout has no git history")
+    directory.mkdir(exist_ok=True)
+    subprocess.run(["tar", "-x", "-C", directory], input=archive.stdout, check=True)
+    return directory

@@ -1,0 +1,149 @@
+"""A mirrored Store of 0.4.0 processes is upgraded pod by pod, under traffic."""
+
+import asyncio
+import json
+import os
+import sys
+from contextlib import suppress
+from itertools import count
+
+import pytest
+from grpc.aio import AioRpcError
+
+from compat.released_code import extract
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
+from forebay.runtime.config.document import encode
+from support.common.eventually import eventually
+from support.common.processes import Running
+from support.store.calls import SECONDS, publish, queues, take
+from support.store.pods import StorePods
+from support.store.server import StoreServer
+
+pytestmark = pytest.mark.slow
+
+RELEASE = "913130e8"
+POD = """
+import json, sys
+from functools import partial
+from pathlib import Path
+import forebay
+from forebay.runtime import DrainSettings, GrpcSettings, HostSettings
+from support.common.harness import _serve
+from support.store.server import PodConfig, _create
+
+code, data, health, revision, document, name, ports, api, account, lease = json.loads(sys.argv[1])
+assert forebay.__file__.startswith(code)
+pod = PodConfig(name, ports, api, Path(account), lease)
+settings = HostSettings(
+    grpc=GrpcSettings(pod.address(name)), http=health, drain=DrainSettings(calls=5.0), operator="operator"
+)
+_serve(partial(_create, Path(data), pod), settings, revision, bytes.fromhex(document))
+"""
+HOUR_MS = 3_600_000
+
+
+class UpgradedServer(StoreServer):
+    """Runs the released code in `code`, or this checkout once that is None."""
+
+    code = None
+
+    async def start(self, within=60.0):
+        if self.code is None:
+            return await super().start(within)
+        pod, document = self._pods, self._document()
+        service = self.code, self.data, f"127.0.0.1:{self.health_port}", document.revision, encode(document).hex()
+        arguments = json.dumps([*service, pod.name, pod.ports, pod.api, pod.account, pod.lease], default=str)
+        path = os.pathsep.join(str(self.code / each) for each in ("services", "tests"))
+        self.running = Running([sys.executable, "-c", POD, arguments], self._log, {"PYTHONPATH": path})
+        return await eventually(self._is_ready, within=within)
+
+
+class Traffic:
+    """Publishes small and large messages. Those for `bounded` overflow into `dead`, and those for `later` wait."""
+
+    def __init__(self, pods):
+        self.confirmed = {"orders": set(), "bounded": set(), "later": set()}
+        self.rounds = 0
+        self._pods = pods
+        self._numbers = count()
+
+    async def run(self):
+        while True:
+            with suppress(AioRpcError, KeyError):  # no primary
+                async with self._pods.primary.open_channel() as channel:
+                    await self._publish(channel, "orders")
+                    await self._publish(channel, "bounded")
+                    await self._publish(channel, "later", delay_ms=300)
+                    self.rounds += 1
+            await asyncio.sleep(0.05)
+
+    async def _publish(self, channel, address, **fields):
+        bodies = [(b"%d" % next(self._numbers)).ljust(size) for size in (10, 5000)]
+        outcomes = zip(bodies, await publish(channel, address, bodies, **fields), strict=False)
+        self.confirmed[address].update(body for body, outcome in outcomes if outcome == pb.OUTCOME_CONFIRMED)
+
+    async def goes_on(self):
+        wanted = self.rounds + 3
+        await eventually(lambda: self.rounds >= wanted, within=60)
+
+
+async def restart(pods, server, traffic, code=None):
+    """Replace a pod as a rollout does."""
+    name = server._pods.name
+    await server.stop()
+    await pods.wait_for_failover(name)
+    await pods.wait_out_of_sync(name)
+    await traffic.goes_on()
+    server.code = code
+    await pods.ensure_running(server)
+    await pods.wait_in_sync()
+    await traffic.goes_on()
+
+
+async def test_rolling_upgrade_loses_no_message_dead_letter_or_delayed_message(tmp_path):
+    released = extract(RELEASE, tmp_path / "released", "services", "tests/support")
+    pods = StorePods(tmp_path, mirrors=1, server=UpgradedServer)
+    for server in pods.pods.values():
+        server.code = released
+    for name in ("orders", "later", "dead"):
+        pods.queue(name)
+    pods.queue("bounded", maxLength=3, deadLetter={"address": "dead"})
+    traffic, received = Traffic(pods), {name: [] for name in ("orders", "later", "bounded", "dead")}
+
+    async def has_received_all():
+        async with pods.primary.open_channel() as channel:
+            for name, bodies in received.items():
+                bodies += await take(channel, name, 100)
+        found = received | {"bounded": received["bounded"] + received["dead"]}
+        return all(bodies <= set(found[name]) for name, bodies in traffic.confirmed.items())
+
+    work = None
+    try:
+        await pods.start()
+        await pods.wait_in_sync()
+        first, [second] = pods.primary, pods.mirrors()
+        async with first.open_channel() as channel:
+            assert await publish(channel, "later", [b"in an hour"], delay_ms=HOUR_MS) == [pb.OUTCOME_CONFIRMED]
+        work = asyncio.ensure_future(traffic.run())
+        await traffic.goes_on()
+        await restart(pods, second, traffic)  # The new code is a mirror of the old,
+        await restart(pods, first, traffic, released)  # then its primary,
+        await restart(pods, second, traffic)  # hands over to it,
+        assert pods.primary is first
+        await restart(pods, first, traffic)  # and replaces it.
+        assert not work.done(), work.exception()
+        work.cancel()
+        await eventually(has_received_all, within=60)
+        assert received["dead"]
+        assert len(received["orders"]) == len(set(received["orders"]))
+        async with pods.primary.open_channel() as channel:
+            assert "amq.delayed" in await queues(channel)
+            page = await StoreServiceStub(channel).Browse(pb.BrowseRequest(queue="amq.delayed"), timeout=SECONDS)
+        assert b"in an hour" in [each.message.body for each in page.deliveries]
+        assert not await pods.primary.degradations()
+    finally:
+        if work:
+            work.cancel()
+            await asyncio.wait([work])
+        await pods.close()
