@@ -4,6 +4,7 @@ The Store had lost the directory of the queue `gone`, and was killed after confi
 """
 
 import os
+import shutil
 import tarfile
 
 import pytest
@@ -34,5 +35,17 @@ async def test_recorded_losses_are_kept_and_a_cut_log_is_added(tmp_path, cut):
         async with server.open_channel() as channel:
             assert await take(channel, "orders") == [b"first", b"second"][: 2 - cut]
         await eventually(has_expected_losses)
+    finally:
+        await server.close()
+
+
+async def test_messages_that_were_set_aside_are_a_loss_without_mirrors(tmp_path):
+    server = StoreServer(tmp_path)
+    server.data.mkdir()
+    shutil.copy(DATA / "catalog-set-aside.json", server.data / "catalog.json")
+    try:
+        await server.start()
+        [loss] = await eventually(server.degradations)
+        assert (loss.reason, loss.message[:28]) == ("MessagesLost", "2 messages could not be read")
     finally:
         await server.close()

@@ -8,6 +8,7 @@ from typing import Any
 from uuid import uuid4
 
 from forebay.lifecycle.losses import Loss
+from forebay.lifecycle.set_aside import SetAside
 from forebay.runtime.errors import FieldViolation
 
 Settings = dict[str, Any]
@@ -105,6 +106,8 @@ class Catalog:
     """Chosen when the service starts without data. Mirrors and restores keep it, so it identifies its backups."""
     losses: tuple[Loss, ...] = ()
     """What the service has lost on its disk since an administrator last cleared this."""
+    set_aside: tuple[SetAside, ...] = ()
+    """The unreadable messages of a Store that wait for a copy from another replica."""
 
     def copy(self) -> "Catalog":
         """Return a catalog that can be changed independently."""

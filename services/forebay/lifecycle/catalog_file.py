@@ -2,13 +2,16 @@
 
 import json
 import re
+from collections.abc import Sequence
 from pathlib import Path
+from typing import TypeVar
 
 from pydantic import TypeAdapter, ValidationError
 
 from forebay.api.batch_cache import BatchCache
 from forebay.lifecycle.catalog import Catalog, CatalogEntry
 from forebay.lifecycle.losses import Loss
+from forebay.lifecycle.set_aside import SetAside
 from forebay.msgstore import RealDisk, replace
 from forebay.msgstore.reserve import Reserve
 from forebay.runtime.config.changes import Identity
@@ -22,6 +25,9 @@ DATA_ID = re.compile(r"[0-9A-Za-z-]{0,64}")
 
 _ENTRIES = TypeAdapter(list[CatalogEntry])
 _LOSSES = TypeAdapter(tuple[Loss, ...])
+_SET_ASIDE = TypeAdapter(tuple[SetAside, ...])
+
+T = TypeVar("T")
 
 
 class CatalogError(SettingsError):
@@ -40,10 +46,16 @@ class CatalogEncoder:
         del header["entries"]  # they must come last
         if not catalog.origin:
             del header["origin"]
-        if header.pop("losses"):
-            header["losses"] = [vars(loss) for loss in catalog.losses]
+        for key in ("losses", "set_aside"):
+            if record := header.pop(key):
+                header[key] = list(map(vars, record))
         empty = json.dumps({**header, "entries": []}).encode()
         return b"%b%b]}\n" % (empty.removesuffix(b"]}"), b", ".join(self._entries.map(catalog.entries.values())))
+
+
+def with_losses(content: bytes, losses: Sequence[Loss]) -> bytes:
+    """Add the record of losses to the catalog of a release that does not know it."""
+    return json.dumps({"losses": list(map(vars, losses)), **json.loads(content)}).encode()
 
 
 def write(directory: Path, content: bytes) -> None:
@@ -63,7 +75,8 @@ def read(directory: Path, service: Identity) -> Catalog:
         if (kind := content["kind"]) != service[0]:
             raise CatalogError(f"{directory} holds {kind} data, not {service[0]} data: use another directory")
         uid, entries = str(content["uid"]), _ENTRIES.validate_python(content["entries"])
-        losses = _read_losses(path, content.get("losses", ()))
+        losses = _read_record(path, content, "losses", _LOSSES)
+        set_aside = _read_record(path, content, "set_aside", _SET_ASIDE)
     except FileNotFoundError:
         return Catalog(*service)
     except ValidationError as error:
@@ -76,14 +89,14 @@ def read(directory: Path, service: Identity) -> Catalog:
     if invalid := [entry.id for entry in entries if not DATA_ID.fullmatch(entry.id)]:
         raise _damaged(path, f"{invalid[0]!r:.80} is not an ID")
     origin = str(content.get("origin", ""))
-    return Catalog(*service, uid, {entry.id: entry for entry in entries}, version, origin, losses)
+    return Catalog(*service, uid, {entry.id: entry for entry in entries}, version, origin, losses, set_aside)
 
 
-def _read_losses(path: Path, losses: object) -> tuple[Loss, ...]:
+def _read_record(path: Path, content: dict[str, object], key: str, adapter: TypeAdapter[T]) -> T:
     try:
-        return _LOSSES.validate_python(losses)
+        return adapter.validate_python(content.get(key, ()))
     except ValidationError as error:
-        raise _damaged(path, f"losses: {error.errors()[0]['msg']}") from error
+        raise _damaged(path, f"{key}: {error.errors()[0]['msg']}") from error
 
 
 def _damaged(path: Path, problem: str) -> CatalogError:

@@ -14,6 +14,7 @@ from forebay.lifecycle import catalog_file
 from forebay.lifecycle.catalog import Catalog, CatalogEntry, ChildResource, DataState, Settings
 from forebay.lifecycle.losses import Loss, merged
 from forebay.lifecycle.report import DetachedData, DetachedDataReport
+from forebay.lifecycle.set_aside import SetAside
 from forebay.msgstore import MessageStoreError
 from forebay.runtime.clock import Clock
 from forebay.runtime.config.changes import Action, Change, Identity
@@ -221,12 +222,23 @@ class LifecycleManager:
             found = filter(None, map(self.report.detached.get, data_ids))
             await self._erase([data for data in found if data.entry.is_undo_copy], "disk-pressure")
 
-    async def record_losses(self, losses: Sequence[Loss], on_saved: Callable[[], None] = lambda: None) -> bool:
-        """Add to the record of losses, and return whether it is durable. If not, a later save calls `on_saved`."""
+    @property
+    def set_aside(self) -> Sequence[SetAside]:
+        """The messages that wait for a copy from another replica."""
+        return self._catalog.set_aside
+
+    async def record_losses(
+        self, losses: Sequence[Loss], on_saved: Callable[[], None] = lambda: None, set_aside: Sequence[SetAside] = ()
+    ) -> bool:
+        """Add to the record of losses, and replace `set_aside`.
+
+        Returns whether that is durable. If not, a later save calls `on_saved`.
+        """
         async with self._lock:
             if not self.active:
                 return False
             self.report.unrecorded += losses
+            self._catalog.set_aside = tuple(set_aside)
             await self._save()
             if self.report.save_error:
                 self._on_saved.append(on_saved)

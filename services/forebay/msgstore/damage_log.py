@@ -1,7 +1,7 @@
 """Collects the damage that is found in a data directory, on any thread, until its owner has dealt with it."""
 
 import asyncio
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from threading import Lock
 from typing import NamedTuple
@@ -30,6 +30,13 @@ class Findings(NamedTuple):
     """The number of reports so far."""
     places: Collection[str] = ()
     """Those that were counted for the first time."""
+    unreadable: Mapping[str, Mapping[int, bytes]] = {}
+    """For each owner, what it has passed to `add_messages`."""
+
+
+def message_place(owner: str, id: bytes) -> str:
+    """Return the place of a message whose body is missing."""
+    return f"{owner}/{id.hex()}"
 
 
 class DamageLog:
@@ -39,6 +46,11 @@ class DamageLog:
         """With a `disk`, pending damage survives the process. Blocks."""
         self.pending = disk is not None and disk.exists(MARKER)
         """Some damage has neither been repaired nor been recorded as a loss."""
+        self.inherited = self.pending
+        """An earlier process has left damage pending, and what it discarded is unknown."""
+        self.new_messages = False
+        """The pending damage includes messages that were not reported before."""
+        self._unreadable: dict[str, dict[int, bytes]] = {}
         self._disk = disk
         self._lock = Lock()
         self._found = {"": Finding(records=1)} if self.pending else {}
@@ -58,6 +70,20 @@ class DamageLog:
         with self._lock:
             self._count_places(places)
             self._report(owner, Finding(messages, records), mark=True)
+
+    def add_messages(self, owner: str, ids: Mapping[int, bytes]) -> None:
+        """Like `add`, for messages by sequence number. An ID is empty if it is unknown.
+
+        A message without its body stays in its queue until it is due, and is not counted once its place is recorded.
+        """
+        with self._lock:
+            if ids:
+                self.new_messages = True
+                self._unreadable.setdefault(owner, {}).update(ids)
+            places = [message_place(owner, id) for id in ids.values() if id]
+            recorded = sum(place in self._recorded for place in places)
+            self._count_places(places)
+            self._report(owner, Finding(messages=len(ids) - recorded), mark=True)
 
     def add_places(self, owner: str, places: Collection[str]) -> None:
         """Report damaged records that stay on disk, if there are any. A place begins with its file, if it has one.
@@ -120,7 +146,8 @@ class DamageLog:
         with self._lock:
             found, self._found = self._found, {}
             places, self._new_places = self._new_places, []
-            return Findings(found, self._reports, places)
+            unreadable, self._unreadable = self._unreadable, {}
+            return Findings(found, self._reports, places, unreadable)
 
     def settle(self, findings: Findings, *, durable: bool) -> None:
         """Note that findings have been recorded. Unless that record is `durable`, the next start reports damage too."""
@@ -129,7 +156,7 @@ class DamageLog:
                 self._save_places([*self._recorded, *filter(self._counted.__contains__, findings.places)])
             if findings.reports < self._reports:
                 return
-            self.pending = False
+            self.pending = self.inherited = self.new_messages = False
             if self._disk and durable:
                 self._marked = False
                 with suppress(OSError):

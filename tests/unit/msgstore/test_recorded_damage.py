@@ -95,3 +95,14 @@ def test_place_is_counted_again_unless_its_record_was_durable(disk):
     restarted = DamageLog(disk)
     restarted.add_places("queue", ["file 1 2"])
     assert restarted.take().by_owner["queue"] == Finding(records=1)
+
+
+def test_message_without_a_body_is_not_counted_again_after_its_loss_was_recorded(disk):
+    def count():
+        damage = DamageLog(disk)
+        damage.add_messages("queue", {7: bytes(16)})
+        findings = damage.take()
+        damage.settle(findings, durable=True)
+        return findings.by_owner["queue"].messages
+
+    assert [count(), count()] == [1, 0]

@@ -1,6 +1,6 @@
 """Reports the damage of one queue index."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 
 from forebay.msgstore.damage_log import DamageLog
 
@@ -18,13 +18,14 @@ class IndexDamage:
         self._directory = directory
         self._counted: set[int] = set()
 
-    def add_messages(self, seqs: Collection[int]) -> None:
+    def add_messages(self, seqs: Collection[int], ids: Sequence[bytes] = ()) -> None:
         """Report unreadable messages. Those that were reported before are damage again, but are counted once."""
         if len(self._counted) > MAX_REMEMBERED:
             self._counted.clear()
-        new = set(seqs) - self._counted
-        self._counted |= new
-        self._log.add(self._directory, messages=len(new))
+        known = dict(zip(seqs, ids, strict=False))
+        new = {seq: known.get(seq, b"") for seq in seqs if seq not in self._counted}
+        self._counted.update(new)
+        self._log.add_messages(self._directory, new)
 
     def add_places(self, places: Collection[str]) -> None:
         """See `DamageLog`."""

@@ -27,7 +27,7 @@ from forebay.msgstore.queue_index.checkpoint_group import CheckpointGroup
 from forebay.msgstore.queue_index.damage import IndexDamage
 from forebay.msgstore.queue_index.entry_batch import EntryBatch, to_batches
 from forebay.msgstore.queue_index.entry_reader import EntryReader
-from forebay.msgstore.queue_index.files import IndexDirectory
+from forebay.msgstore.queue_index.files import IndexDirectory, Kind
 from forebay.msgstore.queue_index.journal import (
     Journal,
     JournalBuffer,
@@ -54,7 +54,7 @@ from forebay.msgstore.queue_index.records import (
     interleave_bodies,
 )
 from forebay.msgstore.queue_index.recovery import IndexRecovery
-from forebay.msgstore.queue_index.segment import JournaledBatch, Segment, SegmentSave, SegmentTable
+from forebay.msgstore.queue_index.segment import JournaledBatch, Segment, SegmentSave, SegmentTable, segment_range
 from forebay.msgstore.queue_index.usage import IndexUsage, Usage
 from forebay.msgstore.queue_index.verifier import SegmentVerifier
 from forebay.msgstore.record import FILE_HEAD_SIZE
@@ -638,10 +638,22 @@ class QueueIndex:
         """Like `read`, but return batches."""
         return self._reader.batches(seqs)
 
-    def report_unreadable(self, seqs: Collection[int]) -> None:
+    def report_unreadable(self, seqs: Collection[int], ids: Sequence[bytes] = ()) -> None:
         """Report messages whose entries or bodies cannot be read. Call it before they are skipped or removed."""
         if self.replicated or not self._closed:  # Otherwise another index may have changed or deleted the files.
-            self._damage.add_messages(seqs)
+            self._damage.add_messages(seqs, ids)
+
+    @property
+    def has_only_segment_damage(self) -> bool:
+        """Whether all entries that recovery may have dropped lie within `flawed_ranges`."""
+        in_segments = sum(not each.torn and each.file.endswith(Kind.SEGMENT.value) for each in self.report.damages)
+        return not self.incomplete and in_segments == self.report.damaged
+
+    def flawed_ranges(self) -> list[range]:
+        """Return the sequence numbers of the segment files in which damage has been found, ascending."""
+        with self._buffer_lock:
+            flawed = {*self._verifier.recovered_flaws, *(each.number for each in self._table.segments() if each.flawed)}
+        return [segment_range(number, self.next_seq) for number in sorted(flawed)]
 
     def report_gap(self, first: int, last: int) -> None:
         """Report that the sections with these numbers are missing from the write-ahead log."""

@@ -519,6 +519,11 @@ class Segment:
             self._totals.count_unsaved(published.popleft(), -1)
 
 
+def segment_range(number: int, next_seq: int) -> range:
+    """Return the sequence numbers of a segment that have been used."""
+    return range(number * ENTRIES, min((number + 1) * ENTRIES, next_seq))
+
+
 def segment_number(seq: int) -> int:
     """Return the number of the segment that contains a sequence number."""
     return seq // ENTRIES

@@ -22,6 +22,8 @@ class SegmentVerifier:
     ) -> None:
         self.waiting = [segment for segment in segments if segment.unverified]
         """`verify_next` begins at the end, because consumers verify the beginning, or make that unnecessary."""
+        self.recovered_flaws = tuple(segment.number for segment in segments if segment.flawed)
+        """The segments in which recovery has found damage. A checkpoint deletes those without a readable entry."""
         self._files = files
         self._report = report
         self._damage = damage

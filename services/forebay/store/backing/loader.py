@@ -43,9 +43,10 @@ class MessageLoader:
 
     def _report_missing(self, runs: Sequence[Run], stored: dict[bytes, bytes | None]) -> None:
         """Report the messages without a body, except those that were removed during the read."""
-        seqs = (seq for run in runs for seq, id in zip(run.seqs, run.ids, strict=True) if stored.get(id, b"") is None)
-        if held := [seq for seq in seqs if self._index.holding(range(seq, seq + 1))]:
-            self._index.report_unreadable(held)
+        entries = (entry for run in runs for entry in zip(run.seqs, run.ids, strict=True))
+        missing = ((seq, id) for seq, id in entries if stored.get(id, b"") is None)
+        if held := {seq: id for seq, id in missing if self._index.holding(range(seq, seq + 1))}:
+            self._index.report_unreadable(held.keys(), list(held.values()))
 
     async def _fetch(self, runs: Sequence[Run]) -> dict[bytes, bytes | None]:
         """Return the contents that are in the message stores, by ID."""

@@ -25,6 +25,11 @@ def uid_of(directory: str) -> str:
     return directory.removeprefix(f"{QUEUES}/").partition("/")[0]
 
 
+def level_of(directory: str) -> int:
+    """Return the priority level of an index directory."""
+    return int(directory.removeprefix(f"{QUEUES}/").partition("/p")[2] or 0)
+
+
 def level_names(disk: Disk, directory: str) -> list[str]:
     """Return the level subdirectories of a queue; empty if it has no priorities."""
     return [name for name in disk.names(directory) if LEVEL.fullmatch(name)]

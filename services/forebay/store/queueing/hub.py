@@ -13,6 +13,7 @@ from google.protobuf.message import DecodeError
 from forebay.api.queue_settings import IMMUTABLE
 from forebay.api.v1alpha1 import StoreSpec
 from forebay.msgstore import MessageStoreError
+from forebay.msgstore.damage_log import message_place
 from forebay.msgstore.queue_index.records import EMBED_BELOW
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
@@ -175,7 +176,7 @@ class QueueHub:
             for process, ids in zip(processes, missing, strict=True):
                 process.missing = len(ids)
                 path = queue_path(process.spec.uid)
-                self._storage.damage.add_places(path, [f"{path}/{id.hex()}" for id in ids])
+                self._storage.damage.add_places(path, [message_place(path, id) for id in ids])
 
     # Publishing
     @property

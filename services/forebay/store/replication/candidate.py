@@ -142,7 +142,7 @@ class Candidate:
                 replicas = await self._survey([each.name for each in replicas], epoch)
                 decision = self._decide(replicas, evidence)
                 if decision.problem if forced else name in decision.eligible:
-                    new_identity = forced or decision.damaged
+                    new_identity = forced or (decision.damaged and self._lacks_unknown_messages(evidence))
                     self.won = await self._record(
                         epoch, Decision() if new_identity else decision, new_identity=new_identity
                     )
@@ -152,16 +152,26 @@ class Candidate:
             self._mirror.accepting = not self.won
         return self.won
 
+    def _lacks_unknown_messages(self, lease: LeaseState) -> bool:
+        """Return whether other replicas may hold messages that this damaged one cannot ask them for."""
+        volume = self._mirror.volume
+        return not volume.damage_is_located or (volume.state.suspect and len(lease.members) != 1)
+
     async def _record(self, epoch: int, decision: Decision, *, new_identity: bool) -> bool:
         name, volume = self._cluster.name, self._mirror.volume
         if new_identity:
             if volume.state.damaged and not volume.damage.pending:
                 volume.damage.add(records=1)  # so that the loss is recorded
+            volume.damage_is_located = not volume.damage.pending
             # A new identity makes the other replicas set their data aside rather than overwrite it.
             fresh = {"position": pb.ReplicaPosition(), "in_sync": pb.ReplicaSetRecord(members=[name])}
             await volume.save(cluster=str(uuid4()), incomplete=False, damaged=False, suspect=False, **fresh)
         elif not volume.state.cluster:
             await volume.save(cluster=str(uuid4()), in_sync=pb.ReplicaSetRecord(members=[name]))
+        if not new_identity:
+            volume.damage_is_located = True
+            if decision.damaged:  # The damage stays pending until its messages are set aside.
+                await volume.save(damaged=False)
         members = (name, *(each for each in decision.eligible if each != name))
         if not await self._lease.write(LeaseState(name, epoch, volume.state.cluster, members, decision.floor)):
             return False

@@ -20,7 +20,7 @@ class Decision(NamedTuple):
     problem: str = ""
     """Reason why none is eligible; empty if there already is a primary."""
     damaged: bool = False
-    """No replica is intact. The eligible one goes on with what it has, and the others must keep their data."""
+    """No replica is intact. The eligible one goes on with what it has."""
 
 
 def decide(lease: LeaseState, replicas: Sequence[pb.ReplicaStatus], pods: Collection[str]) -> Decision:
@@ -71,7 +71,7 @@ def _choose(
         copies = sorted((each for each in cluster if each.name in members), key=lambda each: each.name)
         if copies and all(_is_only_damaged(each, floor) for each in copies) and not _absent(members, answered):
             best = max(copies, key=lambda each: (each.messages, _position(each)))
-            return Decision((best.name,), damaged=True)
+            return Decision((best.name,), floor, damaged=True)
         defects = {each.name: "has an empty or unrelated volume" for each in answered}
         defects |= {each.name: _defect(each, floor) for each in cluster}
         reasons = ", ".join(f"{name} {defects.get(name, 'did not answer')}" for name in members)

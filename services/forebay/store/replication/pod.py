@@ -1,11 +1,15 @@
 """A pod of a Store with mirrors: a mirror until it is elected, then the primary until its process ends."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
 
+import structlog
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
 from forebay.api.v1alpha1 import AccessRule, StoreSpec
 from forebay.api.v1alpha1.store import FsyncMode
+from forebay.lifecycle.report import NAMES_SHOWN
+from forebay.lifecycle.set_aside import SetAside
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.service import Degradation
@@ -17,13 +21,17 @@ from forebay.store.replication.mirror import forwarding
 from forebay.store.replication.mirror.role import Mirror
 from forebay.store.replication.mirror.servicer import MirrorServicer
 from forebay.store.replication.mirror.volume import Volume, boot_id
+from forebay.store.replication.primary.damage_survey import unrepaired
 from forebay.store.replication.primary.in_sync import MAX_WINDOW_BYTES
 from forebay.store.replication.primary.role import Primary, ServiceLinks
+
+log = structlog.stdlib.get_logger(__name__)
 
 RETRY_SECONDS = 1.0
 WINDOW_FRACTION = 1 / 16
 """The part of the memory limit that a primary keeps for a mirror that is behind."""
 PROMOTE = "bring the missing pods back, or see what a promotion would lose: kubectl forebay promote STORE POD"
+GIVE_UP = "bring them back, or give the messages up by deleting those pods and their claims"
 
 
 class Pod:
@@ -69,9 +77,21 @@ class Pod:
         self.forwarder.set_primary(self._cluster.name)
         await self.volume.discard_incoming()
         await self.volume.replica.checkpoints.stop()
-        self.primary = Primary(self._cluster, self.volume, await self.volume.catalog(), self._clock, self._service)
+        set_aside = await finished(self._take_repaired())
+        self.primary = Primary(
+            self._cluster, self.volume, await self.volume.catalog(), set_aside, self._clock, self._service
+        )
         await self._configure_primary()
         return self.primary
+
+    async def _take_repaired(self) -> Sequence[SetAside]:
+        """Return the messages that stay set aside. Those that this replica can read are served like any other."""
+        catalog = await self.volume.read_catalog()
+        waiting = await unrepaired(self.volume.replica, catalog.set_aside)
+        if waiting != catalog.set_aside:
+            log.info("messages that were set aside have been repaired from this replica")
+            await self.volume.write_catalog(replace(catalog, set_aside=waiting))
+        return waiting
 
     async def close(self) -> None:
         """Close the replica, after the queues of a primary have been closed."""
@@ -125,6 +145,10 @@ class Pod:
         if missing := [name for name in self._candidate.peers if name not in primary.in_sync.members]:
             causes = "; ".join(f"{name}: {primary.connector.problems.get(name, 'catching up')}" for name in missing)
             yield Degradation("MirrorsMissing", f"not in sync, and so unable to take over: {causes}")
+        if (waiting := primary.repairs.waiting) and (awaited := primary.awaited()):
+            more = f" and those of {len(waiting) - NAMES_SHOWN} more queues" if len(waiting) > NAMES_SHOWN else ""
+            problem = f"{', '.join(map(str, waiting[:NAMES_SHOWN]))}{more} cannot be read"
+            yield Degradation("RepairPending", f"{problem}, and wait for a copy from {', '.join(awaited)}: {GIVE_UP}")
 
     def _as_mirror(self) -> Iterable[Degradation]:
         if self.mirror.disk_problem:

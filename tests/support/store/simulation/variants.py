@@ -45,7 +45,7 @@ class ManyQueues(Schedule):
 class DamagedReplica(Schedule):
     """The files of one replica decay while it runs, and messages leave by expiry and by overflow as dead letters.
 
-    A damaged message may be lost only if no other replica was in sync, and the record of losses must then say so.
+    A damaged message may be lost only if no other replica has stored it, and the record of losses must then say so.
     """
 
     FAULTS = 5
@@ -70,7 +70,7 @@ class DamagedReplica(Schedule):
 
     def _faults(self):
         others = [self.kill, self.crash_on_disk, self.stop, self.partition, self.pause, self.reset, self.lose_lease]
-        return [*others, *[self.decay] * len(others)]
+        return [*others, *[self.decay] * 4, *[self.decay_alone] * 3]
 
     async def _call(self, process, kind):
         if kind == "unnamed":
@@ -89,6 +89,25 @@ class DamagedReplica(Schedule):
             return False
         return process.spawn(self._decay(process))
 
+    def decay_alone(self, _):
+        """Let the damage be found while the other pods are away, as in a rollout."""
+        primary = self.world.primary
+        if not (primary and self._bodies) or self._node not in (None, primary.node):
+            return False
+        self._node = primary.node
+        for node in self.world.mirrors():
+            node.stop()
+            self.world.later(self.random.uniform(10, 25), node.start)
+        return primary.spawn(self._decay_and_restart(primary))
+
+    async def _decay_and_restart(self, process):
+        await asyncio.sleep(3)
+        await self._decay(process)
+        if process.alive:
+            self.random.choice([process.node.stop, process.node.kill])()
+            self.world.later(2, process.node.start)
+            self.world.later(10, process.node.start)
+
     async def _decay(self, process):
         await process.pod.volume.replica.storage.trimmer.trim()  # The log would restore them.
         for body in self._bodies[-24:]:
@@ -102,18 +121,31 @@ class DamagedReplica(Schedule):
         self._load_task.cancel()
         await asyncio.sleep(self.TTL_SECONDS)
         # Damage that nobody has met would fail the comparison of the replicas.
-        while self._node and not await self._is_intact(self._node):
+        while self._node and not (await self._is_intact(self._node) and self._has_no_repairs()):
             await asyncio.sleep(3)
             await super()._heal()
         await self.world.until(self.world.all_in_sync)
         world = self.world
         self.counts["handovers for damage"] += sum("exits: the primary's data is damaged" in line for line in world.log)
-        if world.primary.service._lifecycle.report.losses:
+        self.counts["repairs"] += sum("set aside have been repaired" in line for line in world.log)
+        if losses := world.primary.service._lifecycle.report.losses:
             self.counts["recorded losses"] += 1
-            world.confirmed = {pair for pair in world.confirmed if pair[1] not in world.corrupted}
+            world.confirmed = {pair for pair in world.confirmed if not self._may_be_lost(*pair, losses)}
             world.network.reset(world.primary)  # Mirrors keep what the primary has skipped, until they catch up again.
             await asyncio.sleep(1)
             await super()._heal()
+
+    def _has_no_repairs(self):
+        return self.world.all_in_sync() and not self.world.primary.pod.primary.repairs.waiting
+
+    def _may_be_lost(self, queue, body, losses):
+        world = self.world
+        if body not in world.corrupted:
+            return False
+        if any(node.process.pod.volume.retained() for node in world.nodes.values()):
+            return True
+        places = {queue, self.TARGET}.intersection(loss.name for loss in losses)
+        return any(world.copies[place, body] <= {self._node.name} for place in places)
 
     async def _is_intact(self, node):
         """Read everything, as a delivery would."""

@@ -5,14 +5,18 @@ import errno
 
 import pytest
 
-from forebay.msgstore import scrubber
+from forebay.lifecycle.losses import DAMAGE, Loss
+from forebay.msgstore import damage_log, scrubber
 from forebay.msgstore.disk import RealFile
 from forebay.msgstore.queue_index import summary
+from forebay.pb.store.v1 import mirror_pb2
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing import hub
 from forebay.store.replication.mirror import volume
 from support.store.hub import REJECT, RecordingConsumer
 from support.store.simulation.loop import PROCESS
+from support.store.simulation.network import API
+from support.store.simulation.node import Node
 from support.store.simulation.world import simulate
 
 COUNT = 12
@@ -174,7 +178,8 @@ def test_mirror_finds_the_damage_that_its_start_has_not_read(monkeypatch):
         damaged = mirror.process.pod.volume.replica
         await world.until(lambda: mirror.process.pod.volume.replica is not damaged)
         await world.check_replicas()
-        assert (world.primary, world.problems()) == (primary, {})
+        await world.until(lambda: not world.problems())
+        assert world.primary is primary
 
     monkeypatch.setattr(summary, "MIN_SUMMARIZED_BYTES", 0)
     simulate(run)
@@ -248,16 +253,153 @@ def test_message_that_no_replica_can_read_is_a_loss_until_it_is_cleared():
     simulate(run)
 
 
-def test_store_goes_on_if_all_replicas_are_damaged_at_the_start_and_the_others_keep_their_data():
+def kill_and_corrupt_all(world):
+    for number, node in enumerate(world.nodes.values()):
+        node.kill()
+        corrupt(node, number)
+
+
+async def settled(world):
+    """Wait until no handover for a repair can follow."""
+    await asyncio.sleep(30)
+    await world.until(lambda: world.all_in_sync() and not world.primary.pod.primary.repairs.waiting)
+    await world.check_replicas()
+
+
+@pytest.mark.parametrize("size", [BODY, ENTRY])
+def test_replicas_that_are_damaged_in_different_records_at_the_start_repair_each_other(size):
+    async def run(world):
+        await fill(world, size)
+        kill_and_corrupt_all(world)
+        await world.start()
+        await settled(world)
+        assert await numbers(world, "source") == list(range(COUNT))
+        assert not any(node.process.pod.volume.retained() for node in world.nodes.values())
+
+    simulate(run)
+
+
+def test_others_retain_their_data_if_all_replicas_have_lost_unknown_messages():
     async def run(world):
         await fill(world, BODY)
-        for number, node in enumerate(world.nodes.values()):
-            node.kill()
-            corrupt(node, number)
+        kill_and_corrupt_all(world)
+        for node in world.nodes.values():
+            (node.directory / "data" / damage_log.MARKER).touch()
         await world.start()
         await asyncio.sleep(10)
         assert len(await numbers(world, "source")) == COUNT - 1
-        assert losses(world) == {"source": 1}
+        assert losses(world)["source"] >= 1
         assert sum(len(node.process.pod.volume.retained()) for node in world.nodes.values()) == 2
 
+    simulate(run)
+
+
+async def damage_while_alone(world, size, read=get, **settings):
+    """Stop the mirrors, let the primary meet a damaged message, and return the mirrors."""
+    await fill(world, size, **settings)
+    primary, mirrors = world.primary, world.mirrors()
+    for node in mirrors:
+        node.stop()
+    await world.until(lambda: len(world.api.members) == 1 and not any(node.process for node in mirrors))
+    corrupt(primary.node)
+    await world.on(primary, read(primary.hub.queue("source")))
+    await world.until(lambda: (primary.name, "RepairPending") in world.problems())
+    return mirrors
+
+
+async def drain(queue):
+    while (await queue.get(COUNT)).deliveries:
+        pass
+
+
+@pytest.mark.parametrize("restart", [False, True])
+@pytest.mark.parametrize("size", [BODY, ENTRY])
+def test_message_waits_for_the_mirror_that_is_away_while_the_others_are_served(size, restart):
+    async def run(world):
+        [mirror] = await damage_while_alone(world, size, drain)
+        assert await world.publish("source")
+        if restart:
+            await asyncio.sleep(1)
+            world.primary.node.kill()
+            world.nodes[world.api.members[0]].start()
+            await world.until(lambda: world.primary)
+            await asyncio.sleep(1)
+        problem = world.problems()[world.primary.name, "RepairPending"]
+        assert f"1 messages of queue 'source' cannot be read, and wait for a copy from {mirror.name}" in problem
+        assert not losses(world)
+        await world.start()
+        await settled(world)
+        assert await numbers(world, "source") == [VICTIM, COUNT]
+        assert not world.problems()
+
+    simulate(run, mirrors=1)
+
+
+def test_dead_letter_waits_for_the_last_mirror_and_a_damaged_one_still_supplies_it():
+    async def run(world):
+        empty, damaged = await damage_while_alone(world, BODY, expire, ttl=f"{TTL_SECONDS}s")
+        empty.wipe()
+        empty.start()
+        await world.until(lambda: empty.name in world.primary.pod.members())
+        assert f"a copy from {damaged.name}:" in world.problems()[world.primary.name, "RepairPending"]
+        (damaged.directory / "data" / damage_log.MARKER).touch()
+        await world.start()
+        await settled(world)
+        assert await numbers(world, "plain") == list(range(COUNT))
+        assert not world.problems()
+
+    simulate(run)
+
+
+@pytest.mark.parametrize("answer", [corrupt, Node.wipe])
+def test_loss_is_recorded_once_the_mirror_has_no_readable_copy_either(answer):
+    async def run(world):
+        [mirror] = await damage_while_alone(world, BODY, drain)
+        answer(mirror)
+        await world.start()
+        await world.until(lambda: world.primary and losses(world))
+        await world.on(world.primary, drain(world.primary.hub.queue("source")))
+        await settled(world)
+        assert losses(world) == {"source": 1}
+        assert [reason for _, reason in world.problems()] == ["MessagesLost"]
+
+    simulate(run, mirrors=1)
+
+
+def test_unconfirmed_message_of_a_former_primary_is_not_taken_for_a_copy():
+    async def run(world):
+        world.queues["source"] = {"bindings": ["source"]}
+        await world.start()
+        former, [successor] = world.primary, world.mirrors()
+        world.network.cut |= {(former.name, successor.name), (former.name, API)}
+        world.publish("source", 1, BODY)
+        await asyncio.sleep(0.5)
+        former.node.kill()
+        await world.until(lambda: world.primary and len(world.api.members) == 1)
+        assert await world.publish("source", 1, BODY)
+        successor.stop()
+        await world.until(lambda: successor.process is None)
+        corrupt(successor, 1)
+        successor.start()
+        await world.until(lambda: world.primary)
+        await world.on(world.primary, drain(world.primary.hub.queue("source")))
+        world.network.cut.clear()
+        await world.start()
+        await settled(world)
+        assert (await numbers(world, "source"), losses(world)) == ([], {"source": 1})
+
+    simulate(run, mirrors=1)
+
+
+def test_primary_that_knows_no_record_of_losses_does_not_clear_that_of_a_mirror(monkeypatch):
+    async def run(world):
+        await world.start()
+        lifecycle, mirror = world.primary.service._lifecycle, world.mirrors()[0].process
+        await world.on(world.primary, lifecycle.record_losses([Loss(DAMAGE, records=1)]))
+        await world.on(world.primary, lifecycle.clear_losses())
+        catalog = await world.on(mirror, mirror.pod.volume.read_catalog())
+        assert [loss.records for loss in catalog.losses] == [1]
+
+    begin = mirror_pb2.FollowBegin
+    monkeypatch.setattr(mirror_pb2, "FollowBegin", lambda records_losses, **fields: begin(**fields))
     simulate(run)

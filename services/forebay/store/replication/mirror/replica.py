@@ -106,6 +106,13 @@ class Replica:
             index.report.torn or not index.report.files for index in self._indexes()
         )
 
+    def can_locate_damage(self) -> bool:
+        """Return whether recovery has found damage only in bodies and segments, whose messages can be asked for."""
+        storage = self.storage
+        if storage.damage.inherited or storage.wal.report.damaged or storage.vanished:
+            return False
+        return all(index.has_only_segment_damage for index in self._indexes())
+
     def inventory(self) -> list[pb.QueueInventory]:
         """Describe what each queue holds."""
         return [

@@ -7,6 +7,7 @@ from math import inf
 
 import structlog
 
+from forebay.lifecycle import catalog_file
 from forebay.msgstore import DiskFullError, MessageStoreError
 from forebay.msgstore.bodies.writer import NO_SPACE
 from forebay.pb.store.v1 import mirror_pb2 as pb
@@ -18,6 +19,7 @@ from forebay.store.replication.mirror.keep_alive import Respond, StepAnswers
 from forebay.store.replication.mirror.replica import Replica
 from forebay.store.replication.mirror.volume import Volume, boot_id
 from forebay.store.replication.primary.connector import STALE_EPOCH
+from forebay.store.replication.salvage import carry_over
 from forebay.store.replication.steps import ReceivedStep
 
 log = structlog.stdlib.get_logger(__name__)
@@ -158,6 +160,7 @@ class Mirror:
             await respond(self._inventory(volume.replica))
             answers = StepAnswers(volume.replica, volume.disk, respond)
             async for step in self._steps(volume.replica, requests, respond):
+                await self._keep_losses(begin, step)
                 await answers.answer(step.last.step, self._apply(begin, step))
 
     async def follow_legacy(self, begin: pb.FollowBegin, requests: Requests, respond: Respond) -> None:
@@ -278,6 +281,11 @@ class Mirror:
                     yield step
                     step.release()
 
+    async def _keep_losses(self, begin: pb.FollowBegin, step: ReceivedStep) -> None:
+        """Keep the catalog of a primary that knows no record of losses from clearing that of this replica."""
+        if step.last.catalog and not begin.records_losses and (losses := (await self.volume.read_catalog()).losses):
+            step.last.catalog = catalog_file.with_losses(step.last.catalog, losses)
+
     async def _apply(self, begin: pb.FollowBegin, step: ReceivedStep) -> None:
         volume, last = self.volume, step.last
         is_checkpoint = last.HasField("checkpoint") and (self._complete or last.complete)
@@ -302,12 +310,16 @@ class Mirror:
         await respond(self._inventory(copy))
         answers = StepAnswers(copy, volume.disk, respond)
         async for step in self._steps(copy, requests, respond):
+            if not retain:
+                await self._keep_losses(begin, step)
             await answers.answer(step.last.step, copy.apply(step, sync=False))
             if step.last.complete:
-                await finished(self._swap(begin, retain=retain))
+                await finished(self._swap(begin, copy, retain=retain))
                 return
 
-    async def _swap(self, begin: pb.FollowBegin, *, retain: bool) -> None:
+    async def _swap(self, begin: pb.FollowBegin, copy: Replica, *, retain: bool) -> None:
+        if not retain:
+            await carry_over(self.volume.replica, copy, (await self.volume.read_catalog(copy)).set_aside)
         await self.volume.verify_incoming()
         state = pb.ReplicaState(cluster=begin.cluster, epoch=begin.epoch, incomplete=True)
         await self.volume.commit_incoming(state, retain=retain)

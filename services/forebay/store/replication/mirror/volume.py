@@ -11,6 +11,7 @@ import structlog
 
 from forebay.api.v1alpha1 import IndexStorage, StoreSpec
 from forebay.lifecycle import catalog_file
+from forebay.lifecycle.catalog import Catalog
 from forebay.msgstore import MessageStoreError, RealDisk
 from forebay.msgstore.bodies.recovery import kept_name, snapshot_name
 from forebay.msgstore.bodies.store import PERSISTENT
@@ -54,6 +55,8 @@ class Volume:
         self.is_open = False
         self.verified = False
         """The replica has caught up with a primary since it was opened."""
+        self.damage_is_located = True
+        """The messages that its damage concerns are known, so that other replicas can be asked for them."""
         self.replica: Replica
         self._service = service
         self._clock = clock
@@ -84,7 +87,7 @@ class Volume:
 
     async def _record_losses(self, *, suspect: bool) -> None:
         state = self.state
-        catalog = await in_thread(lambda: catalog_file.read(self.directory, self._service))
+        catalog = await self.read_catalog()
         lacks_queue = any(
             entry.expected and len(self.replica.queues.get(entry.id, ())) <= entry.immutable.get("maxPriority", 0)
             for entry in catalog.entries.values()
@@ -97,6 +100,7 @@ class Volume:
             log.error("the write-ahead log has lost synced records: check the disk")
             suspect = True
         suspect = suspect or self.replica.was_cut_off()
+        self.damage_is_located = not (state.damaged or lacks_queue) and self.replica.can_locate_damage()
         await self.save(suspect=suspect, damaged=damaged, unsynced_boot="", log_file=0, log_synced_bytes=0)
 
     async def save(self, **changes: Any) -> None:
@@ -150,6 +154,15 @@ class Volume:
         """Return the content of the catalog file, if there is one."""
         path = self.directory / catalog_file.NAME
         return await in_thread(lambda: path.read_bytes() if path.exists() else b"")
+
+    async def read_catalog(self, replica: Replica | None = None) -> Catalog:
+        """Return the catalog of this volume's replica, or of a copy."""
+        directory = replica.directory if replica else self.directory
+        return await in_thread(lambda: catalog_file.read(directory, self._service))
+
+    async def write_catalog(self, catalog: Catalog) -> None:
+        """Replace the catalog, before the queues are opened."""
+        await in_thread(lambda: catalog_file.write(self.directory, catalog_file.CatalogEncoder().encode(catalog)))
 
     # Full copies
     async def incoming(self, cluster: str) -> Replica:

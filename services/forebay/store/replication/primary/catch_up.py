@@ -7,10 +7,12 @@ agree on all lower numbers, and the point where their histories diverge can be f
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from forebay.lifecycle.set_aside import SetAside
 from forebay.msgstore import QueueIndex
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.tasks import in_thread
 from forebay.store.backing.loader import MessageLoader, batch_to_run
+from forebay.store.backing.positions import merged
 from forebay.store.backing.ranges import Ranges, chunks, held_by, intersect, subtract
 from forebay.store.backing.run import Run, Span
 from forebay.store.backing.run_queue import RunQueue
@@ -40,6 +42,9 @@ class _Level:
     unchecked: Ranges = field(default_factory=list)
     """Common numbers that are not yet known to refer to the same messages."""
     same_below: int = 0
+    diverged_at: int = END
+    copies: Ranges = field(default_factory=list)
+    """The messages that the primary has set aside, which the mirror must keep."""
     probed: bool = False
 
     def next_probe(self) -> int:
@@ -56,6 +61,7 @@ class _Level:
             self.probed = True
             settled = range(seq + 1) if ours == theirs else range(seq, END)
             self.same_below = seq + 1 if ours == theirs else self.same_below
+            self.diverged_at = self.diverged_at if ours == theirs else seq
         self.unchecked = subtract(self.unchecked, [settled])
 
 
@@ -69,6 +75,7 @@ class CatchUp:
         self.copied_bytes = 0
         self._followers = followers
         self._restarts = followers.restarts
+        self._waiting = followers.repairs.waiting
         self._theirs = {queue.uid for queue in inventory.queues}
         self._levels = {
             (queue.uid, number): _Level(list(map(range, level.bounds[::2], level.bounds[1::2])), level.marks_digest)
@@ -90,6 +97,14 @@ class CatchUp:
                 level = self._levels[key]
                 level.learn(seq, our_id, their_id)
                 level.unchecked = intersect(level.unchecked, self._held(*key))
+        for each in self._waiting:
+            if found := self._levels.get((each.uid, each.level)):
+                await _find_copies(found, each, ask)
+
+    @property
+    def has_copies(self) -> bool:
+        """Whether the mirror holds messages that the primary has set aside, of queues that still exist."""
+        return any(level.copies and self._index(*key) is not None for key, level in self._levels.items())
 
     def begin(self, link: Link) -> None:
         """Send what must precede the live changes: the removals, the list of queues, and their marks.
@@ -99,6 +114,8 @@ class CatchUp:
         followers = self._followers
         if followers.restarts != self._restarts:
             raise LinkError("a queue was restarted while it was being compared with the mirror's copy")
+        if followers.repairs.waiting and followers.repairs.waiting is not self._waiting:
+            raise LinkError("the primary's data is damaged")
         removed = [changes.removed(uid) for uid in sorted(self._theirs.difference(followers.queues))]
         setup: list[pb.QueueChange] = []
         removals: list[list[pb.QueueChange]] = []
@@ -109,10 +126,11 @@ class CatchUp:
                 level = self._levels.get((uid, number), _Level())
                 sent = intersect(held_by(index), [range(unsent.get((uid, number), END))])
                 keep = intersect(intersect(level.common, [range(level.same_below)]), sent)
+                keep = merged([*keep, *level.copies])
                 self._missing[uid, number] = subtract(sent, keep)
                 if changes.marks_digest(marks := index.marks()) != level.marks_digest:
                     setup.append(changes.all_marks(uid, number, marks))
-                setup += _delivery_counts(uid, number, index, keep)
+                setup += delivery_counts(uid, number, index, keep)
                 removals += (
                     [changes.dropped(uid, Span(number, each.start, len(each))) for each in chunk]
                     for chunk in chunks(subtract(level.held, keep), BATCH_MESSAGES * 8)
@@ -130,7 +148,7 @@ class CatchUp:
         window = self._followers.in_sync.window_bytes * WINDOW_FRACTION
         for (uid, number), missing in self._missing.items():
             for chunk in chunks(missing, BATCH_MESSAGES):
-                for runs in _batches(await self._read(uid, number, chunk)):
+                for runs in batches(await self._read(uid, number, chunk)):
                     await self._send(link, uid, number, runs)
                     await self._until(link, lambda: link.unanswered_bytes <= window)
         sent = link.sent
@@ -144,8 +162,8 @@ class CatchUp:
     async def _read(self, uid: str, number: int, chunk: Ranges) -> list[Run]:
         if (index := self._index(uid, number)) is None:
             return []
-        batches = await in_thread(lambda: [batch for seqs in chunk for batch in index.read_batches(seqs)])
-        return [batch_to_run(batch).at_level(number) for batch in batches if batch.persistent]
+        read = await in_thread(lambda: [batch for seqs in chunk for batch in index.read_batches(seqs)])
+        return [batch_to_run(batch).at_level(number) for batch in read if batch.persistent]
 
     async def _send(self, link: Link, uid: str, number: int, runs: list[Run]) -> None:
         if (index := self._index(uid, number)) is None:
@@ -160,7 +178,7 @@ class CatchUp:
             for each in index.holding(run.seqs)
         ]
         copied = [change for run in held for change in changes.copied(uid, run)]
-        copied += _delivery_counts(uid, number, index, [run.seqs for run in held])
+        copied += delivery_counts(uid, number, index, [run.seqs for run in held])
         size = sum(run.size_bytes for run in held)
         self.copied_bytes += size
         self._followers.catch_up_bytes += size
@@ -174,6 +192,17 @@ class CatchUp:
         return [] if index is None else held_by(index)
 
 
+async def _find_copies(level: _Level, waiting: SetAside, ask: Ask) -> None:
+    """Determine which of the messages that are set aside the mirror holds, rather than others of the same numbers."""
+    held = intersect(intersect(waiting.ranges, level.held), [range(level.diverged_at)])
+    if known := [seq for seq in sorted(waiting.ids) if any(seq in each for each in held)]:
+        probes = [pb.MirrorProbe(uid=waiting.uid, level=waiting.level, seq=seq) for seq in known]
+        theirs = zip(known, (await ask(pb.FollowRequest(probes=probes))).ids, strict=True)
+        others = [range(seq, seq + 1) for seq, id in theirs if id.hex() != waiting.ids[seq]]
+        held, level.common = subtract(held, others), subtract(level.common, others)
+    level.copies = merged([*level.copies, *held])
+
+
 def find_index(queues: Mapping[str, Sequence[QueueIndex]], uid: str, level: int) -> QueueIndex | None:
     """Return the index of a priority level, or None if there is no such queue or level."""
     levels = queues.get(uid, ())
@@ -182,8 +211,8 @@ def find_index(queues: Mapping[str, Sequence[QueueIndex]], uid: str, level: int)
 
 def message_id(index: QueueIndex | None, seq: int) -> bytes:
     """Return the ID of the message with a sequence number, or nothing if there is none. Blocks."""
-    batches = [] if index is None else index.read_batches(range(seq, seq + 1))
-    return batches[0].ids[0] if batches else b""
+    read = [] if index is None else index.read_batches(range(seq, seq + 1))
+    return read[0].ids[0] if read else b""
 
 
 def _unsent(pending: Sequence[pb.QueueChange]) -> dict[tuple[str, int], int]:
@@ -191,13 +220,14 @@ def _unsent(pending: Sequence[pb.QueueChange]) -> dict[tuple[str, int], int]:
     return {(each.uid, each.level): each.published.first for each in reversed(pending) if each.HasField("published")}
 
 
-def _delivery_counts(uid: str, number: int, index: QueueIndex, ranges: Ranges) -> Iterator[pb.QueueChange]:
+def delivery_counts(uid: str, number: int, index: QueueIndex, ranges: Ranges) -> Iterator[pb.QueueChange]:
+    """Yield the changes that copy the delivery counts of these messages."""
     for seqs in ranges:
         for each, times in index.delivery_counts(seqs):
             yield changes.delivery_count(uid, Span(number, each.start, len(each)), times)
 
 
-def _batches(runs: Sequence[Run]) -> Iterator[list[Run]]:
+def batches(runs: Sequence[Run]) -> Iterator[list[Run]]:
     """Split messages into batches of about `BATCH_BYTES`."""
     queue = RunQueue()
     for run in runs:

@@ -68,7 +68,7 @@ class Connector:
         self._connect = connect
         self._clock = clock
         self._relaxed = False
-        self._wanted: Collection[str] = ()
+        self.mirrors: Collection[str] = ()
         self._reconfigured = asyncio.Event()
 
     def configure(self, mirrors: Collection[str], *, relaxed: bool) -> None:
@@ -76,7 +76,7 @@ class Connector:
         if relaxed != self._relaxed:
             for link in self._in_sync.links.values():
                 link.fail("the fsync mode has changed")
-        self._wanted, self._relaxed = mirrors, relaxed
+        self.mirrors, self._relaxed = mirrors, relaxed
         self._reconfigured.set()
 
     async def run(self) -> None:
@@ -85,11 +85,11 @@ class Connector:
         async with asyncio.TaskGroup() as group:
             while True:
                 self._reconfigured.clear()
-                for name in [name for name in tasks if name not in self._wanted]:
+                for name in [name for name in tasks if name not in self.mirrors]:
                     tasks[name].cancel()
                     await asyncio.wait([tasks.pop(name)])
                     self._in_sync.disconnected(name, may_rejoin=False)
-                for name in self._wanted:
+                for name in self.mirrors:
                     tasks[name] = tasks.get(name) or group.create_task(self._keep(name), name=f"mirror {name}")
                 await self._reconfigured.wait()
 
@@ -132,7 +132,12 @@ class Connector:
     async def _handshake(self, call: ReplicateCall) -> CatchUp:
         term, relaxed, ask = self._in_sync.term, self._relaxed, partial(_ask, call)
         begin = pb.FollowBegin(
-            epoch=term.epoch, primary=term.holder, relaxed=relaxed, cluster=term.cluster, queues=self._followers.queues
+            epoch=term.epoch,
+            primary=term.holder,
+            relaxed=relaxed,
+            cluster=term.cluster,
+            queues=self._followers.queues,
+            records_losses=True,
         )
         inventory = await ask(pb.FollowRequest(begin=begin))
         if inventory.sync_seconds * STEP_SYNCS > answer_timeout(self._source.disk):
@@ -140,6 +145,7 @@ class Connector:
             raise LinkError("its disk is too slow")
         if inventory.full_copy:
             await ask(pb.FollowRequest(required_bytes=await self._source.size()))
+        await self._in_sync.until(lambda: not self._source.damage.pending)
         catch_up = CatchUp(self._followers, inventory)
         await catch_up.compare(ask)
         if relaxed != self._relaxed:
@@ -150,12 +156,15 @@ class Connector:
         link = self._in_sync.links[name] = Link(name, call, self._clock, self._source.disk, self._in_sync.notify)
         link.accepts_pieces = catch_up.accepts_pieces
         link.accepts_moves = catch_up.accepts_moves
+        link.has_copies = catch_up.has_copies
         running = asyncio.ensure_future(link.run())
         try:
             catch_up.begin(link)
+            if not (catch_up.full_copy or link.failure):  # A full copy gets them from the old data when it is finished.
+                self._followers.repairs.note_answer(name, has_copies=link.has_copies)
             self.problems.pop(name, None)
             await catch_up.copy(link)
-            await self._until_losses_recorded(link)
+            await self._until_damage_recorded(link)
             if catch_up.full_copy:
                 # The mirror ends the stream to verify the copy. It catches up on the rest over the next connection.
                 self._in_sync.send(link, Step(pb.FollowRequest(complete=True)))
@@ -168,8 +177,8 @@ class Connector:
             link.fail("the stream was closed")
             await asyncio.wait([running])
 
-    async def _until_losses_recorded(self, link: Link) -> None:
-        """Keep a copy that may lack messages from replacing this replica before the record of losses says so."""
+    async def _until_damage_recorded(self, link: Link) -> None:
+        """Keep a copy that may lack messages from replacing this replica before the catalog says which."""
         await self._in_sync.until(lambda: bool(link.failure) or not self._source.damage.pending)
         if link.failure:
             raise LinkError(link.failure)

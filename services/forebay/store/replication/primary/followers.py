@@ -8,15 +8,22 @@ from forebay.store.replication import steps
 from forebay.store.replication.primary import changes
 from forebay.store.replication.primary.in_sync import InSyncSet
 from forebay.store.replication.primary.local_write import LocalWrite
+from forebay.store.replication.primary.repairs import Repairs
 
 
 class Followers:
     """Collects changes and sends them to the mirrors. It also holds what a mirror needs to catch up."""
 
     def __init__(
-        self, in_sync: InSyncSet, bodies: MessageStore, queues: dict[str, list[QueueIndex]], catalog: bytes
+        self,
+        in_sync: InSyncSet,
+        bodies: MessageStore,
+        queues: dict[str, list[QueueIndex]],
+        catalog: bytes,
+        repairs: Repairs,
     ) -> None:
         self.in_sync = in_sync
+        self.repairs = repairs
         self.queues = queues
         """The index of each priority level of every durable queue. That of a detached queue is closed, but readable."""
         self.catalog = catalog
@@ -62,7 +69,8 @@ class Followers:
         """Send the changes of a commit, with the bodies that it writes."""
         self._writing = list(puts)
         if self.pending or puts:
-            self.in_sync.broadcast(steps.Step(contents=self._writing, changes=self.pending))
+            sent = list(self.repairs.without_removals(self.pending)) if self.repairs.waiting else self.pending
+            self.in_sync.broadcast(steps.Step(contents=self._writing, changes=sent))
             self.pending.clear()
         self.local_write = LocalWrite(self.in_sync.position.step)
 

@@ -9,6 +9,7 @@ Two invariants make a failover safe without relying on clocks:
 
 A third keeps damage from spreading: from the moment that the primary has found any, no member is sent a change, nothing
 is committed and nothing is delivered. Whatever the primary does with the unreadable messages stays on its own volume.
+Without members it goes on, but sends other mirrors nothing until those messages are set aside; see `Repairs`.
 """
 
 import asyncio
@@ -110,7 +111,7 @@ class InSyncSet:
 
     @property
     def fenced(self) -> bool:
-        """Whether this replica is damaged while a member may be intact. Without members, the damage is a loss."""
+        """Whether this replica is damaged while a member may be intact. Without members, it has to go on."""
         return self._damage.pending and (bool(self._awaited) or self._handed_over)
 
     @property
@@ -151,7 +152,7 @@ class InSyncSet:
 
         A member that misses one is either elected or removed, which ends its link. The others start again.
         """
-        if not self.fenced:
+        if not (self.fenced or self._damage.new_messages):
             return links
         for link in links:
             if not link.complete_at:
@@ -332,14 +333,15 @@ class InSyncSet:
             self._listed = tuple(name for name in self._listed if name not in names)
             self._change_membership()
 
-    async def hand_over(self) -> None:
-        """Stop committing, and release the Lease so that a mirror is elected at once."""
+    async def hand_over(self, successor: str = "") -> None:
+        """Stop committing, and release the Lease so that a mirror is elected at once: `successor`, if given."""
         self._handed_over = True
         async with self._writing:
             try:
                 found = await self._lease.read()
                 if (found.holder, found.epoch) == (self.term.holder, self.term.epoch):
-                    await self._lease.write(found._replace(holder=""))
+                    members = (found.holder, successor) if successor in found.members else found.members
+                    await self._lease.write(found._replace(holder="", members=members))
             except LeaseError as error:
                 log.warning("the Lease could not be released, and will expire", problem=str(error))
 

@@ -54,6 +54,8 @@ class Link:
         self.name = name
         self.accepts_pieces = False
         self.accepts_moves = False
+        self.has_copies = False
+        """The mirror holds messages that the primary has set aside."""
         self.failure = ""
         self.stalled = False
         """It failed because the mirror stopped answering."""

@@ -1,10 +1,14 @@
 """A pod's role as the primary: it replicates to the mirrors until it is replaced or hands over."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
-from typing import NamedTuple
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import replace
+from typing import NamedTuple, NoReturn
 
-from forebay.lifecycle.loss_recorder import LossRecorder
+import structlog
+
+from forebay.lifecycle.loss_recorder import LossRecorder, to_losses
+from forebay.lifecycle.set_aside import SetAside
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.store.errors import DeposedError
@@ -14,8 +18,12 @@ from forebay.store.replication.election import has_faster_successor
 from forebay.store.replication.lease import Position
 from forebay.store.replication.mirror.volume import Volume
 from forebay.store.replication.primary.connector import Connector
+from forebay.store.replication.primary.damage_survey import DamageSurvey
 from forebay.store.replication.primary.followers import Followers
 from forebay.store.replication.primary.in_sync import HEARTBEAT_SECONDS, InSyncSet
+from forebay.store.replication.primary.repairs import Repairs
+
+log = structlog.stdlib.get_logger(__name__)
 
 
 class ServiceLinks(NamedTuple):
@@ -30,20 +38,32 @@ class ServiceLinks(NamedTuple):
 class Primary:
     """The replication tasks of a pod that has won an election."""
 
-    def __init__(self, cluster: Cluster, volume: Volume, catalog: bytes, clock: Clock, service: ServiceLinks) -> None:
+    def __init__(
+        self,
+        cluster: Cluster,
+        volume: Volume,
+        catalog: bytes,
+        set_aside: Sequence[SetAside],
+        clock: Clock,
+        service: ServiceLinks,
+    ) -> None:
         self.in_sync = InSyncSet(cluster.lease, self._save, volume.damage, clock, service.on_copies)
-        self.followers = Followers(self.in_sync, volume.replica.storage.persistent, volume.replica.queues, catalog)
+        self.repairs = Repairs(set_aside)
+        self.followers = Followers(
+            self.in_sync, volume.replica.storage.persistent, volume.replica.queues, catalog, self.repairs
+        )
         self.connector = Connector(self.followers, volume, cluster.stub, clock)
         self._cluster = cluster
         self._volume = volume
         self._clock = clock
         self._service = service
+        self._survey = DamageSurvey(volume.replica)
         self._tasks: list[asyncio.Task[None]] = []
 
     async def run(self) -> None:
         """Return after `hand_over`. Raises `DeposedError`, in a group."""
         async with asyncio.TaskGroup() as group:
-            works = self.in_sync.run, self.connector.run, self._watch_damage, self._watch_disk
+            works = self.in_sync.run, self.connector.run, self._watch_damage, self._watch_repairs, self._watch_disk
             self._tasks = [group.create_task(work()) for work in works]
 
     async def hand_over(self) -> None:
@@ -58,17 +78,49 @@ class Primary:
         await asyncio.shield(self._volume.save(position=position.message(), in_sync=record, suspect=False))
 
     async def _watch_damage(self) -> None:
-        """Hand over if a mirror can repair damage, and otherwise record it as a loss. `fenced` covers the delay."""
+        """Hand over if a mirror can repair damage, and otherwise set its messages aside. `fenced` covers the delay."""
         in_sync = self.in_sync
         while True:
             await self._volume.damage.wait()
             await in_sync.until(lambda: in_sync.has_successor or not in_sync.fenced)
             if in_sync.has_successor:
                 break
-            recorder = await self._service.recorder()
-            await recorder.record()
+            await self._set_aside(await self._service.recorder())
             in_sync.notify()
-        await in_sync.hand_over()
+        await self._hand_over_for_repair()
+
+    async def _set_aside(self, recorder: LossRecorder) -> None:
+        await self._survey.read_flawed_files()
+        findings = self._volume.damage.take()
+        if found := self._survey.set_aside(findings, recorder.subject):
+            log.error("unreadable messages are set aside until a mirror repairs them", found=list(map(str, found)))
+            self.repairs.add(found)
+            for link in self.in_sync.links.values():
+                link.fail("the primary's data is damaged")
+        # No replica can be asked for unknown messages. The others have retained their data instead.
+        unknown = [] if self._volume.damage_is_located else to_losses(findings, recorder.subject)
+        self._volume.damage_is_located = True
+        losses = [replace(loss, messages=0) for loss in unknown if loss.records]
+        await recorder.save(findings, losses, self.repairs.waiting)
+
+    async def _watch_repairs(self) -> None:
+        """Hand over to a mirror that holds messages which are set aside. They are lost once no mirror does."""
+        recorder = await self._service.recorder()
+        while True:
+            await self.in_sync.until(lambda: bool(self.repairs.waiting and (self._repairer() or not self.awaited())))
+            if successor := self._repairer():
+                await self._hand_over_for_repair(successor)
+            await recorder.give_up(self.repairs.give_up())
+
+    def awaited(self) -> list[str]:
+        """Return the mirrors that may hold messages which are set aside."""
+        return self.repairs.awaited(self.connector.mirrors)
+
+    def _repairer(self) -> str:
+        return next((name for name in self.in_sync.members[1:] if self.in_sync.links[name].has_copies), "")
+
+    async def _hand_over_for_repair(self, successor: str = "") -> NoReturn:
+        await self.in_sync.hand_over(successor)
         await self._volume.save(damaged=True)
         raise DeposedError("the primary's data is damaged, so a mirror takes over and repairs it")
 
