@@ -21,6 +21,7 @@ from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult
 from forebay.runtime.config.servicer import ConfigServicer
 from forebay.runtime.errors import DrainTimeoutError
+from forebay.runtime.grpc.accepts import count_arrived
 from forebay.runtime.grpc.connections import (
     CONNECTION_BYTES,
     TLS_CONNECTION_BYTES,
@@ -31,6 +32,7 @@ from forebay.runtime.grpc.health import Health
 from forebay.runtime.grpc.interceptor import CallGuard, Interceptor
 from forebay.runtime.grpc.metrics import RpcMetrics
 from forebay.runtime.grpc.open_calls import OpenCalls
+from forebay.runtime.grpc.overload import Overload
 from forebay.runtime.grpc.refusals import Refusals
 from forebay.runtime.grpc.server import GrpcSettings, bind, make_server
 from forebay.runtime.grpc.socket_context import GrpcServerInfo, SocketService
@@ -117,6 +119,7 @@ class Host:
         self.state.runtime_degradations = lambda: [*self._refusals.degradations(), *self._monitor.degradations()]
         route = service.route if isinstance(service, ResourceService) else None
         self._server = make_server(self.settings.grpc, [Interceptor(guard, route)], fixed_window=service.fixed_window)
+        guard.overload = Overload(self.settings.grpc.pending_calls, partial(count_arrived, self._server))
 
     async def _apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
         # The rules apply from the start of a change, which may take long or fail.

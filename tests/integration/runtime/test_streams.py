@@ -2,6 +2,7 @@
 
 import asyncio
 import threading
+from contextlib import ExitStack
 
 import grpc
 import pytest
@@ -130,6 +131,28 @@ async def test_calls_that_wait_for_a_busy_service_are_limited_by_its_memory(serv
             codes = [call.code() for call in calls if call.done()]
     assert set(codes) == {grpc.StatusCode.CANCELLED}
     assert len(codes) <= 100
+
+
+async def test_flood_over_several_connections_is_refused_and_reported(service):
+    settings = GrpcSettings(memory_limit=65 << 20, limits_each_connection=True)
+    ended = threading.Event()
+    async with hosted(service, HostSettings(grpc=settings)) as running, connected(running) as client:
+        with ExitStack() as stack:
+            calls = []
+            # The synchronous clients block the service's event loop, so that it accepts no call.
+            for _ in range(2):
+                channel = grpc.insecure_channel(
+                    f"127.0.0.1:{running.grpc_port}", [("grpc.use_local_subchannel_pool", 1)]
+                )
+                method = stack.enter_context(channel).unary_unary(f"/{NAME}/Unary")
+                calls += [method.future(b"hello") for _ in range(settings.pending_calls)]
+            for call in calls:
+                call.add_done_callback(lambda _: ended.set())
+            assert ended.wait(30)
+            details = await asyncio.to_thread(lambda: {call.code(): call.details() for call in calls})
+        assert "calls wait for the service" in details[grpc.StatusCode.RESOURCE_EXHAUSTED]
+        assert "CallLimit" in {each.reason for each in running.state.runtime_degradations()}
+        await client.call(b"afterwards")
 
 
 async def test_unary_call_limit_does_not_apply_to_health_checks(service):

@@ -6,6 +6,7 @@ is unknown and cannot be refused.
 """
 
 import asyncio
+import json
 from collections import Counter
 from collections.abc import Coroutine, Sequence
 from contextlib import suppress
@@ -33,12 +34,18 @@ def create_server(
     return server
 
 
+def count_arrived(server: grpc.aio.Server) -> int:
+    """Return the number of calls that have reached gRPC, accepted or not; 0 if this release does not tell."""
+    accepting: object = server
+    return accepting.count_arrived() if isinstance(accepting, AcceptingServer) else 0
+
+
 def _find_binding(server: grpc.aio.Server) -> Any:
     """Return grpcio's compiled module if it has what `AcceptingServer` uses, or else None."""
     if ".".join(grpc.__version__.split(".")[:2]) not in SUPPORTED_RELEASES:
         return None
     binding = getattr(getattr(grpc, "_cython", None), "cygrpc", None)
-    names = "_MethodResolver", "_RequestCallError", "_handle_rpc", "_schedule_rpc_coro"
+    names = "_MethodResolver", "_RequestCallError", "_handle_rpc", "_schedule_rpc_coro", "channelz_get_servers"
     can_accept = hasattr(getattr(server, "_server", None), "_request_registered_call")
     return binding if can_accept and all(hasattr(binding, name) for name in names) else None
 
@@ -50,6 +57,7 @@ class AcceptingServer:
     def __init__(self, server: Any, binding: Any, interceptors: Sequence[grpc.aio.ServerInterceptor]) -> None:
         self._server = server
         self._binding = binding
+        self._id = _newest_server_id(binding)
         self._interceptors = tuple(interceptors)
         self._handlers: dict[str, Any] = {}
         self._resolver: Any = None
@@ -65,6 +73,11 @@ class AcceptingServer:
         """See `grpc.aio.Server`."""
         self._server.add_registered_method_handlers(service, handlers)
         self._handlers |= {f"/{service}/{name}": handler for name, handler in handlers.items()}
+
+    def count_arrived(self) -> int:
+        """See the function of this name."""
+        servers = _describe_servers(self._binding, self._id)
+        return int(servers[0]["data"].get("callsStarted", 0)) if servers else 0
 
     async def start(self) -> None:
         """See `grpc.aio.Server`."""
@@ -95,6 +108,18 @@ class AcceptingServer:
         loop = asyncio.get_running_loop()
         call = self._binding._handle_rpc(method, self._resolver, self._interceptors, state, loop, False)
         _spawn(self._calls, self._binding._schedule_rpc_coro(call, state, loop, method))
+
+
+def _describe_servers(binding: Any, first_id: int) -> list[Any]:
+    """Return a page of gRPC's statistics of this process's servers, in the order of their creation."""
+    return list(json.loads(binding.channelz_get_servers(first_id)).get("server", ()))
+
+
+def _newest_server_id(binding: Any) -> int:
+    newest = 0
+    while servers := _describe_servers(binding, newest + 1):
+        newest = int(servers[-1]["ref"]["serverId"])
+    return newest
 
 
 def _spawn(tasks: set[asyncio.Task[None]], work: Coroutine[Any, Any, None]) -> None:

@@ -26,7 +26,8 @@ from forebay.runtime.errors import (
 )
 from forebay.runtime.grpc.handlers import Context, Handler, wrap_handler
 from forebay.runtime.grpc.metrics import RpcMetrics
-from forebay.runtime.grpc.open_calls import OpenCall, OpenCalls
+from forebay.runtime.grpc.open_calls import CallKind, OpenCall, OpenCalls
+from forebay.runtime.grpc.overload import Overload
 from forebay.runtime.grpc.refusals import Refusals
 from forebay.runtime.grpc.status import DETAILS_KEY, to_status
 from forebay.runtime.monitoring.tracing import Tracing
@@ -90,6 +91,12 @@ class CallGuard:
     certificates: CertificateChecker
     refusals: Refusals
     logins: Logins = field(default_factory=Logins)
+    overload: Overload | None = None
+
+    def count_accepted(self) -> None:
+        """Count a call of any method, and report an overload."""
+        if self.overload and (problem := self.overload.count_accepted()):
+            self.refusals.record("TOO_MANY_CALLS", problem, "")
 
     @asynccontextmanager
     async def around(self, method: str, streaming: bool, context: Context) -> AsyncIterator[OpenCall]:
@@ -137,11 +144,19 @@ class CallGuard:
             with ExitStack() as counted:
                 self.authorize(call)
                 counted.enter_context(self.logins.enter(call, streaming=streaming))
+                self._check_overload(call, streaming)
                 counted.enter_context(self.calls.admit(call, streaming=streaming))
                 return counted.pop_all()
         except ServiceError as error:
             self.refusals.record(error.reason, error.message, call.origin)
             raise
+
+    def _check_overload(self, call: OpenCall, streaming: bool) -> None:
+        """Streams are spared: their number has a limit, and all may have to reconnect at once."""
+        if self.overload:
+            self.overload.count_tenant(call.tenant)
+            if self.calls.kind_of(call, streaming=streaming) is CallKind.UNARY:
+                self.overload.check(call.tenant)
 
     @asynccontextmanager
     async def _interruptible(self, call: OpenCall) -> AsyncIterator[None]:
@@ -306,6 +321,7 @@ class Interceptor(grpc.aio.ServerInterceptor):
         handler_call_details: grpc.HandlerCallDetails,
     ) -> "Handler | None":
         """Return the guarded handler, or None for an unknown method, which gRPC rejects itself."""
+        self._guard.count_accepted()
         handler = await continuation(handler_call_details)
         if handler is None:
             return None

@@ -139,7 +139,7 @@ class OpenCalls:
     @contextmanager
     def admit(self, call: OpenCall, *, streaming: bool) -> Iterator[None]:
         """Count a call against its limit for the duration of the block. Raises `ResourceExhaustedError` above it."""
-        kind = self._kind(call, streaming)
+        kind = self.kind_of(call, streaming=streaming)
         self._check(kind, call)
         self._count(kind, call, 1)
         try:
@@ -147,7 +147,8 @@ class OpenCalls:
         finally:
             self._count(kind, call, -1)
 
-    def _kind(self, call: OpenCall, streaming: bool) -> CallKind:
+    def kind_of(self, call: OpenCall, *, streaming: bool) -> CallKind:
+        """Return the limit against which a call counts."""
         service = call.method.partition("/")[0]
         if streaming and service in (HEALTH, REFLECTION):
             return CallKind.WATCH
