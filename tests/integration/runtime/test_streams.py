@@ -135,7 +135,7 @@ async def test_calls_that_wait_for_a_busy_service_are_limited_by_its_memory(serv
 
 async def test_flood_over_several_connections_is_refused_and_reported(service):
     settings = GrpcSettings(memory_limit=65 << 20, limits_each_connection=True)
-    ended = threading.Event()
+    ended = threading.Semaphore(0)
     async with hosted(service, HostSettings(grpc=settings)) as running, connected(running) as client:
         with ExitStack() as stack:
             calls = []
@@ -147,8 +147,8 @@ async def test_flood_over_several_connections_is_refused_and_reported(service):
                 method = stack.enter_context(channel).unary_unary(f"/{NAME}/Unary")
                 calls += [method.future(b"hello") for _ in range(settings.pending_calls)]
             for call in calls:
-                call.add_done_callback(lambda _: ended.set())
-            assert ended.wait(30)
+                call.add_done_callback(lambda _: ended.release())
+            assert all(ended.acquire(timeout=30) for _ in range(settings.pending_calls // 2))
             details = await asyncio.to_thread(lambda: {call.code(): call.details() for call in calls})
         assert "calls wait for the service" in details[grpc.StatusCode.RESOURCE_EXHAUSTED]
         assert "CallLimit" in {each.reason for each in running.state.runtime_degradations()}
