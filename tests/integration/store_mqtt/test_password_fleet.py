@@ -33,7 +33,8 @@ async def test_change_of_a_device_disconnects_only_that_device(server, device):
     server.secrets["second"] = {"passwords": password_line("c", "other")}
     server.users["fleet"]["permissions"][0]["mqtt"].append({"usernames": ["d", "new"], "publish": ["plant/#"]})
     await server.applied()
-    assert [each.ended() for each in (removed, changed, promoted)] == [0x98] * 3
+    assert [each.ended() for each in (removed, changed)] == [0x98] * 2
+    assert promoted.publish("plant/x") == 0
     assert [device("b").code, device("c").code, device("c", "other").code] == [0x86, 0x86, 0]
     assert [kept.publish("plant/a"), kept.publish("plant/x"), device("new").publish("plant/x")] == [0, 0x87, 0]
 

@@ -29,13 +29,12 @@ class Authenticator:
         """By address and user: when all failures are forgotten, and the hash of the last wrong password."""
 
     def replace(self, users: Users) -> None:
-        """Use a new configuration, and revoke the users that it has changed or removed."""
+        """Use a new configuration, and revoke the users that it has restricted or removed."""
         for name, user in self.users.by_name.items():
             if users.by_name.get(name) is not user:
                 user.revoke()
-        for user in users.by_name.values():
-            user.limit_to(users.hosts)
-            user.login = users.logins[user.name]
+        for name, user in users.by_name.items():
+            user.update(users.logins[name], users.hosts, users.widened.pop(name, None))
         self.users = users
         self.is_configured = True
 

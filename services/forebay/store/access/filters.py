@@ -59,6 +59,15 @@ class Rules(NamedTuple):
         """Return these filters and those of another rule."""
         return Rules(self.publish + rule.publish, self.subscribe + rule.subscribe, self.deny + rule.deny)
 
+    def includes(self, other: "Rules") -> bool:
+        """Return whether these rules allow at least what the others do, and deny no more."""
+        pairs = (self.publish, other.publish), (self.subscribe, other.subscribe), (other.deny, self.deny)
+        return all(
+            any(covers(each.split("/"), wanted.split("/")) for each in wide)
+            for wide, narrow in pairs
+            for wanted in set(narrow).difference(wide)
+        )
+
 
 class _Entry(NamedTuple):
     levels: Levels

@@ -1,6 +1,8 @@
 """What a StoreUser says about single devices. A change of it concerns only those devices."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from forebay.api.password_file import parse_password_file
 from forebay.api.v1alpha1 import StoreUser
@@ -9,6 +11,24 @@ from forebay.runtime.errors import FieldError, FieldViolation
 from forebay.store.access.filters import Rules
 
 PASSWORDS = "spec.devices.passwordsFrom"
+_NO_RULES: Mapping[str, Rules] = {}
+
+
+class DeviceEntry(NamedTuple):
+    """The password hash of a name, and its MQTT rules by virtual host."""
+
+    password: str | None = None
+    rules: Mapping[str, Rules] = _NO_RULES
+
+    def includes(self, previous: "DeviceEntry") -> bool:
+        """Return whether a client that has logged in under an earlier entry has lost nothing."""
+        return self.password == previous.password and all(
+            self.rules.get(host, Rules()).includes(previous.rules.get(host, Rules()))
+            for host in {*self.rules, *previous.rules}
+        )
+
+
+NO_ENTRY = DeviceEntry()
 
 
 @dataclass
@@ -48,9 +68,9 @@ class Fleet:
             number, problem = file.problems[0]
             raise FieldError(PASSWORDS, f"line {number} of {key} in Secret {secret} is ignored: {problem}")
 
-    def entry(self, device: str) -> object:
-        """Return a value that changes whenever a device has to log in again."""
-        return self.passwords.get(device), self.rules.get(device)
+    def entry(self, device: str) -> DeviceEntry:
+        """Return what applies to one name."""
+        return DeviceEntry(self.passwords.get(device), self.rules.get(device, _NO_RULES))
 
     def give_up(self, device: str, owner: str) -> None:
         """Remove a device whose login belongs to another user."""

@@ -24,6 +24,8 @@ class Principal:
     team = ""
     """The namespace whose grant admits it; empty in the Store's own namespace."""
     restricted = False
+    revision = 0
+    """Counts the changes of its permissions."""
 
     @property
     def default_host(self) -> str:

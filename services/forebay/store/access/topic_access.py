@@ -1,6 +1,7 @@
 """Combines the patterns and the MQTT filters that restrict the routing keys of one client."""
 
 from collections.abc import Mapping
+from functools import cached_property
 
 from forebay.api.queue_settings import TOPIC_EXCHANGE
 from forebay.store.access.filters import TopicFilters, covers, filter_of_binding
@@ -21,10 +22,24 @@ class TopicAccess(Principal):
     topic_name: str
     """What `{username}` stands for in a pattern for `amq.topic`."""
 
-    def __init__(self, patterns: Mapping[tuple[str, Permission], str], filters: Mapping[str, TopicFilters]) -> None:
+    def __init__(self, patterns: Mapping[tuple[str, Permission], str]) -> None:
         self._patterns = patterns
-        self._filters = filters
         self._results: dict[tuple[str, str, str], bool] = {}
+
+    @cached_property
+    def _filters(self) -> Mapping[str, TopicFilters]:
+        """Built on demand, so that a change does not hold up the Store for a whole fleet."""
+        return self._build_filters()
+
+    def _build_filters(self) -> Mapping[str, TopicFilters]:
+        raise NotImplementedError
+
+    def set_topics(self, patterns: Mapping[tuple[str, Permission], str], topic_name: str) -> None:
+        """Use other patterns, and forget the filters and all earlier results."""
+        self._patterns = patterns
+        self.topic_name = topic_name
+        self._results.clear()
+        vars(self).pop("_filters", None)
 
     def may_use_topic(self, permission: Permission, exchange: str, routing_key: str) -> bool:
         """See `Principal`."""

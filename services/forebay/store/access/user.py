@@ -5,14 +5,17 @@ from base64 import b64decode
 from dataclasses import dataclass, field
 from functools import reduce
 from hmac import compare_digest
+from weakref import WeakSet
 
 import re2
 
 from forebay.api.queue_settings import TOPIC_EXCHANGE
+from forebay.api.v1alpha1.storeuser import Permission as HostPermission
 from forebay.api.v1alpha1.storeuser import StoreUserSpec, UserLimits, UserTag
 from forebay.runtime.errors import UnauthenticatedError
 from forebay.store.access.filters import Rules, TopicFilters
 from forebay.store.access.fleet import Fleet
+from forebay.store.access.pattern_inclusion import includes
 from forebay.store.access.patterns import compile_pattern, matches, with_names
 from forebay.store.access.principal import Permission, Principal
 from forebay.store.access.topic_access import TopicAccess
@@ -21,6 +24,7 @@ from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
 SALT_BYTES = 4
 ALGORITHMS = {16: "md5", 32: "sha256", 64: "sha512"}
 """RabbitMQ's hash functions, by the size of their digest."""
+IMPLIED_TAGS = {UserTag.ADMINISTRATOR: (UserTag.MONITORING,)}
 
 
 @dataclass(frozen=True)
@@ -67,7 +71,7 @@ class LoginSettings:
 
 
 class User(TopicAccess):
-    """One version of a StoreUser. A change other than of `login` revokes it, and creates another."""
+    """One version of a StoreUser. A change that takes access away revokes it, and creates another."""
 
     def __init__(
         self,
@@ -102,7 +106,73 @@ class User(TopicAccess):
             for host, granted in self.hosts.items()
             if granted.mqtt
         }
-        super().__init__(self.topics, self.filters_of(name, ""))
+        self.clients = WeakSet[MqttClient]()
+        super().__init__(self.topics)
+
+    def _build_filters(self) -> dict[str, TopicFilters]:
+        return self.filters_of(self.name, "")
+
+    def includes(self, previous: "User") -> bool:
+        """Return whether it has all the access of an earlier version, whose connections can therefore continue."""
+        if (self.authorities, self.team) != (previous.authorities, previous.team):
+            return False
+        new, old = self.spec, previous.spec
+        return (
+            self.login.continues(previous.login)
+            and old.certificate_name in (None, new.certificate_name)
+            and new.loopback_only <= old.loopback_only
+            and self._tags >= previous._tags
+            and self.login.fleet.entry(self.name).includes(previous.login.fleet.entry(self.name))
+            and all(self._includes_host(previous, each) for each in old.permissions)
+        )
+
+    def _includes_host(self, previous: "User", granted: HostPermission) -> bool:
+        host = granted.virtual_host
+        if (present := self.hosts.get(host)) is None:
+            return False
+        if not all(includes(getattr(present, each), getattr(granted, each)) for each in Permission):
+            return False
+        used = [
+            (exchange, permission)
+            for exchange, permission in self.topics
+            if split(exchange)[0] == host and previous.may(permission, exchange)
+        ]
+        if not all(includes(self._topic_pattern(*each), previous._topic_pattern(*each)) for each in used):
+            return False
+        rules, earlier = self._common_rules.get(host), previous._common_rules.get(host)
+        if rules is not None and earlier is not None:
+            return rules.includes(earlier)
+        # MQTT rules give access to the exchange, and restrict it.
+        shared = qualify(host, TOPIC_EXCHANGE)
+        if rules is not None:
+            return not (previous.may(Permission.READ, shared) or previous.may(Permission.WRITE, shared))
+        return earlier is None or (self.may(Permission.READ, shared) and self.may(Permission.WRITE, shared))
+
+    def _topic_pattern(self, exchange: str, permission: Permission) -> str:
+        name = self.topic_name if split(exchange)[1] == TOPIC_EXCHANGE else self.name
+        return self.topics.get((exchange, permission), ".*").replace("{username}", with_names("{username}", name, ""))
+
+    @property
+    def _tags(self) -> set[UserTag]:
+        """Its tags, with those that they imply."""
+        return {implied for each in self.spec.tags for implied in (each, *IMPLIED_TAGS.get(each, ()))}
+
+    def update(self, login: LoginSettings, hosts: set[str], wider: "User | None" = None) -> None:
+        """Apply a configuration that takes no access away, or only that to virtual hosts which no longer exist."""
+        has_changed = wider is not None or login.fleet.rules != self.login.fleet.rules
+        self.login = login
+        if wider:
+            self.spec = wider.spec
+            self.topics = wider.topics
+            self.topic_name = wider.topic_name
+            self._common_rules = wider._common_rules
+        before = self.hosts.keys()
+        # The queues of a removed virtual host remain.
+        self.hosts = {each.virtual_host: each for each in self.spec.permissions if each.virtual_host in hosts}
+        if has_changed or self.hosts.keys() != before:
+            self.revision += 1
+            for each in (self, *self.clients):
+                each.set_topics(self.topics, self.topic_name)
 
     def filters_of(self, name: str, client_id: str) -> dict[str, TopicFilters]:
         """Return the MQTT filters for a login or device name, by exchange."""
@@ -112,6 +182,11 @@ class User(TopicAccess):
             for host, common in self._common_rules.items()
         }
 
+    @property
+    def has_mqtt_rules(self) -> bool:
+        """Whether the topics of its clients can depend on their IDs."""
+        return bool(self._common_rules)
+
     def for_client(self, client_id: str) -> Principal:
         """See `Principal`."""
         return MqttClient(self, "", client_id) if self._common_rules else self
@@ -120,10 +195,6 @@ class User(TopicAccess):
     def default_host(self) -> str:
         """See `Principal`. It is the first one of the permissions, unless those include `/`."""
         return DEFAULT_HOST if DEFAULT_HOST in self.hosts else next(iter(self.hosts), DEFAULT_HOST)
-
-    def limit_to(self, hosts: set[str]) -> None:
-        """Keep only the permissions in these virtual hosts, because the queues of a removed one remain."""
-        self.hosts = {each.virtual_host: each for each in self.spec.permissions if each.virtual_host in hosts}
 
     def check_device(self, device: str) -> None:
         """Raise `UnauthenticatedError` if a device of its fleet is revoked."""
@@ -175,12 +246,17 @@ class MqttClient(TopicAccess):
     """One client of a user, possibly a device of its fleet. It has the user's permissions, with its own names."""
 
     def __init__(self, user: User, device: str, client_id: str = "") -> None:
-        super().__init__(user.topics, user.filters_of(device or user.name, client_id))
+        super().__init__(user.topics)
         self.name = user.name
         self.device = device
         self.team = user.team
         self.topic_name = user.topic_name
         self._user = user
+        self._client_id = client_id
+        user.clients.add(self)
+
+    def _build_filters(self) -> dict[str, TopicFilters]:
+        return self._user.filters_of(self.device or self.name, self._client_id)
 
     @property
     def default_host(self) -> str:
@@ -197,4 +273,4 @@ class MqttClient(TopicAccess):
 
     def for_client(self, client_id: str) -> Principal:
         """See `Principal`."""
-        return MqttClient(self._user, self.device, client_id) if self._filters else self
+        return MqttClient(self._user, self.device, client_id) if self._user.has_mqtt_rules else self

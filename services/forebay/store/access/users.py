@@ -38,6 +38,8 @@ class Users:
     """The users with password files, by the names in those."""
     logins: dict[str, LoginSettings] = field(default_factory=dict)
     """By login name. A user gets its settings when the configuration is applied."""
+    widened: dict[str, User] = field(default_factory=dict)
+    """The versions that only add access. The users in `by_name` take them over when the configuration is applied."""
     configured: set[str] = field(default_factory=set)
     """All login names, also those of invalid users."""
     hosts: set[str] = field(default_factory=lambda: {DEFAULT_HOST})
@@ -52,7 +54,7 @@ class Users:
     def updated(
         self, document: ConfigDocument, store: NamespacedName, check_certificate: Callable[[str], None]
     ) -> "Users":
-        """Return the users of a newer document; unchanged ones are the same objects.
+        """Return the users of a newer document; those that lose no access are the same objects.
 
         `check_certificate` raises `FieldError` for a certificate name that no user may have.
         """
@@ -78,7 +80,8 @@ class Users:
                 if shared := next((key for key in _unique_fields(each) if counts[key] > 1), None):
                     raise FieldError(shared[0], f"another StoreUser has {shared[1]!r} too: change or remove one")
                 login = LoginSettings(users._passwords(each, document), each.spec.limits, Fleet.read(each, document))
-                user = self._user(each, login, _authorities(each, document), serves_mqtt=users.serves_mqtt)
+                version = self._user(each, login, _authorities(each, document), serves_mqtt=users.serves_mqtt)
+                user = self._continued(version)
                 if not user.authorities.isdisjoint(users.by_authority):
                     raise FieldError("spec.devices.caFrom", "another StoreUser has this authority: use one per fleet")
                 if name := each.spec.certificate_name:
@@ -86,6 +89,7 @@ class Users:
                     users.by_certificate[name] = user
                 users.by_name[user.name] = user
                 users.logins[user.name] = login
+                users.widened |= {} if version is user else {user.name: version}
                 users.by_authority |= dict.fromkeys(user.authorities, user)
             except FieldError as error:
                 users.violations[each.metadata.name] = error.violation
@@ -124,6 +128,11 @@ class Users:
             except FieldError as error:  # Deleting the old Secret too early must not lock out the new password.
                 self.violations[user.metadata.name] = error.violation
         return tuple(found)
+
+    def _continued(self, version: User) -> User:
+        """Return the present user if a version takes nothing from it, and otherwise that version."""
+        known = self.by_name.get(version.name)
+        return known if known and (version is known or version.includes(known)) else version
 
     def _has_fleet(self, name: str) -> bool:
         return name in self.by_name and bool(self.by_name[name].authorities)

@@ -32,7 +32,7 @@ class Route:
 class Routes:
     """Shared by all connections, so that idle ones hold nothing.
 
-    Permissions can be cached, because a change to a user ends its connections and creates another principal.
+    Permissions can be cached, because a user that loses one also loses its connections, and is another principal.
     """
 
     def __init__(self, topology: Topology) -> None:

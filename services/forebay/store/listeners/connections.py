@@ -32,6 +32,7 @@ from forebay.runtime.grpc.socket_context import SocketContext
 from forebay.runtime.network.address import Address
 from forebay.runtime.security.peer_certificates import PeerCertificate
 from forebay.store.access.authenticator import Authenticator
+from forebay.store.access.fleet import NO_ENTRY
 from forebay.store.access.principal import Principal
 from forebay.store.access.user import MqttClient, PasswordHash, User
 from forebay.store.budgets.quotas import Quota, Quotas
@@ -103,8 +104,8 @@ class Connection(asyncio.Protocol):
         self._fleet: tuple[bytes, str] | None = None
         """The authority and common name of a device's certificate."""
         self._device = ""
-        self._device_entry: object = None
-        """What the fleet said about the device at its login."""
+        self._device_entry = NO_ENTRY
+        """What the fleet last said about the device."""
         self._certificate: PeerCertificate | None = None
         self._password: PasswordHash | None = None
         """The one that it has logged in with."""
@@ -305,8 +306,10 @@ class Connection(asyncio.Protocol):
             raise UnavailableError(f"its password was removed from the user {self.user.name!r}", reason="USER_CHANGED")
         if self.user and self._device:
             self.user.check_device(self._device)
-            if self.user.login.fleet.entry(self._device) != self._device_entry:
+            entry = self.user.login.fleet.entry(self._device)
+            if not entry.includes(self._device_entry):
                 raise UnavailableError(f"the device {self._device!r} was changed or removed", reason="USER_CHANGED")
+            self._device_entry = entry
         if self.virtual_host and self.virtual_host not in self._owner.authenticator.users.hosts:
             raise UnavailableError(f"the virtual host {self.virtual_host!r} was removed", reason="UNKNOWN_VIRTUAL_HOST")
 

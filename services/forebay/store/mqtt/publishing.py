@@ -95,7 +95,8 @@ class Publishing:
             and body.startswith(envelope.after_id, envelope.place_of_id.stop)
         ):
             envelope = self._read_envelope(head, body)
-            self._envelope = envelope if envelope.size <= MAX_CACHED_BYTES else None
+            # A denial is not kept, because the user may gain the permission.
+            self._envelope = envelope if envelope.size <= MAX_CACHED_BYTES and not envelope.denial else None
         packet_id = int.from_bytes(body[envelope.place_of_id])
         payload = memoryview(body)[envelope.size :]
         if envelope.qos and not packet_id:

@@ -244,10 +244,12 @@ async def test_device_that_leaves_its_password_file_loses_its_permissions(listen
 
 
 @pytest.mark.parametrize(("name", "ended"), [("meter", {"device password"}), ("app", ALL)])
-async def test_new_topic_rule_ends_the_logins_that_it_names(listener, name, ended):
+async def test_topic_rule_ends_the_logins_that_it_names_only_when_it_is_removed(listener, name, ended):
     listener.configure({"permissions": with_rule("nobody")})
     opened = await listener.connect_all()
     listener.configure({"permissions": with_rule(name)})
+    assert not ended_among(opened)
+    listener.configure({"permissions": with_rule("nobody")})
     assert ended_among(opened) == ended
 
 
