@@ -114,8 +114,8 @@ def test_binding_is_suspended_if_its_creator_has_lost_access(channel):
     assert not is_routed(channel, "former.bound")
 
 
-def test_imported_binding_is_suspended_only_while_its_presumed_owner_reads_the_queue(channel):
-    assert not is_routed(channel, "app.imported")
+def test_imported_binding_does_not_depend_on_an_owner_that_was_only_presumed(channel):
+    assert is_routed(channel, "app.imported")
     assert is_routed(channel, "app.abandoned")
 
 

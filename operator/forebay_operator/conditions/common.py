@@ -198,7 +198,7 @@ def apply_state(resource: Body, views: Sequence["PodView"], outdated: Collection
         problem = f"{join_names([pod for pod, _ in refusing])} started with different settings and will be replaced"
         return ConditionState(UNKNOWN, "Restarting", problem)
     warnings = "; ".join(dict.fromkeys(warning for _, result in current for warning in result.warnings))
-    return ConditionState(TRUE, "Applied", f"applied; ignored: {warnings}" if warnings else "applied")
+    return ConditionState(TRUE, "Applied", f"applied; {warnings}" if warnings else "applied")
 
 
 def last_reported_ready(resource: Body) -> ConditionState | None:

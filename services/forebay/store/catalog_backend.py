@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from forebay.api.v1alpha1 import StoreImportSpec
     from forebay.pb.store.v1 import store_pb2 as pb
     from forebay.store.broker.exchanges import ConfiguredExchange
+    from forebay.store.broker.imports import Report
     from forebay.store.policies.matching import Policy
     from forebay.store.replication.primary.followers import Followers
 
@@ -65,7 +66,7 @@ class QueueBackend(LifecycleBackend):
         self._serving: ServingStore | None = None
         self.exchange_violations: dict[str, FieldViolation] = {}
         """By resource name, as of the last `serve`."""
-        self.import_violations: dict[str, FieldViolation] = {}
+        self.import_reports: dict[str, Report] = {}
         self.policies = PolicySet()
         self._policies: dict[str, Policy] = {}
         self._saved_policies: dict[str, Policy] | None = None
@@ -114,7 +115,7 @@ class QueueBackend(LifecycleBackend):
         """Make the declarations of the configuration. They need the catalog, which is locked during `serve`."""
         assert self._serving  # noqa: S101 - `serve` is called first
         await self.prepare()
-        self.import_violations = await self._serving.imports.apply(self._imports)
+        self.import_reports = await self._serving.imports.apply(self._imports)
         self._hub.router.loading = False
 
     async def stored(self) -> Mapping[str, Settings]:

@@ -3,7 +3,7 @@
 import asyncio
 import os
 import sys
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import chain
@@ -39,6 +39,7 @@ from forebay.store.access.grpc_callers import GrpcCallers
 from forebay.store.access.users import Users
 from forebay.store.backing.queue_directory import DATA
 from forebay.store.backing.scratch_disk import SCRATCH
+from forebay.store.broker.imports import Report
 from forebay.store.budgets.memory_shares import STREAM_BYTES, MemoryShares
 from forebay.store.catalog_backend import KIND, QueueBackend, desired_queues
 from forebay.store.configuration import Selection, select
@@ -72,6 +73,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 CONNECTIONS_SHARE = 0.5
 """Fraction of the headroom for idle connections. It is below `CLIENTS_SHARE`, which leaves room for gRPC streams."""
+IMPORT_SECONDS = 2.0
 FLUSH_SECONDS = 5.0
 """Timeout for the last commit before a handover."""
 
@@ -155,6 +157,7 @@ class StoreService(BaseService[Store, Selection]):
         tasks.spawn("disk monitor", self._disk.run)
         tasks.spawn("slowness log", partial(log_degradations, self._slowness))
         tasks.spawn("stall monitor", self._watch_progress)
+        tasks.spawn("import monitor", self._watch_imports)
         await super().start(tasks)
         await self._lifecycle.start(tasks)
         await self._backups.start()
@@ -164,6 +167,13 @@ class StoreService(BaseService[Store, Selection]):
             await self._clock.sleep(SAMPLE_SECONDS)
             if self._serving:
                 self._serving.hub.check_progress()
+
+    async def _watch_imports(self) -> None:
+        """Act on the deletion of an object that differed from its entry. On Kubernetes, nobody would apply again."""
+        while True:
+            await self._clock.sleep(IMPORT_SECONDS)
+            if self._serving and not self._serving.broker.queues.stopping and self._serving.imports.is_outdated:
+                await self.data_changed()
 
     def _select(self, document: ConfigDocument, *, dry_run: bool) -> Selection:
         return select(document, self._identity)
@@ -198,18 +208,39 @@ class StoreService(BaseService[Store, Selection]):
         await self._backend.select(resource, selection)
         violations = await self._apply_queues(resource, desired_queues(selection.document, resource, selection.queues))
         results = with_violations(selection.results, KIND, self._identity[0], violations)
-        results = with_violations(results, "StoreImport", self._identity[0], self._backend.import_violations)
+        suspended = self._serving.broker.binding_owners.problem if self._serving else ""
+        results = self._with_routing_problems(results, self._backend.import_reports, suspended)
         return with_violations(results, "StoreExchange", self._identity[0], self._backend.exchange_violations)
+
+    def _with_routing_problems(
+        self, results: Sequence[ResourceResult], imports: Mapping[str, Report], suspended: str
+    ) -> list[ResourceResult]:
+        """Add the problems of the StoreImports, and the Store's warning about suspended bindings."""
+        reports = {("StoreImport", self._identity[0], name): report for name, report in imports.items()}
+        if suspended:
+            reports[self.resource] = Report([], [suspended])
+        return [
+            each.with_violations(*report.violations)._replace(warnings=(*each.warnings, *report.warnings))
+            if (report := reports.get(each.identity))
+            else each
+            for each in results
+        ]
 
     async def plan(self, document: ConfigDocument) -> Plan:
         """Return the results that `apply` would give, and which queues it would detach or adopt."""
         selection = select(document, self._identity)
-        self._read_users(selection)
+        users = self._read_users(selection)
         store = selection.resource or self._applied
         if store is None or not selection.present:
             return Plan(selection.results)
         conflicts, changes = await self._lifecycle.preview(desired_queues(document, store, selection.queues))
-        return Plan(with_violations(selection.results, KIND, self._identity[0], conflicts), changes)
+        results = with_violations(selection.results, KIND, self._identity[0], conflicts)
+        if self._serving and self._serving.started:
+            imports = await self._serving.imports.preview(selection.imports)
+            owners = self._serving.broker.binding_owners
+            suspended = owners.preview(users.by_name | users.widened, store.spec.grants, users.configured)
+            results = self._with_routing_problems(results, imports, suspended)
+        return Plan(results, changes)
 
     async def _apply_queues(self, store: Store, desired: DesiredState) -> dict[str, FieldViolation]:
         """Apply a configuration to the queues, unless this pod is a mirror. Returns the violations by name."""
@@ -320,7 +351,7 @@ class StoreService(BaseService[Store, Selection]):
         self._backend.followers = primary.followers
         violations = await finished(self._apply_data())
         pod.forwarder.serve_locally()
-        if violations or self._backend.exchange_violations or self._backend.import_violations:
+        if violations or self._backend.exchange_violations or self._backend.import_reports:
             await self.data_changed()
 
     def ready(self) -> bool:

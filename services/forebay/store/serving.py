@@ -14,7 +14,6 @@ from forebay.runtime.tasks import Supervisor
 from forebay.store.access.principal import UNRESTRICTED
 from forebay.store.amqp.connection import AmqpConnection
 from forebay.store.amqp.routes import Routes
-from forebay.store.broker.binding_owners import describe_suspended
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.imports import Imports
 from forebay.store.listeners.client import Client, ClientProtocol
@@ -76,6 +75,7 @@ class ServingStore:
         """Recover what clients have declared and subscribed to."""
         await self.broker.load(self._tasks)
         self.imports.load()
+        self.broker.binding_owners.load(self.imports.has_declared)
         self._disk.load()
         await self.mqtt.load()
         await self._management.open()
@@ -106,8 +106,8 @@ class ServingStore:
     def degradations(self) -> Iterator[Degradation]:
         """Yield the problems of single tenants."""
         yield from (Degradation("VirtualHostFull", problem) for problem in self._disk.full.values())
-        if suspended := self.broker.binding_owners.suspended:
-            yield Degradation("BindingsSuspended", describe_suspended(suspended))
+        if suspended := self.broker.binding_owners.problem:
+            yield Degradation("BindingsSuspended", suspended)
 
     def protocols(self) -> dict[str, Callable[[Client], ClientProtocol]]:
         """Return the protocol of each listener."""

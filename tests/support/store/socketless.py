@@ -104,10 +104,19 @@ class SocketlessStore:
         self.add("StoreUser", name, permissions=list(permissions), **sources, **spec)
 
     async def apply(self, *, valid=True):
+        """Apply the resources, and return their results, that of the Store first."""
+        results = await self.service.apply(self._document())
+        assert any(each.violations for each in results) != valid, results
+        return results
+
+    async def plan(self):
+        """Like `apply`, as a dry run."""
+        return (await self.service.plan(self._document())).results
+
+    def _document(self):
         children = (manifest(*key, spec) for key, spec in self.resources.items())
         manifests = manifest("Store", "main", self.spec), *children
-        results = await self.service.apply(ConfigDocument(next(self._numbers), manifests, dict(self._secrets)))
-        assert any(each.violations for each in results) != valid, results
+        return ConfigDocument(next(self._numbers), manifests, dict(self._secrets))
 
     @asynccontextmanager
     async def running(self, *, valid=True):

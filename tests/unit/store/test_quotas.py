@@ -1,11 +1,15 @@
 """Reserves of virtual hosts, the accounting of delayed messages, and bindings under a grant."""
 
+import json
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.api.v1alpha1.store_grant import Grant
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.access.principal import UNRESTRICTED
+from forebay.store.broker.arguments import binding_of
 from forebay.store.budgets.quotas import Quota, Tenants
 from support.store.broker import FakeUser
 
@@ -39,7 +43,6 @@ def test_reserve_remains_whatever_the_others_take(demands):
 
 ROLES = {
     "all": lambda permission, name: True,
-    "producer": lambda permission, name: permission == "write",
     "worker": lambda permission, name: name == "orders",
 }
 
@@ -48,28 +51,41 @@ def users(roles):
     found = {name: FakeUser() for name in roles}
     for name, user in found.items():
         user.name = name
-        user.may_enter = lambda host: True
         user.may = ROLES[roles[name]]
     return found
 
 
+BINDING = pb.Binding(exchange="amq.fanout", destination="orders")
+
+
 @pytest.mark.parametrize(
-    ("before", "after", "suspended"),
+    ("binders", "suspended"), [("a", True), ("ab", True), ("-", False), ("-a", False), ("a-b", False)]
+)
+async def test_binding_of_an_administrator_never_depends_on_users_that_repeat_it(core, binders, suspended):
+    before = users({"a": "all", "b": "all"})
+    for name in binders:
+        await core.session(before.get(name, UNRESTRICTED)).bind(BINDING)
+    core.broker.binding_owners.review(users({"a": "worker", "b": "worker"}), [])
+    assert bool(core.broker.binding_owners.suspended) == suspended
+
+
+@pytest.mark.parametrize(
+    ("record", "is_imported", "suspended"),
     [
-        ({"a": "all"}, {"a": "worker"}, True),
-        ({"a": "all"}, {"a": "producer"}, False),
-        ({"a": "all", "b": "worker"}, {"a": "worker", "b": "worker"}, False),
-        ({"a": "all", "b": "all"}, {"a": "all", "b": "worker"}, False),
-        ({"a": "all", "b": "all"}, {"b": "worker"}, True),
-        ({"a": "all", "b": "all"}, {"a": "producer", "b": "worker"}, True),
+        ([["a", "", True, False]], False, True),
+        ([["a", "", True, False]], True, False),
+        ([["a", "", False, True]], False, False),
+        ([["b", "", True, True], ["a", "", True, False]], False, False),
+        ([["", "", True, False], ["a", "", True, False]], False, False),
+        ([["a", "", True]], True, True),
     ],
 )
-async def test_imported_binding_stops_only_when_all_its_readers_have_lost_the_source(core, before, after, suspended):
-    owners = core.broker.binding_owners
-    owners.review(users(before), [])
-    await core.session().bind(pb.Binding(exchange="amq.fanout", destination="orders"), owned=False)
-    owners.review(users(after), [])
-    assert bool(owners.suspended) == suspended
+async def test_stored_owner_counts_only_if_it_created_the_binding(core, record, is_imported, suspended):
+    await core.session().bind(BINDING)
+    core.broker.exchanges.set_owners(binding_of(BINDING), json.dumps(record).encode())
+    core.broker.binding_owners.load(lambda _: is_imported)
+    core.broker.binding_owners.review(users({"a": "worker", "b": "worker"}), [])
+    assert bool(core.broker.binding_owners.suspended) == suspended
 
 
 async def test_invalid_user_keeps_a_binding_that_another_has_lost(core):

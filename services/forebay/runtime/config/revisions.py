@@ -18,7 +18,7 @@ class ResourceResult(NamedTuple):
     violations: tuple[FieldViolation, ...] = ()
     """The reasons that the resource was not applied; empty if it was."""
     warnings: tuple[str, ...] = ()
-    """Ignored content, such as fields that this version does not know."""
+    """Problems that did not prevent it, such as fields that this version does not know."""
 
     @property
     def identity(self) -> tuple[str, str, str]:

@@ -19,6 +19,8 @@ from forebay.util.qualified_names import qualify, split
 
 MAX_BRACKETS = 64
 """Bounds the nesting of arguments."""
+REDECLARE = "; declare the same, or delete it"
+"""Ends the error of an inequivalent declaration."""
 MAX_HASHES = 8
 """Bounds the time to match one pattern."""
 DELAYED_TYPE = "x-delayed-message"
@@ -219,5 +221,5 @@ def _check_same(kind: str, name: str, new: dict[str, Any], old: dict[str, Any]) 
     for key, value in new.items():
         if value != old[key]:
             values = f"it has {json.dumps(old[key])}, not {json.dumps(value)}"
-            problem = f"inequivalent arg '{key}' for {describe(kind, name)}: {values}; declare the same, or delete it"
-            raise FailedPreconditionError(problem, reason="INEQUIVALENT")
+            problem = f"inequivalent arg '{key}' for {describe(kind, name)}: {values}"
+            raise FailedPreconditionError(problem + REDECLARE, reason="INEQUIVALENT")

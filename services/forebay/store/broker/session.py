@@ -239,25 +239,23 @@ class Session:
         await self.broker.table.flush()
 
     # Bindings
-    async def bind(self, request: pb.Binding, *, owned: bool = True) -> None:
-        """Create a binding. It is durable if both of its ends are. If `owned`, it depends on this client's access."""
+    async def bind(self, request: pb.Binding) -> None:
+        """Create a binding. It is durable if both of its ends are."""
         binding = self._checked_binding(request)
         exchanges = self.broker.exchanges
         source = exchanges.get(binding.source)
         arguments.check_binding(binding, source)
+        is_new = binding not in exchanges.bindings
         if binding.to_exchange:
             self._check_forwarding(binding.destination)
             durable = exchanges.get(binding.destination).durable
         else:
             queue = self.queue(binding.destination, None)
             durable = not queue.spec.temporary
-            if binding not in exchanges.bindings:
+            if is_new:
                 queue.bindings_changed()
         exchanges.bind(binding, durable=durable and source.durable)
-        if owned:
-            self.broker.binding_owners.add(binding, self.principal)
-        else:
-            self.broker.binding_owners.presume(binding)
+        self.broker.binding_owners.add(binding, self.principal, is_new=is_new)
         if durable and source.durable:
             await self.broker.table.flush()
 

@@ -29,7 +29,7 @@ def test_service_is_ready_once_its_latest_generation_is_applied():
 
 def test_ready_message_lists_fields_that_the_service_ignored():
     verdict = ready(view(result(HUB, warnings=["spec.new is unknown"])))
-    assert (verdict.status, verdict.message) == ("True", "applied; ignored: spec.new is unknown")
+    assert (verdict.status, verdict.message) == ("True", "applied; spec.new is unknown")
 
 
 def test_ready_message_names_and_counts_refused_peers():

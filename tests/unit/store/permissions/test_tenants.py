@@ -129,7 +129,7 @@ async def test_rotation_ends_only_the_logins_of_a_removed_password(store):
             await shop(store)
 
 
-async def test_binding_routes_only_while_its_user_is_allowed_to_create_it(store):
+async def test_binding_routes_only_while_its_user_may_read_the_source(store):
     async def routes():
         return await store.publish(pb.Message(exchange="shop::amq.fanout")) == [CONFIRMED]
 
@@ -156,19 +156,36 @@ async def test_binding_routes_only_while_its_user_is_allowed_to_create_it(store)
 @pytest.mark.parametrize(
     ("binding", "needs"), [(table.TO_QUEUE, table.BIND_QUEUE), (table.TO_EXCHANGE, table.BIND_EXCHANGE)]
 )
-async def test_binding_is_suspended_without_any_one_of_its_permissions(store, binding, needs):
+async def test_binding_is_suspended_only_without_access_to_its_source(store, binding, needs):
     add_user(store, "app", needs)
     async with store.running():
         await table.populate(store)
         await store.call("Bind", "app", binding=binding | table.NEW_KEY)
-        for grants in (*map(all_but, needs), needs):
-            add_user(store, "app", grants)
+        for lost in needs:
+            add_user(store, "app", all_but(lost))
             await store.apply()
-            assert ("BindingsSuspended" in reasons(store)) == (grants != needs)
+            assert ("BindingsSuspended" in reasons(store)) == lost.startswith("read events"), lost
         add_user(store, "app", ())
         store.spec = {"mirrors": -1}
         await store.apply(valid=False)
         assert "BindingsSuspended" in reasons(store)
+
+
+async def test_suspended_binding_is_named_by_a_dry_run_and_by_apply_until_access_returns(store):
+    store.user("app", EVERYTHING)
+    async with store.running():
+        await table.populate(store)
+        await store.call("Bind", "app", binding=table.TO_QUEUE | table.NEW_KEY)
+        store.user("app", {"read": "^jobs$"})
+        planned = await store.plan()
+        assert not reasons(store)
+        [warning] = (await store.apply())[0].warnings
+        assert "from 'events' to 'jobs' with the key 'new' (bound by 'app')" in warning
+        assert planned[0].warnings == (warning,)
+        assert [each.message for each in store.service.degradations()] == [warning]
+        store.user("app", {"read": "^(jobs|events)$"})
+        assert not (await store.plan())[0].warnings
+        assert not (await store.apply())[0].warnings
 
 
 async def test_binding_of_a_team_is_suspended_outside_its_grant(store):
