@@ -36,6 +36,7 @@ JOBS = {
     "preview": "preview",
     "backfill": "backfill",
     "convert-archive": "convert_archive",
+    "gaps": "gaps",
     "replay": "replay",
     "compact-spill": "compact_spill",
     "compact-outcomes": "compact_outcomes",

@@ -79,7 +79,9 @@ async def measure_formats(rows: int) -> dict[tuple[str, str], Run]:
         return {
             (name, form): run
             for form in FORMATS
-            for name, run in (await round_trip(server, rows, directory / form, "--format", form)).items()
+            for name, run in (
+                await round_trip(server, rows, directory / form, f"--format={form}", "--include-replays")
+            ).items()
         }
 
 

@@ -551,6 +551,15 @@ groups:
           runbook: >-
             The messages stay in the queue, up to its limits. `kubectl describe compaction` shows the cause under Ready
             or Degraded, and status.archive has each queue's last error. The driver's log has the details.
+      - alert: ForebayArchiveGaps
+        expr: forebay_operator_archive_gaps > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Messages left {{ $labels.store }}/{{ $labels.queue }} before Compaction {{ $labels.compaction }} archived them."
+          runbook: >-
+            The other messages are being archived. `forebay spark gaps` lists what is missing. Look for a length limit
+            of the queue, a released claim or a restore. The alert lasts until you set spec.archive.clearGapsUntil.
       - alert: ForebayArchiveBodyErrors
         expr: increase(forebay_operator_archive_body_errors_total[1h]) > 0
         labels:

@@ -6,7 +6,7 @@ from datetime import datetime, timedelta
 
 from forebay.api.table_schema import HIGH_MISFIT_PERCENT, misfit_percent
 from forebay.api.v1alpha1 import CompactionSpec
-from forebay.api.v1alpha1.status import ArchiveProgress
+from forebay.api.v1alpha1.status import ArchiveProgress, ArchiveQueueProgress
 from forebay_operator.body import Body
 from forebay_operator.compactions import Run, Schedule, State, Trigger, newest_first
 from forebay_operator.compactions.continuous import REPORT_TIMEOUT, DriverReport, restart_time
@@ -127,8 +127,8 @@ def compaction_degraded(
     if ended and ended.trigger is not Trigger.CONTINUOUS and not ended.state.is_failure:
         counts = ArchiveProgress.of((), dict(ended.figures)).figures
         percent = misfit_percent(counts.get("rows", 0), counts.get("bodyErrors", 0))
-        if misfits := _misfits({ended.name: percent}, counts):
-            return misfits
+        if incomplete := _gaps(counts) or _misfits({ended.name: percent}, counts):
+            return incomplete
     if ended is None or not ended.state.is_failure:
         return ConditionState(FALSE, "AsExpected", "no run has failed since the last successful run")
     if ended.state is State.OVERDUE:
@@ -148,7 +148,9 @@ def _running_archive(report: DriverReport, now: datetime) -> dict[str, Condition
     errors += filter(None, [report.progress.error])
     shares = {f"{each.store}/{each.queue}": each.misfit_percent for each in report.progress.queues}
     healthy = ConditionState(FALSE, "AsExpected", "all queues are being archived")
-    degraded = _misfits(shares, report.progress.figures) or healthy
+    degraded = (
+        _gaps(report.progress.figures, report.progress.queues) or _misfits(shares, report.progress.figures) or healthy
+    )
     if errors:
         more = f"; and {len(errors) - 1} more in status.archive" if errors[1:] else ""
         degraded = ConditionState(TRUE, "ArchiveFailing", f"{errors[0]}{more}")
@@ -159,11 +161,21 @@ def _ready_if_archiving(ready: ConditionState, progressing: ConditionState, degr
     """Return Ready, which for a continuous archive also requires that all of its queues are being archived."""
     if ready.reason != "Continuous":
         return ready
-    if degraded.status == TRUE and degraded.reason not in ("SchemaMismatch", "RowsRejected"):
+    if degraded.status == TRUE and degraded.reason not in ("ArchiveGaps", "SchemaMismatch", "RowsRejected"):
         return ConditionState(FALSE, "NotArchiving", degraded.message)
     if progressing.reason != "Archiving":
         return ConditionState(FALSE, "NotArchiving", f"no round has finished yet: {progressing.message}")
     return ready
+
+
+def _gaps(figures: Mapping[str, int], queues: Sequence[ArchiveQueueProgress] = ()) -> ConditionState | None:
+    """Return Degraded if the archive has gaps that are not cleared."""
+    if not (count := figures.get("gaps") or sum(each.gaps or 0 for each in queues)):
+        return None
+    problem = f"messages left their queues before they were archived (gaps: {count})"
+    until = max((each.last_gap for each in queues if each.last_gap), default="the present time")
+    remedy = f"list them with `forebay spark gaps`, and clear them by setting spec.archive.clearGapsUntil to {until}"
+    return ConditionState(TRUE, "ArchiveGaps", f"{problem}; {remedy}")
 
 
 def _misfits(percents: Mapping[str, int | None], figures: Mapping[str, int]) -> ConditionState | None:

@@ -6,6 +6,7 @@ from datetime import datetime
 
 from forebay.api.archive_job import archive_arguments, one_line, store_arguments
 from forebay.api.quantities import format_duration, format_size
+from forebay.api.replay_job import lasting_run_id
 from forebay.api.v1alpha1 import Compaction, Job, Outfeed, Spill, Store
 from forebay.api.v1alpha1.compaction import OUTFEED_DATA
 from forebay.api.v1alpha1.workload import CaSource
@@ -141,14 +142,16 @@ def _backfill_arguments(run: SparkRun) -> Iterator[str]:
 def _replay_arguments(run: SparkRun) -> Iterator[str]:
     replay = run.compaction.spec.replay
     assert replay is not None  # noqa: S101 guaranteed by validation
-    # The Store deduplicates the retries of one run. The UID sets a recreated Compaction apart.
-    run_id = f"{run.name}-{run.compaction.metadata.uid[:8]}"
+    if run.compaction.spec.schedule:  # Each run publishes again. The UID sets a recreated Compaction apart.
+        run_id = f"{run.name}-{run.compaction.metadata.uid[:8]}"
+    else:
+        run_id = lasting_run_id(run.compaction)
     yield from (*_connection(run, "--store"), "--input", replay.input, "--run-id", run_id)
     yield from (f"--queue={queue}" for queue in replay.queues)
     yield from _optional(
         {"--from": replay.from_time, "--until": replay.until_time, "--where": replay.where, "--address": replay.address}
     )
-    yield from _optional({"--rate": replay.rate})
+    yield from _optional({"--to-exchange": replay.to_exchange, "--to-queue": replay.to_queue, "--rate": replay.rate})
 
 
 def _optional(options: Mapping[str, object]) -> Iterator[str]:

@@ -49,9 +49,14 @@ def archive_arguments(spec: CompactionSpec) -> list[str]:
         "--max-event-lead": archive.max_event_lead and format_duration(archive.max_event_lead),
         "--event-time": archive.event_time,
         "--retention": archive.retention and format_duration(archive.retention),
+        "--clear-gaps-until": archive.clear_gaps_until,
         "--interval": archive.interval and format_duration(archive.interval),
     }
-    flags = {"--allow-data-loss": archive.allow_data_loss, "--drop-bodies": archive.drop_bodies}
+    flags = {
+        "--allow-data-loss": archive.allow_data_loss,
+        "--drop-bodies": archive.drop_bodies,
+        "--include-replays": archive.include_replays,
+    }
     arguments += (f"{option}={value}" for option, value in options.items() if value is not None)
     return [*arguments, *(flag for flag, is_set in flags.items() if is_set)]
 
@@ -80,6 +85,8 @@ def archive_metrics(
     misfits = GaugeMetricFamily(
         f"{prefix}_misfit_ratio", "Share of a queue's latest rows that do not fit the schema.", labels=by_queue
     )
+    gaps = GaugeMetricFamily(f"{prefix}_gaps", "Gaps in the archive that are not cleared.", labels=by_queue)
+    missing = GaugeMetricFamily(f"{prefix}_missing_messages", "Messages in those gaps.", labels=by_queue)
     for key, progress in archives.items():
         rows.add_metric(key, progress.figures.get("rows", 0))
         errors.add_metric(key, progress.figures.get("bodyErrors", 0))
@@ -87,8 +94,10 @@ def archive_metrics(
         for queue in progress.queues:
             series = (*key, queue.store, queue.queue)
             misfits.add_metric(series, (queue.misfit_percent or 0) / 100)
+            gaps.add_metric(series, queue.gaps or 0)
+            missing.add_metric(series, queue.missing_messages or 0)
             if queue.lag is not None:
                 lag.add_metric(series, queue.lag)
             if queue.last_commit:
                 commit.add_metric(series, datetime.fromisoformat(queue.last_commit).timestamp())
-    yield from (lag, commit, rows, errors, rejected, misfits)
+    yield from (lag, commit, rows, errors, rejected, misfits, gaps, missing)

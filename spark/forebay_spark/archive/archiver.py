@@ -2,6 +2,7 @@
 
 A batch is written, verified, and committed together with its positions. Only then is it removed from the queue. After
 a crash, the removal of the last committed batch is repeated, and whatever follows it is written again.
+Messages that are missing become a gap in the same commit. Stopping for them would only let more go missing.
 """
 
 import logging
@@ -14,14 +15,17 @@ from datetime import UTC, datetime
 from forebay.api.table_schema import HIGH_MISFIT_PERCENT
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import ForebayError, ServiceError
+from forebay_spark.archive.cleared_gaps import ClearedGaps
 from forebay_spark.archive.destination import Archive, Count, Destination, Ledger, RulesChangedError
 from forebay_spark.archive.files import DataFile, verify_files
+from forebay_spark.archive.gaps import Gap, append_gap
 from forebay_spark.archive.misfits import MisfitShare
-from forebay_spark.archive.progress import QueueLayout
+from forebay_spark.archive.progress import Progress, QueueLayout
 from forebay_spark.archive.sources import Source
 from forebay_spark.archive.tasks import WriteTask, Written
 from forebay_spark.connector.connection import StoreConnection
 from forebay_spark.connector.cursor import QueueCursor, ends_of
+from forebay_spark.connector.missing import missing_between
 from forebay_spark.connector.partitions import plan_partitions
 from forebay_spark.connector.ranges import QueueRanges
 
@@ -40,9 +44,12 @@ class ArchiveRun:
     max_rows: int
     """Maximum rows per batch."""
     fail_on_loss: bool
+    """Whether to stop at a queue that was restored or created again."""
     cores: int = 1
     check_stores: bool = False
     """Whether a Store must answer within seconds before one of its queues is opened."""
+    include_replays: bool = False
+    clear_gaps_until: datetime | None = None
 
 
 @dataclass(frozen=True)
@@ -59,17 +66,30 @@ class QueueArchiver:
         self._count = count
         self._resources = ExitStack()
         self._session: _Session | None = None
-        self._rejected = QueueLayout(run.destination.root, source.queue).rejected
-        self._has_rejected = False
+        layout = QueueLayout(run.destination.root, source.queue)
+        self._rejected = layout.rejected
+        self._cleared = ClearedGaps(run.destination.storage, layout)
+        self._has_rejected = self._has_skipped = False
+        self._earlier_gaps: int | None = None
+        """The number of the last gap before this run."""
+        self.gaps: tuple[Gap, ...] = ()
+        """Those that are not cleared."""
         self.source = source
         self.misfits = MisfitShare()
         self.lag: int | None = None
         self.last_commit: datetime | None = None
 
+    @property
+    def new_gaps(self) -> tuple[Gap, ...]:
+        """Those of `gaps` that this run has found."""
+        return tuple(gap for gap in self.gaps if gap.number > (self._earlier_gaps or 0))
+
     def archive(self, stopping: Callable[[], bool], *, compact: bool) -> None:
         """Move the messages that the queue holds now. Raises `ForebayError` or `OSError`."""
         try:
             self._session = self._session or self._open()
+            if self.gaps:
+                self.gaps = self._cleared.remaining(self._session.ledger.progress)
             self._write_batches(self._session, stopping)
             if compact and not stopping():
                 self._session.ledger.compact(self._count)
@@ -91,14 +111,25 @@ class QueueArchiver:
         self._observe(positions)
         ledger = self._resources.enter_context(run.archive.open(self.source, positions))
         self.last_commit = ledger.progress.committed_at
-        cursor = QueueCursor(connection, queue, ledger.progress.ranges, fail_on_loss=run.fail_on_loss)
+        self._load_gaps(ledger.progress)
+        cursor = QueueCursor(connection, queue, ledger.progress.ranges, fail_on_loss=run.fail_on_loss, skips_gaps=True)
         cursor.claim(ledger.progress.claim)
         # What another run has archived and removed since the progress was loaded would look like a loss.
         ledger.check_current()
         if cursor.stale:
             # Once this run has reserved positions, a later one could take the old batch for valid, and commit it.
-            ledger.commit(replace(ledger.progress, ranges=None))
+            gap = _gap(cursor.stale, replaced=True)
+            self._commit_with_gaps(ledger, replace(ledger.progress, ranges=None), (), [gap])
         return _Session(ledger, cursor)
+
+    def _load_gaps(self, progress: Progress) -> None:
+        if self._run.clear_gaps_until:
+            self._cleared.clear(progress, self._run.clear_gaps_until)
+        self.gaps = self._cleared.remaining(progress)
+        if self._earlier_gaps is None:
+            self._earlier_gaps = progress.gaps[-1].number if progress.gaps else 0
+            if self.gaps:
+                log.warning("%s: earlier runs have recorded gaps: see `forebay spark gaps`", self.source)
 
     def _write_batches(self, session: _Session, stopping: Callable[[], bool]) -> None:
         cursor, ends = session.cursor, None
@@ -117,12 +148,18 @@ class QueueArchiver:
                 return
             results, files = self._write_files(session, batch)
             figures = sum((result.figures for result in results), Counter[str]())
-            missing = cursor.count_missing(previous, batch, positions, figures["rows"])
+            missing = cursor.count_missing(previous, batch, positions, figures["rows"] + figures["replaysSkipped"])
+            gaps = [_gap(last, replaced=True)] if last and previous is not last else []
+            if missing.lost:
+                gaps.append(_gap(batch, missing.lost, _lossy_ranges(previous, batch, positions, missing.lost)))
             try:
-                self._commit(session.ledger, batch, files, max((each.largest_body for each in results), default=0))
+                self._commit(
+                    session.ledger, batch, files, max((each.largest_body for each in results), default=0), gaps
+                )
             except RulesChangedError:
                 continue
             self._note_misfits(figures)
+            self._note_replays(figures)
             figures.update(batches=int(not batch.is_empty), filesWritten=len(files))
             self._count({**figures, "messagesLost": missing.lost, "messagesExpired": missing.expired})
 
@@ -132,7 +169,7 @@ class QueueArchiver:
         run, target = self._run, session.ledger.target()
         rows_per_task = -(-run.max_rows // max(run.cores, TASKS_PER_BATCH))
         rules = session.ledger.rules()
-        shared = run.fail_on_loss, rules, target, run.destination.file_bytes, self._rejected
+        shared = rules, target, run.destination.file_bytes, self._rejected, run.include_replays
         partitions = plan_partitions({self.source.queue: batch}, rows_per_task)
         try:
             results = run.destination.run_rows(
@@ -142,13 +179,15 @@ class QueueArchiver:
             return results, verify_files(target.files, [file for result in results for file in result.files])
         except (ForebayError, OSError):
             with suppress(OSError):
-                session.ledger.check_current()  # to a task, what another run has archived looks like a loss
+                session.ledger.check_current()  # the claim may be another run's by now
             if session.ledger.progress.ranges is None:  # let the next attempt choose another location
                 with suppress(ServiceError):
                     session.cursor.release()
             raise
 
-    def _commit(self, ledger: Ledger, batch: QueueRanges, files: Sequence[DataFile], largest_body: int) -> None:
+    def _commit(
+        self, ledger: Ledger, batch: QueueRanges, files: Sequence[DataFile], largest_body: int, gaps: Sequence[Gap]
+    ) -> None:
         before = ledger.progress
         progress = replace(
             before,
@@ -157,8 +196,24 @@ class QueueArchiver:
             largest_body=max(before.largest_body, largest_body),
             committed_at=datetime.now(UTC) if files else before.committed_at,
         )
-        ledger.commit(progress, files)
+        self._commit_with_gaps(ledger, progress, files, gaps)
         self.last_commit = progress.committed_at
+
+    def _commit_with_gaps(
+        self, ledger: Ledger, progress: Progress, files: Sequence[DataFile], gaps: Sequence[Gap]
+    ) -> None:
+        cleared = self._cleared.last(progress) if gaps else 0
+        for gap in gaps:
+            progress = replace(progress, gaps=append_gap(progress.gaps, gap, cleared))
+        ledger.commit(progress, files)
+        if gaps:
+            self.gaps = tuple(gap for gap in progress.gaps if gap.number > cleared)
+            log.warning("%s: the archive has recorded a gap, and continues: see `forebay spark gaps`", self.source)
+
+    def _note_replays(self, figures: Counter[str]) -> None:
+        if figures["replaysSkipped"] and not self._has_skipped:
+            self._has_skipped = True
+            log.warning("%s: replayed messages are not archived again without --include-replays", self.source)
 
     def _note_misfits(self, figures: Counter[str]) -> None:
         before = self.misfits.percent or 0
@@ -171,3 +226,16 @@ class QueueArchiver:
 
     def _observe(self, positions: pb.GetPositionsResponse) -> None:
         self.lag = sum(level.count for level in positions.levels)
+
+
+def _gap(batch: QueueRanges, messages: int = 0, positions: Sequence[range] = (), *, replaced: bool = False) -> Gap:
+    return Gap(datetime.now(UTC).replace(microsecond=0), messages, batch.incarnation, tuple(positions), replaced)
+
+
+def _lossy_ranges(
+    previous: QueueRanges, batch: QueueRanges, positions: pb.GetPositionsResponse, lost: int
+) -> list[range]:
+    """Return the positions between two batches and, if those do not account for the loss, the later one's too."""
+    starts = [level.start for level in batch.levels]
+    ends = starts if missing_between(previous, starts, positions).lost == lost else batch.ends
+    return [each for each in map(range, previous.ends, ends) if each]

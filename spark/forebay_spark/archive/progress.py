@@ -7,6 +7,7 @@ from datetime import datetime
 from typing import Any, NamedTuple, Self
 from uuid import uuid4
 
+from forebay_spark.archive.gaps import Gap
 from forebay_spark.connector.ranges import QueueRanges
 from forebay_spark.errors import JobError
 from forebay_spark.runtime.locations import Location
@@ -95,6 +96,8 @@ class Progress:
     pending: "Progress | None" = None
     """The record that follows once they are in place."""
     converted: bool = False
+    gaps: tuple[Gap, ...] = ()
+    """Oldest first, including those that were cleared."""
 
     @classmethod
     def initial(cls, root: Location) -> Self:
@@ -107,6 +110,7 @@ class Progress:
             "committedAt": self.committed_at and self.committed_at.isoformat(),
             "revision": self.revision,
             "moves": self.moves,
+            "gaps": [gap.to_json() for gap in self.gaps],
             "pending": self.pending and self.pending.to_json(),
         }
         return {
@@ -137,6 +141,7 @@ class Progress:
                 moves,
                 cls.from_json(fields["pending"]) if moves else None,
                 fields["version"] == CONVERTED,
+                tuple(map(Gap.from_json, fields.get("gaps", ()))),
             )
         except (KeyError, TypeError, RecursionError, OverflowError):
             raise ValueError("it is not a progress record") from None

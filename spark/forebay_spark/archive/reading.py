@@ -22,7 +22,15 @@ from forebay_spark.archive.progress import (
     read_progress,
 )
 from forebay_spark.archive.table import TableFile, event_time, is_table, open_table, table_files, table_schema
-from forebay_spark.connector.schema import MQTT_ORIGIN, MQTT_ORIGIN_TYPE, PROPERTIES, PROPERTIES_TYPE, SCHEMA
+from forebay_spark.connector.schema import (
+    DEAD_LETTER,
+    DEAD_LETTER_TYPE,
+    MQTT_ORIGIN,
+    MQTT_ORIGIN_TYPE,
+    PROPERTIES,
+    PROPERTIES_TYPE,
+    SCHEMA,
+)
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import Storage, open_storage
@@ -88,9 +96,15 @@ class Selection(NamedTuple):
     properties_column: str = PROPERTIES
     """Name of the column of message properties, which is not part of `schema`."""
     mqtt_origin_column: str = MQTT_ORIGIN
+    dead_letter_column: str = DEAD_LETTER
 
     def to_frame(
-        self, spark: SparkSession, *, include_properties: bool = False, include_mqtt_origin: bool = False
+        self,
+        spark: SparkSession,
+        *,
+        include_properties: bool = False,
+        include_mqtt_origin: bool = False,
+        include_dead_letter: bool = False,
     ) -> DataFrame:
         """Return the rows in the time range. Call `open_storage` for the session first."""
         _limit_read_batches(spark, self.largest_body)
@@ -99,6 +113,8 @@ class Selection(NamedTuple):
             schema.add(self.properties_column, PROPERTIES_TYPE)
         if include_mqtt_origin:
             schema.add(self.mqtt_origin_column, MQTT_ORIGIN_TYPE)
+        if include_dead_letter:
+            schema.add(self.dead_letter_column, DEAD_LETTER_TYPE)
         usual = []
         others = defaultdict(list)
         for file in self.files:
@@ -130,6 +146,7 @@ def read_archive(
     until: date | None = None,
     include_properties: bool = False,
     include_mqtt_origin: bool = False,
+    include_dead_letter: bool = False,
 ) -> DataFrame:
     """Return the messages in an archive of either format.
 
@@ -141,6 +158,7 @@ def read_archive(
         until: The first time of receipt to exclude. Files outside these times are not accessed.
         include_properties: Whether to append the column `message_properties`.
         include_mqtt_origin: Whether to append the column `mqtt_origin`.
+        include_dead_letter: Whether to append the column `dead_letter`.
 
     Returns:
         The columns of `forebay.store` and `date`, followed by the other columns of a Delta table.
@@ -155,7 +173,10 @@ def read_archive(
             raise OptionError(f"{name} is {moment!r}: pass a date or a datetime")
     root = Location.parse(archive) if isinstance(archive, str) else archive
     return select_files(spark, root, queues, TimeRange.between(since, until)).to_frame(
-        spark, include_properties=include_properties, include_mqtt_origin=include_mqtt_origin
+        spark,
+        include_properties=include_properties,
+        include_mqtt_origin=include_mqtt_origin,
+        include_dead_letter=include_dead_letter,
     )
 
 

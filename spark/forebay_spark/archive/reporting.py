@@ -5,7 +5,7 @@ import sys
 from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Iterator
 from contextlib import contextmanager
-from datetime import UTC
+from datetime import UTC, datetime
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from socket import AF_INET, AF_INET6, IPPROTO_IPV6, IPV6_V6ONLY, has_dualstack_ipv6
@@ -77,13 +77,20 @@ def to_progress(status: ArchiveStatus) -> ArchiveProgress:
             store=queue.store,
             queue=queue.queue,
             lag=queue.lag,
-            last_commit=f"{queue.last_commit.astimezone(UTC):%Y-%m-%dT%H:%M:%SZ}" if queue.last_commit else None,
+            last_commit=_time(queue.last_commit) if queue.last_commit else None,
             misfit_percent=queue.misfit_percent or None,
+            gaps=len(queue.gaps) or None,
+            missing_messages=sum(gap.messages for gap in queue.gaps) or None,
+            last_gap=_time(queue.gaps[-1].found_at) if queue.gaps else None,
             error=queue.error[:MAX_ARCHIVE_ERROR] or None,
         )
         for queue in status.queues
     )
     return ArchiveProgress.of(queues, dict(status.totals), status.error[:MAX_ARCHIVE_ERROR] or None)
+
+
+def _time(moment: datetime) -> str:
+    return f"{moment.astimezone(UTC):%Y-%m-%dT%H:%M:%SZ}"
 
 
 def _print_status(status: ArchiveStatus) -> None:

@@ -167,12 +167,20 @@ class Rounds:
     def _status(self) -> ArchiveStatus:
         queues = tuple(
             QueueStatus(
-                each.source.store, each.source.queue, each.lag, each.last_commit, worker.error, each.misfits.percent
+                each.source.store,
+                each.source.queue,
+                each.lag,
+                each.last_commit,
+                worker.error,
+                each.misfits.percent,
+                each.gaps,
+                each.new_gaps,
             )
             for each, worker in zip(self._archivers, self._workers, strict=True)
         )
+        gaps = sum(len(queue.gaps) for queue in queues)
         with self._lock:
-            return ArchiveStatus(dict(self._totals), queues, self._maintenance.error)
+            return ArchiveStatus({**self._totals, "gaps": gaps}, queues, self._maintenance.error)
 
     def _publish(self) -> ArchiveStatus:
         self._reported = status = self._status()

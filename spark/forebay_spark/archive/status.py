@@ -4,6 +4,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 
+from forebay_spark.archive.gaps import Gap
+
 COUNTER_NAMES = (
     "rows",
     "bytes",
@@ -16,6 +18,7 @@ COUNTER_NAMES = (
     "messagesExpired",
     "bodyErrors",
     "rowsRejected",
+    "replaysSkipped",
 )
 """The names of the totals. `bodyErrors` counts the bodies that do not fit the schema."""
 
@@ -34,6 +37,10 @@ class QueueStatus:
     """Why the latest attempt failed; empty if it succeeded."""
     misfit_percent: int | None = None
     """The share of the latest rows that do not fit the schema; None while they are too few."""
+    gaps: tuple[Gap, ...] = ()
+    """Those that are not cleared, also from earlier runs."""
+    new_gaps: tuple[Gap, ...] = ()
+    """Those of them that this run has found."""
 
 
 @dataclass(frozen=True)
@@ -41,7 +48,7 @@ class ArchiveStatus:
     """A snapshot of the job."""
 
     totals: Mapping[str, int]
-    """Counts since the job started, by the names in `COUNTER_NAMES`."""
+    """Counts since the job started, by the names in `COUNTER_NAMES`, and the number of uncleared `gaps`."""
     queues: tuple[QueueStatus, ...]
     error: str = ""
     """Why the latest compaction or vacuum failed; empty if it succeeded."""

@@ -28,6 +28,8 @@ from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.archive.rows import REJECTED, TableRows
 from forebay_spark.archive.sources import Source
 from forebay_spark.connector.partitions import RangePartition, read_partition
+from forebay_spark.connector.replay_marks import find_replayed
+from forebay_spark.connector.schema import DEAD_LETTER
 from forebay_spark.errors import JobError, SparkFailedError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.spark_errors import SPARK_FAILURES, root_cause
@@ -115,16 +117,16 @@ class WriteTask(RowTask[Written]):
     source: Source
     incarnation: str
     partition: RangePartition
-    fail_on_loss: bool
     rows: TableRows | None
     target: Target
     file_bytes: int
     rejected: Location
     """The directory for the rows that the table does not admit."""
+    include_replays: bool = False
 
     def read(self) -> Iterator[pa.RecordBatch]:
-        """Yield the messages with their typed fields. Raises `ServiceError` or `DataLossError`."""
-        for page in read_partition(self.source.endpoint, self.partition, fail_on_loss=self.fail_on_loss):
+        """Yield the messages with their typed fields. The driver accounts for missing ones. Raises `ServiceError`."""
+        for page in read_partition(self.source.endpoint, self.partition, fail_on_loss=False):
             yield from message_rows(page, self.rows, self.source.store, self.incarnation)
 
     def write(self, batches: Iterable[pa.RecordBatch]) -> Written:
@@ -137,7 +139,7 @@ class WriteTask(RowTask[Written]):
         complete = pa.schema([*schema, *optional.values()])
         aside = Target(self.target.files, self.rejected, by_date=False)
         with FileWriter(self.target, self.file_bytes) as writer, FileWriter(aside) as rejected:
-            for rows in batches:
+            for rows in batches if self.include_replays else _without_replays(batches, columns, figures):
                 sizes = pc.binary_length(rows["body"])
                 figures.update(rows=len(rows), bytes=pc.sum(sizes).as_py())
                 largest = max(largest, pc.max(sizes).as_py())
@@ -155,6 +157,17 @@ class WriteTask(RowTask[Written]):
                     writer.close_files()
                 writer.write_by_date(conform(rows, schema), rows["date"])
         return Written(writer.written, figures, largest, rejected.written)
+
+
+def _without_replays(
+    batches: Iterable[pa.RecordBatch], schema: pa.Schema, figures: Counter[str]
+) -> Iterator[pa.RecordBatch]:
+    dead_letter_column = optional_fields(schema)[DEAD_LETTER].name
+    for rows in batches:
+        replayed = find_replayed(rows, dead_letter_column)
+        figures.update(replaysSkipped=replayed.true_count)
+        if replayed.false_count:
+            yield rows.filter(pc.invert(replayed)) if replayed.true_count else rows
 
 
 def message_rows(

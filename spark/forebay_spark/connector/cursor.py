@@ -30,7 +30,10 @@ class QueueCursor:
         *,
         fail_on_loss: bool,
         read_only: bool = False,
+        skips_gaps: bool = False,
     ) -> None:
+        """With `skips_gaps`, `fail_on_loss` applies only to a queue that was replaced."""
+        self._fail_on_gap = fail_on_loss and not skips_gaps
         self._connection = connection
         self._fail_on_loss = fail_on_loss
         self._read_only = read_only
@@ -114,7 +117,7 @@ class QueueCursor:
         if last is None or last == stale or replaced or self._is_stale(last, positions):
             return QueueRanges.at_head(positions)
         if lost := missing_between(last, [level.first for level in positions.levels], positions).lost:
-            report_loss(f"queue {self.queue} lost {lost} unread messages: {LOSS_CAUSES}", fail=self._fail_on_loss)
+            report_loss(f"queue {self.queue} lost {lost} unread messages: {LOSS_CAUSES}", fail=self._fail_on_gap)
         return last
 
     def count_missing(
@@ -127,7 +130,7 @@ class QueueCursor:
         skipped = missing_between(previous, [level.start for level in batch.levels], positions)
         absent = max(batch.rows - rows, 0)
         # A task fails at a loss unless losses are accepted, so only then is it necessary to read the batch again.
-        lost = min(self._count_lost(batch), absent) if absent and not self._fail_on_loss else 0
+        lost = min(self._count_lost(batch), absent) if absent and not self._fail_on_gap else 0
         return Missing(skipped.expired + absent - lost, skipped.lost + lost)
 
     def _count_lost(self, batch: QueueRanges) -> int:

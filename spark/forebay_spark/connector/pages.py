@@ -13,8 +13,9 @@ from numpy.typing import NDArray
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc.proto_wire import LENGTH_DELIMITED, VARINT
+from forebay_spark.connector.dead_letters import ARROW_DEAD_LETTER, decode_deaths
 from forebay_spark.connector.mqtt_origins import ARROW_MQTT_ORIGIN, decode_origins
-from forebay_spark.connector.schema import MQTT_ORIGIN, PROPERTIES, PROPERTIES_TYPE
+from forebay_spark.connector.schema import DEAD_LETTER, MQTT_ORIGIN, PROPERTIES, PROPERTIES_TYPE
 
 Integers = NDArray[np.int64]
 
@@ -31,7 +32,7 @@ ARROW_SCHEMA = pa.schema(
 )
 """The Arrow form of `SCHEMA`."""
 ARROW_PROPERTIES = pa.struct([(field.name, field.dataType.simpleString()) for field in PROPERTIES_TYPE])
-OPTIONAL_COLUMNS = {PROPERTIES: ARROW_PROPERTIES, MQTT_ORIGIN: ARROW_MQTT_ORIGIN}
+OPTIONAL_COLUMNS = {PROPERTIES: ARROW_PROPERTIES, MQTT_ORIGIN: ARROW_MQTT_ORIGIN, DEAD_LETTER: ARROW_DEAD_LETTER}
 MIN_MESSAGES, MAX_FIELDS = 64, 256
 """NumPy takes one step per field of the longest message, so a loop is faster for fewer messages or more fields."""
 _NUMBERS = {field.name: field.number for field in pb.Message.DESCRIPTOR.fields}
@@ -40,7 +41,7 @@ _PRIORITY, _TAKEN = (_NUMBERS[name] << 3 | VARINT for name in ("priority", "take
 _PROPERTY_TAGS = [_NUMBERS[field.name] << 3 | LENGTH_DELIMITED for field in ARROW_PROPERTIES]
 _EXCHANGE = _PROPERTY_TAGS[0]
 """The lowest of them, and the only one for which an empty value differs from none."""
-_MQTT = _NUMBERS["mqtt"] << 3 | LENGTH_DELIMITED
+_MQTT, _DEATH = (_NUMBERS[name] << 3 | LENGTH_DELIMITED for name in ("mqtt", "deaths"))
 _KEY, _VALUE = (number << 3 | LENGTH_DELIMITED for number in (1, 2))
 
 
@@ -73,6 +74,16 @@ class _Fields(NamedTuple):
     ends: Integers
 
 
+class _Decoded(NamedTuple):
+    """The messages of a page."""
+
+    columns: list[pa.Array]
+    properties: list[pa.Array]
+    origins: pa.Array
+    has_deaths: list[bool]
+    """It may be empty if no message has any."""
+
+
 def decode_page(queue: str, data: bytes) -> tuple[pb.ReadRangeResponse, pa.RecordBatch]:
     """Return a serialized response without its messages, and the messages as the columns of `ARROW_SCHEMA`.
 
@@ -83,9 +94,9 @@ def decode_page(queue: str, data: bytes) -> tuple[pb.ReadRangeResponse, pa.Recor
     unparsed.ClearField("messages")
     page = pb.ReadRangeResponse.FromString(unparsed.SerializeToString())
     try:
-        columns, properties, origins = _decode_columns(records)
+        columns, properties, origins, has_deaths = _decode_columns(records)
     except _IrregularError:
-        columns, properties, origins = _decode_each(records)
+        columns, properties, origins, has_deaths = _decode_each(records)
     positions = np.concatenate([np.arange(0), *(np.arange(each.start, each.end) for each in page.positions)])
     batch = pa.RecordBatch.from_arrays([pa.repeat(queue, len(records)), positions, *columns], schema=ARROW_SCHEMA)
     if any(each.null_count < len(each) for each in properties):
@@ -94,6 +105,8 @@ def decode_page(queue: str, data: bytes) -> tuple[pb.ReadRangeResponse, pa.Recor
         batch = batch.append_column(PROPERTIES, column)
     if origins.null_count < len(origins):
         batch = batch.append_column(MQTT_ORIGIN, decode_origins(origins))
+    if any(has_deaths):
+        batch = batch.append_column(DEAD_LETTER, decode_deaths(records, has_deaths))
     return page, batch
 
 
@@ -104,7 +117,7 @@ def select_columns(rows: pa.RecordBatch, names: list[str]) -> pa.RecordBatch:
     return pa.record_batch(columns, names=names)
 
 
-def _decode_each(records: list[bytes]) -> tuple[list[pa.Array], list[pa.Array], pa.Array]:
+def _decode_each(records: list[bytes]) -> _Decoded:
     messages = list(map(pb.Message.FromString, records))
     # Sorted, because protobuf's own order differs between processes.
     headers = [sorted(message.headers.items()) for message in messages]
@@ -118,7 +131,8 @@ def _decode_each(records: list[bytes]) -> tuple[list[pa.Array], list[pa.Array], 
         pa.array([message.body for message in messages], pa.binary()),
     ]
     origins = [message.mqtt.SerializeToString() if message.HasField("mqtt") else None for message in messages]
-    return columns, _properties_of(messages), pa.array(origins, pa.binary())
+    has_deaths = [bool(message.deaths) for message in messages]
+    return _Decoded(columns, _properties_of(messages), pa.array(origins, pa.binary()), has_deaths)
 
 
 def _properties_of(messages: list[pb.Message]) -> list[pa.Array]:
@@ -133,14 +147,14 @@ def _properties_of(messages: list[pb.Message]) -> list[pa.Array]:
     return [pa.array(exchanges, pa.string()), *arrays]
 
 
-def _decode_columns(records: list[bytes]) -> tuple[list[pa.Array], list[pa.Array], pa.Array]:
+def _decode_columns(records: list[bytes]) -> _Decoded:
     """Read the first field of all records, then the second, and so on. As in protobuf, the last occurrence wins."""
     if len(records) < MIN_MESSAGES:
         raise _IrregularError
     data = np.frombuffer(b"".join(records), np.uint8)
     sizes = np.fromiter(map(len, records), np.int64, len(records))
     ends = sizes.cumsum()
-    numbers = {tag: np.zeros(len(records), np.int64) for tag in (_ADDRESS, _BODY, _PRIORITY, _TAKEN)}
+    numbers = {tag: np.zeros(len(records), np.int64) for tag in (_ADDRESS, _BODY, _PRIORITY, _TAKEN, _DEATH)}
     starts = {_ADDRESS: ends - sizes, _BODY: ends - sizes}
     headers = []
     rows = np.flatnonzero(sizes)
@@ -174,10 +188,11 @@ def _decode_columns(records: list[bytes]) -> tuple[list[pa.Array], list[pa.Array
         _decode_headers(data, len(records), *map(np.concatenate, zip(*headers, strict=True))),
         _gather(data, starts[_BODY], numbers[_BODY]),
     ]
+    has_deaths = (numbers[_DEATH] > 0).tolist() if numbers[_DEATH].any() else []
     if _MQTT not in numbers:
-        return columns, properties, pa.nulls(len(records))
+        return _Decoded(columns, properties, pa.nulls(len(records)), has_deaths)
     origins = _gather(data, starts[_MQTT], numbers[_MQTT].clip(0))
-    return columns, properties, pc.if_else(numbers[_MQTT] >= 0, origins, None)
+    return _Decoded(columns, properties, pc.if_else(numbers[_MQTT] >= 0, origins, None), has_deaths)
 
 
 def _decode_headers(data: NDArray[np.uint8], count: int, rows: Integers, starts: Integers, ends: Integers) -> pa.Array:

@@ -1,16 +1,23 @@
 """Publishes batches of serialized messages in order, optionally at a limited rate."""
 
+import logging
 from functools import partial
 from hashlib import sha256
 from typing import TYPE_CHECKING
 
+import numpy as np
+
 from forebay.client.settings import PublishSettings
 from forebay.client.store.client import Store
 from forebay.runtime import Clock, SystemClock
+from forebay.runtime.errors import PermissionDeniedError, UnavailableError
 from forebay_spark.connector.connection import StoreConnection
+from forebay_spark.connector.spool import MessageSpool
 
 if TYPE_CHECKING:
     from concurrent.futures import Future
+
+log = logging.getLogger(__name__)
 
 BATCH_MESSAGES = 1024
 WINDOW_MESSAGES = 16_384
@@ -58,10 +65,30 @@ class BatchPublisher:
 
     def publish(self, identity: bytes, contents: list[bytes]) -> None:
         """Start a batch as soon as the previous one is confirmed, which keeps the order."""
-        digest = sha256(identity)
-        digest.update(b"".join(contents))
+        self._start(_name(identity, b"".join(contents)), 1, contents)
+
+    def publish_spool(self, identity: bytes, spool: MessageSpool, *, preserve_order: bool) -> None:
+        """Publish all messages of a task, unless an earlier attempt has done so in any order, and wait for that.
+
+        The last message is the proof. It follows the confirms of all others, under a name that does not depend on the
+        order, and with a number by which a later attempt finds it: one of its queues may have refused it.
+        """
+        if not len(spool):
+            return
+        name, numbers = _name(identity, spool.digest()), spool.numbers()
+        last = np.flatnonzero(numbers == self._connection.call(partial(_last_number, name)))[:1]
+        if not len(last):
+            order = np.arange(len(spool)) if preserve_order else spool.canonical_order()
+            last = order[-1:]
+            for index, contents in enumerate(spool.batches(order[:-1])):
+                self.publish(b"%b%d/" % (identity, index), contents)
+        (contents,) = spool.batches(last)
+        self._start(name, int(numbers[last[0]]), contents)
         self.flush()
-        send = partial(self._send, f"spark-{digest.hexdigest()[:32]}", contents)
+
+    def _start(self, name: str, first: int, contents: list[bytes]) -> None:
+        self.flush()
+        send = partial(self._send, name, first, contents)
         self._pending = self._connection.start(send, retry_seconds=0)  # the publisher retries by itself
 
     def flush(self) -> None:
@@ -70,8 +97,8 @@ class BatchPublisher:
             self._pending = None
             pending.result()
 
-    async def _send(self, name: str, contents: list[bytes], store: Store) -> None:
-        async with store.publisher(name, settings=self._settings, exclusive=False) as publisher:
+    async def _send(self, name: str, first: int, contents: list[bytes], store: Store) -> None:
+        async with store.publisher(name, first, settings=self._settings, exclusive=False) as publisher:
             if (limit := self._limit) is None:
                 await publisher.send_serialized(contents)
                 return
@@ -82,3 +109,20 @@ class BatchPublisher:
                 await publisher.flush()
                 # Duplicates reach no consumer, so a resumed run passes over them at once.
                 limit.count(publisher.counts.confirmed - confirmed)
+
+
+def _name(identity: bytes, content: bytes) -> str:
+    digest = sha256(identity)
+    digest.update(content)
+    return f"spark-{digest.hexdigest()[:32]}"
+
+
+async def _last_number(name: str, store: Store) -> int:
+    """Return 0 also if the Store will not tell. That must not stop a write, and can only cause duplicates."""
+    try:
+        return await store.last_number(name)
+    except (PermissionDeniedError, UnavailableError) as error:
+        if isinstance(error, UnavailableError) and error.reason != "QUEUE_CRASHED":
+            raise
+        log.warning("a retry is deduplicated only if its rows have the same order: %s", error)
+        return 0

@@ -1,6 +1,6 @@
 """Checks the columns of rows to publish, and encodes the rows as messages."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 
 import numpy as np
@@ -8,11 +8,14 @@ import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 from pyspark.sql.types import DataType, StructType
 
+from forebay.client.store.messages import TOPIC_EXCHANGE
+from forebay.client.store.target import Route
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc import proto_wire
+from forebay.util.qualified_names import DEFAULT_HOST, qualify
 from forebay_spark.connector.errors import RowError
 from forebay_spark.connector.mqtt_origins import encode_origins
-from forebay_spark.connector.schema import MQTT_ORIGIN, MQTT_ORIGIN_TYPE, PROPERTIES, PROPERTIES_TYPE
+from forebay_spark.connector.schema import DEAD_LETTER, MQTT_ORIGIN, MQTT_ORIGIN_TYPE, PROPERTIES, PROPERTIES_TYPE
 from forebay_spark.errors import OptionError
 
 COLUMN_TYPES: dict[str, tuple[str, ...]] = {
@@ -22,7 +25,7 @@ COLUMN_TYPES: dict[str, tuple[str, ...]] = {
     "priority": ("bigint", "int", "smallint", "tinyint"),
     MQTT_ORIGIN: (MQTT_ORIGIN_TYPE.simpleString(),),
 }
-STORE_COLUMNS = ("queue", "position", "timestamp")
+STORE_COLUMNS = ("queue", "position", "timestamp", DEAD_LETTER)
 """Columns that the Store assigns. They are accepted, so that what was read can be written."""
 MAX_PRIORITY = (1 << 32) - 1
 _BODY, _HEADERS = (pb.Message.DESCRIPTOR.fields_by_name[name].number for name in ("body", "headers"))
@@ -48,7 +51,9 @@ def check_columns(schema: StructType, *, has_address: bool) -> None:
     if "body" not in names:
         raise OptionError("column body is missing: select a binary or string column with that name")
     if "address" not in names and not has_address:
-        raise OptionError("the messages have no address: set the option address, or add a column with that name")
+        raise OptionError(
+            "the messages have no address: set the option address or queue, or add a column with that name"
+        )
 
 
 def _check_properties(kind: DataType) -> None:
@@ -60,12 +65,20 @@ def _check_properties(kind: DataType) -> None:
         )
 
 
-def encode_rows(batch: pa.RecordBatch, address: str) -> list[bytes]:
+def encode_rows(
+    batch: pa.RecordBatch,
+    route: Route | None = None,
+    *,
+    virtual_host: str = DEFAULT_HOST,
+    added_headers: Mapping[str, pa.Array] | None = None,
+) -> list[bytes]:
     """Return a serialized message for each row; the same rows give the same bytes. Raises `RowError`.
 
-    `address` overrides the column and the exchange unless it is empty. Fields are encoded a column at a time and
-    concatenated. The result equals protobuf's deterministic form, except that an empty body is written.
+    `route` overrides that of the rows. Otherwise a row without an exchange goes to `amq.topic` in `virtual_host`.
+    Fields are encoded a column at a time and concatenated. The result equals protobuf's deterministic form, except that
+    an empty body is written, and that `added_headers` follow the others, which they replace.
     """
+    address = route.address if route else None
     columns = dict(zip(map(str.lower, batch.schema.names), batch.columns, strict=True))
     for name in ("body",) if address else ("body", "address"):
         if columns[name].null_count:
@@ -74,21 +87,34 @@ def encode_rows(batch: pa.RecordBatch, address: str) -> list[bytes]:
     fields = [_encode_distinct(addresses, _encode_address), *_delimited(_BODY, columns["body"].cast(_BYTES))]
     if "headers" in columns and len(columns["headers"].keys):
         fields.append(_encode_headers(columns["headers"]))
+    for name, texts in (added_headers or {}).items():
+        fields.append(_encode_distinct(texts, partial(_encode_header, name)))
     if "priority" in columns:
         fields.append(_encode_distinct(columns["priority"].fill_null(0), _encode_priority))
+    # A row's own exchange comes later, and so replaces this one.
+    if (exchange := route.exchange if route else qualify(virtual_host, TOPIC_EXCHANGE)) != TOPIC_EXCHANGE:
+        fields.append(pa.scalar(pb.Message(exchange=exchange).SerializeToString(), _BYTES))
     if PROPERTIES in columns:
-        for field, values in zip(columns[PROPERTIES].type, columns[PROPERTIES].flatten(), strict=True):
-            if values.null_count < len(values) and not (address and field.name == "exchange"):
-                number = pb.Message.DESCRIPTOR.fields_by_name[field.name].number
-                fields.append(_join(*_delimited(number, values.cast(_BYTES))).fill_null(b""))
+        fields += _encode_properties(columns[PROPERTIES], with_exchange=route is None)
     if MQTT_ORIGIN in columns:
         fields.append(encode_origins(columns[MQTT_ORIGIN]))
     contents: list[bytes] = _join(*fields).to_numpy(zero_copy_only=False).tolist()
     return contents
 
 
+def _encode_properties(properties: pa.StructArray, *, with_exchange: bool) -> Iterator[pa.Array]:
+    for field, values in zip(properties.type, properties.flatten(), strict=True):
+        if values.null_count < len(values) and (with_exchange or field.name != "exchange"):
+            number = pb.Message.DESCRIPTOR.fields_by_name[field.name].number
+            yield _join(*_delimited(number, values.cast(_BYTES))).fill_null(b"")
+
+
 def _encode_address(address: str) -> bytes:
     return pb.Message(address=address).SerializeToString()
+
+
+def _encode_header(name: str, value: str) -> bytes:
+    return pb.Message(headers={name: value}).SerializeToString()
 
 
 def _encode_priority(priority: int) -> bytes:

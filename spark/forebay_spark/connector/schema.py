@@ -57,9 +57,19 @@ MQTT_ORIGIN_TYPE = StructType(
         StructField("properties", BinaryType()),
     ]
 )
+DEAD_LETTER = "dead_letter"
+"""An optional column for the reason why a message was dead-lettered, and its route until then."""
+DEAD_LETTER_TYPE = StructType(
+    [
+        *(StructField(name, StringType()) for name in ("reason", "queue", "address", "exchange")),
+        StructField("count", LongType()),
+        *(StructField(name, StringType()) for name in ("first_reason", "first_queue", "first_address")),
+    ]
+)
 OPTIONAL_FIELDS = {
     "includeProperties": StructField(PROPERTIES, PROPERTIES_TYPE),
     "includeMqttOrigin": StructField(MQTT_ORIGIN, MQTT_ORIGIN_TYPE),
+    "includeDeadLetter": StructField(DEAD_LETTER, DEAD_LETTER_TYPE),
 }
 """By the option that adds each. The checkpoint of a join, or a Delta sink, would refuse a column that just appears."""
 

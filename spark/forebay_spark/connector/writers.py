@@ -1,6 +1,7 @@
 """The batch writer and the streaming writer, which publish rows as messages."""
 
 from collections.abc import Iterator, Mapping
+from tempfile import TemporaryFile
 from uuid import uuid4
 
 import pyarrow as pa  # type: ignore[import-untyped]
@@ -8,33 +9,42 @@ from pyspark import TaskContext
 from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 from pyspark.sql.types import StructType
 
+from forebay.client.store.target import PublishTarget
 from forebay_spark.connector.connection import StoreConnection
-from forebay_spark.connector.options import SourceOptions
+from forebay_spark.connector.options import SourceOptions, parse_flag
 from forebay_spark.connector.publishing import BatchPublisher
 from forebay_spark.connector.rows import check_columns, encode_rows
+from forebay_spark.connector.spool import MessageSpool
 from forebay_spark.connector.versions import DataSourceStreamArrowWriter
 from forebay_spark.errors import OptionError
 
+WRITE_OPTIONS = ("address", "exchange", "queue", "preserveOrder")
+
 
 class _Publisher:
-    """The settings and the executor's side of both writers. An Arrow batch is identified by its place in the job."""
+    """The settings and the executor's side of both writers. A task is identified by its place in the job."""
 
     def __init__(self, options: SourceOptions, schema: StructType) -> None:
         self._endpoint = options.endpoint()
-        self._address = options.get("address", str, "")
-        check_columns(schema, has_address=bool(self._address))
+        self._preserve_order = options.get("preserveOrder", parse_flag, default=True)
+        address, exchange, queue = (options.get(name, str, "") for name in ("address", "exchange", "queue"))
+        try:
+            self._route = PublishTarget(address, exchange, queue).route()
+        except ValueError as error:
+            raise OptionError(f"invalid option queue: {error}") from None
+        check_columns(schema, has_address=bool(address or queue))
 
     def _check_store(self) -> None:
         with StoreConnection(self._endpoint) as connection:
             connection.check()
 
     def _publish_partition(self, write_id: str, batches: Iterator[pa.RecordBatch]) -> WriterCommitMessage:
-        partition = _task().partitionId()
-        with StoreConnection(self._endpoint) as connection:
-            publisher = BatchPublisher(connection)
-            for number, batch in enumerate(batches):
-                publisher.publish(f"{write_id}/{partition}/{number}/".encode(), encode_rows(batch, self._address))
-            publisher.flush()
+        identity = f"{write_id}/{_task().partitionId()}/".encode()
+        with TemporaryFile(prefix="forebay-") as file, StoreConnection(self._endpoint) as connection:
+            spool = MessageSpool(file)
+            for batch in batches:
+                spool.extend(encode_rows(batch, self._route))
+            BatchPublisher(connection).publish_spool(identity, spool, preserve_order=self._preserve_order)
         return WriterCommitMessage()
 
 
@@ -42,7 +52,7 @@ class BatchWriter(_Publisher, DataSourceArrowWriter):
     """Publishes a DataFrame."""
 
     def __init__(self, options: Mapping[str, str], schema: StructType, *, overwrite: bool) -> None:
-        parsed = SourceOptions(options, "write", ("address", "writeId"))
+        parsed = SourceOptions(options, "write", (*WRITE_OPTIONS, "writeId"))
         super().__init__(parsed, schema)
         if overwrite:
             raise OptionError('a queue cannot be overwritten: use mode("append")')
@@ -58,7 +68,7 @@ class StreamWriter(_Publisher, DataSourceStreamArrowWriter):
     """Publishes the micro-batches of a streaming query."""
 
     def __init__(self, options: Mapping[str, str], schema: StructType) -> None:
-        super().__init__(SourceOptions(options, "writeStream", ("address",)), schema)
+        super().__init__(SourceOptions(options, "writeStream", WRITE_OPTIONS), schema)
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> WriterCommitMessage:
         """Publish one partition. The query's ID comes from its checkpoint, so it is the same after a restart."""

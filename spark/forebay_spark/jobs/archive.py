@@ -22,11 +22,12 @@ from forebay_spark.archive.parquet_archive import ParquetArchive
 from forebay_spark.archive.reporting import add_status_argument, status_reporter
 from forebay_spark.archive.rounds import Rounds
 from forebay_spark.archive.sources import Source, resolve_sources
-from forebay_spark.archive.status import StatusCallback
+from forebay_spark.archive.status import QueueStatus, StatusCallback
 from forebay_spark.archive.storage_files import StorageFiles
 from forebay_spark.archive.table import MIN_RETENTION, is_table
 from forebay_spark.archive.tasks import run_here
 from forebay_spark.connector.connection import StoreConnection
+from forebay_spark.connector.missing import LOSS_CAUSES
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime import arguments as types
 from forebay_spark.runtime.result import JobResult
@@ -98,7 +99,13 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         metavar="SIZE",
         help="size up to which small files are merged (default: %(default)s)",
     )
-    add("--allow-data-loss", action="store_true", help="continue if messages were removed before they were archived")
+    add(
+        "--allow-data-loss",
+        action="store_true",
+        help="succeed despite a gap, and continue with a queue that was restored or created again",
+    )
+    add("--clear-gaps-until", type=types.moment, metavar="TIME", help="clear the gaps that were found up to this time")
+    add("--include-replays", action="store_true", help="also archive the messages that a replay has published")
     add_status_argument(parser)
 
 
@@ -139,12 +146,30 @@ def archive(
                 connection.positions(source.queue)
     destination, opened = _open_archive(options, destination, sources)
     shared = ArchiveRun(
-        destination, opened, options.max_rows_per_batch, not options.allow_data_loss, destination.cores, several_stores
+        destination,
+        opened,
+        options.max_rows_per_batch,
+        not options.allow_data_loss,
+        destination.cores,
+        several_stores,
+        options.include_replays,
+        options.clear_gaps_until,
     )
     status = Rounds(shared, sources, report, stop).run(interval)
     errors = [*zip(sources, (queue.error for queue in status.queues), strict=True), ("maintenance", status.error)]
+    if not options.allow_data_loss:
+        errors += zip(sources, map(_describe_new_gaps, status.queues), strict=True)
     # A continuous job has logged its errors, and was asked to end.
     return JobResult(status.totals, [] if interval else [f"{name}: {error}" for name, error in errors if error])
+
+
+def _describe_new_gaps(queue: QueueStatus) -> str:
+    if not (lost := sum(gap.messages for gap in queue.new_gaps)):
+        return ""
+    return (
+        f"the queue lost {lost} unread messages: {LOSS_CAUSES}. The others are archived. "
+        "List and clear the gap with `forebay spark gaps`; with --allow-data-loss, a gap does not fail the run"
+    )
 
 
 def _open_archive(

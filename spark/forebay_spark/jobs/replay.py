@@ -1,19 +1,21 @@
 """Publish messages from an archive to a Store again, selected by queue, time range or SQL predicate.
 
-The messages of each queue are published in the order in which they were received. The archive is not changed.
+The messages of each queue are published in the order in which they were received. They are marked with headers, so
+that no archive stores them again, and stay in their virtual host.
 """
 
 import argparse
+import logging
 import math
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
-from datetime import UTC, datetime
 from functools import partial
 from uuid import uuid4
 
 from pyspark.errors import AnalysisException
 from pyspark.sql import DataFrame, SparkSession
 
+from forebay.client.store.target import PublishTarget
 from forebay_spark.archive.arguments import add_store_arguments
 from forebay_spark.archive.files import FOOTER_READERS, has_all_bodies
 from forebay_spark.archive.reading import Selection, TimeRange, select_files
@@ -21,11 +23,14 @@ from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
 from forebay_spark.connector.schema import MQTT_ORIGIN, PROPERTIES
 from forebay_spark.errors import OptionError
 from forebay_spark.replay.ordering import ORDER
+from forebay_spark.replay.receipts import Receipt
 from forebay_spark.replay.tasks import MESSAGE_COLUMNS, OUTCOME_SCHEMA, DroppedBodyError, Outcome, Replay
 from forebay_spark.runtime import arguments as types
 from forebay_spark.runtime.locations import missing_file_problem
 from forebay_spark.runtime.result import JobResult
 from forebay_spark.storage import ArrowFiles, arrow_files, open_storage
+
+log = logging.getLogger(__name__)
 
 MAX_TASKS = 64
 """Queues that can be published at once."""
@@ -39,10 +44,14 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--queue", action="append", default=[], metavar="NAME", help="an archived queue; may be repeated (default: all)"
     )
-    parser.add_argument("--from", dest="since", type=moment, metavar="TIME", help="first time of receipt to include")
-    parser.add_argument("--until", type=moment, metavar="TIME", help="first time of receipt to exclude")
+    parser.add_argument(
+        "--from", dest="since", type=types.moment, metavar="TIME", help="first time of receipt to include"
+    )
+    parser.add_argument("--until", type=types.moment, metavar="TIME", help="first time of receipt to exclude")
     parser.add_argument("--where", metavar="SQL", help='predicate on the archive\'s columns, e.g. "priority > 0"')
     parser.add_argument("--address", help="address to publish to (default: each message's own)")
+    parser.add_argument("--to-exchange", metavar="NAME", help="exchange to publish to")
+    parser.add_argument("--to-queue", metavar="NAME", help="the only queue to publish to")
     parser.add_argument("--run-id", metavar="ID", help="deduplicate against an earlier run with this ID and selection")
     parser.add_argument(
         "--rate", type=rate, metavar="MESSAGES_PER_SECOND", help="limit for all queues together (default: none)"
@@ -59,27 +68,19 @@ def rate(text: str) -> float:
     raise argparse.ArgumentTypeError(f"invalid rate {text!r}: use a number of at least {MIN_RATE}, e.g. 500")
 
 
-def moment(text: str) -> datetime:
-    """Parse an ISO 8601 date or time, which is in UTC unless it has an offset. Raises `ArgumentTypeError`."""
-    try:
-        parsed = datetime.fromisoformat(text.strip().upper())
-        return parsed.astimezone(UTC) if parsed.tzinfo else parsed.replace(tzinfo=UTC)
-    except (ValueError, OverflowError):
-        raise argparse.ArgumentTypeError(f"invalid time {text!r}: use e.g. 2026-03-01 or 2026-03-01T12:00Z") from None
-
-
 def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
     """Publish the selection, and return its size."""
     if options.since and options.until and options.since >= options.until:
         raise OptionError(f"--from {options.since} is not before --until {options.until}: swap or widen them")
-    for name, value in (("--address", options.address), ("--run-id", options.run_id)):
-        if value is not None and not value.strip():
-            raise OptionError(f"{name} is empty: specify a value, or omit the option")
     endpoint = StoreEndpoint(options.store, options.tls)
+    replay = Replay(endpoint, _text("--run-id", options.run_id) or uuid4().hex, _target(options), options.rate)
+    receipt = Receipt(open_storage(spark, options.input), options.input, replay.run_id)
+    if receipt.exists():
+        log.warning("the replay %s is already complete: use another ID or name to publish again", replay.run_id)
+        return JobResult({"rows": 0, "bytes": 0, "alreadyComplete": 1}, [])
     with StoreConnection(endpoint) as connection:
         connection.check()
     selection = select_files(spark, options.input, options.queue, TimeRange.between(options.since, options.until))
-    replay = Replay(endpoint, (options.run_id or uuid4().hex).strip(), (options.address or "").strip(), options.rate)
     # One task needs no coordination to keep a limit for all queues.
     tasks = 1 if options.rate else min(len({file.queue for file in selection.files}) or 1, MAX_TASKS)
     if options.where is None and (files := _direct_access(spark, selection)):
@@ -92,7 +93,24 @@ def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
         for each in sorted(outcomes, key=lambda each: each.queue)
         if each.problem or each.missing
     ]
+    if not failures:
+        receipt.write(totals["rows"])
     return JobResult(totals, failures)
+
+
+def _target(options: argparse.Namespace) -> PublishTarget:
+    address, exchange = _text("--address", options.address), _text("--to-exchange", options.to_exchange)
+    queue = _text("--to-queue", options.to_queue)
+    try:
+        return PublishTarget(address, exchange, queue)
+    except ValueError as error:
+        raise OptionError(f"invalid --to-queue: {error}") from None
+
+
+def _text(option: str, value: str | None) -> str:
+    if value is not None and not value.strip():
+        raise OptionError(f"{option} is empty: specify a value, or omit the option")
+    return (value or "").strip()
 
 
 def _direct_access(spark: SparkSession, selection: Selection) -> ArrowFiles | None:
@@ -122,7 +140,7 @@ def _publish_files(
 
 def _filter(spark: SparkSession, selection: Selection, where: str | None) -> DataFrame:
     """Return the rows to publish. Raises `OptionError` or `DroppedBodyError`."""
-    messages = selection.to_frame(spark, include_properties=True, include_mqtt_origin=True)
+    messages = selection.to_frame(spark, include_properties=True, include_mqtt_origin=True, include_dead_letter=True)
     try:
         messages = messages if where is None else messages.where(where)
     except AnalysisException as error:

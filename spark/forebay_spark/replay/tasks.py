@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import groupby
 from operator import itemgetter
 from typing import NamedTuple
@@ -10,10 +10,13 @@ from typing import NamedTuple
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 
+from forebay.client.store.target import PublishTarget
 from forebay.runtime import ForebayError
+from forebay.util.qualified_names import split
 from forebay_spark.archive.reading import ArchiveFile, TimeRange
 from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
 from forebay_spark.connector.publishing import BatchPublisher, RateLimit
+from forebay_spark.connector.replay_marks import mark_headers
 from forebay_spark.connector.rows import encode_rows
 from forebay_spark.connector.schema import MQTT_ORIGIN, PROPERTIES
 from forebay_spark.errors import JobError
@@ -55,8 +58,7 @@ class Replay:
 
     endpoint: StoreEndpoint
     run_id: str
-    address: str = ""
-    """Empty for each message's own."""
+    target: PublishTarget = field(default_factory=PublishTarget)
     rate: float | None = None
     """Messages per second of one task."""
 
@@ -91,7 +93,7 @@ class Replay:
             for batch in divide(tables):
                 if batch["body"].null_count:
                     raise DroppedBodyError(queue, batch.filter(batch["body"].is_null())["position"][0].as_py())
-                publisher.publish(prefix + identify(batch), encode_rows(batch, self.address))
+                publisher.publish(prefix + identify(batch), self._encode(batch, queue))
                 size = pc.sum(pc.binary_length(batch["body"])).as_py()
                 confirmed, started = started, Outcome(queue, started.rows + len(batch), started.body_bytes + size)
             publisher.flush()
@@ -100,6 +102,12 @@ class Replay:
         except (ForebayError, OSError) as error:
             return confirmed._replace(problem=str(error))
         return started
+
+    def _encode(self, batch: pa.RecordBatch, queue: str) -> list[bytes]:
+        host, _ = split(queue)
+        route = self.target.route(host)
+        marks = mark_headers(self.run_id, batch["address"], route.address if route else None)
+        return encode_rows(batch, route, virtual_host=host, added_headers=marks)
 
 
 def _split_by_queue(batches: Iterable[pa.RecordBatch]) -> Iterator[tuple[str, pa.Table]]:

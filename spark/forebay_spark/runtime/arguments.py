@@ -1,7 +1,7 @@
 """Argparse types for paths, URIs and Spark properties, and for durations and sizes in the syntax that resources use."""
 
 from argparse import ArgumentTypeError
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from forebay.api.quantities import parse_duration, parse_size
@@ -38,6 +38,15 @@ def duration(text: str) -> timedelta:
         return parse_duration(text)
     except ValueError as error:
         raise ArgumentTypeError(str(error)) from None
+
+
+def moment(text: str) -> datetime:
+    """Parse an ISO 8601 date or time, which is in UTC unless it has an offset. Raises `ArgumentTypeError`."""
+    try:
+        parsed = datetime.fromisoformat(text.strip().upper())
+        return parsed.astimezone(UTC) if parsed.tzinfo else parsed.replace(tzinfo=UTC)
+    except (ValueError, OverflowError):
+        raise ArgumentTypeError(f"invalid time {text!r}: use e.g. 2026-03-01 or 2026-03-01T12:00Z") from None
 
 
 def size(text: str) -> int:

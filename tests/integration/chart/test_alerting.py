@@ -167,6 +167,13 @@ CASES = {
         "25% of the latest rows of plant/readings do not fit the schema of Compaction news/a.",
         (("compaction", "news/a"), ("store", "plant"), ("queue", "readings")),
     ),
+    "an archive has a gap": Case(
+        "ForebayArchiveGaps",
+        {f"forebay_operator_archive_gaps{READINGS}": "1x10"},
+        6,
+        "Messages left plant/readings before Compaction news/a archived them.",
+        (("compaction", "news/a"), ("store", "plant"), ("queue", "readings")),
+    ),
     "few bodies do not fit the schema": Case("ForebayArchiveSchemaMismatch", {MISFITS: "0.05x10"}, 6),
     "a shovel lags": Case(
         "ForebayShovelLags", {LAG: "600x10", MAX_LAG: "300x10"}, 6, "A message has waited 10m 0s for news/hub-0."

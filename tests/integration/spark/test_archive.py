@@ -91,30 +91,13 @@ def test_spark_runs_the_tasks_and_reads_large_messages_in_small_batches(spark, s
 
     result = run_job(spark, "archive", *job, "--queue", queue, "--queue", lossy)
 
-    assert (result.values["rows"], len(result.failures)) == (4, 1)
+    assert (result.values["rows"], len(result.failures)) == (5, 1)
     try:
         lengths = read_archive(spark, str(tmp_path)).selectExpr("length(body)").collect()
-        assert sorted(length for (length,) in lengths) == [6, 6, 6, 8 << 20]
+        assert sorted(length for (length,) in lengths) == [6, 6, 6, 6, 8 << 20]
         assert spark.conf.get("spark.sql.parquet.columnarReaderBatchSize") == "4"
     finally:
         spark.conf.unset("spark.sql.parquet.columnarReaderBatchSize")
-
-
-@both_formats
-def test_message_loss_blocks_archiving_of_that_queue_until_allow_data_loss(store, archive, tmp_path, kind):
-    lossy, other = store.new_queue(), store.new_queue()
-    archive(lossy, options=["--format", kind])
-    store.publish(lossy, numbered(3))
-    store.publish(other, [b"other"])
-    store.lose(lossy, 2)
-
-    (failure,) = archive(lossy, other).failures
-    assert "lost 2 unread messages" in failure
-    assert "--allow-data-loss" in failure
-    assert committed_bodies(tmp_path) == [b"other"]
-
-    assert archive(lossy, options=["--allow-data-loss"]).values["messagesLost"] == 2
-    assert committed_bodies(tmp_path) == [b"000002", b"other"]
 
 
 @both_formats
@@ -146,7 +129,8 @@ def test_archive_removes_nothing_unread_from_a_queue_recreated_with_the_same_id(
             archive(queue, options=["--allow-data-loss"], run_tasks=kill)
     assert store.bodies(queue) == numbered(5, 2)
 
-    assert not archive(queue).failures
+    result = archive(queue)
+    assert (result.failures, result.values["gaps"]) == ([], 1)
     assert (committed_bodies(tmp_path), store.bodies(queue)) == (numbered(5), [])
 
 

@@ -9,6 +9,7 @@ import pika
 import pytest
 
 from forebay.client import Message
+from forebay.client.store.target import PublishTarget
 from forebay_spark.archive import read_archive
 from forebay_spark.archive.files import has_all_bodies
 from forebay_spark.archive.reading import TimeRange, select_files
@@ -20,6 +21,7 @@ from forebay_spark.replay.tasks import DroppedBodyError, Replay
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import ArrowFiles, open_storage
 from support.common.environment import CHECKOUT
+from support.common.eventually import eventually
 from support.spark.archive_files import row, write_part
 from support.spark.archives import run_archive
 from support.spark.jobs import run_job
@@ -34,7 +36,11 @@ def replay(spark, store):
 
 
 def contents(store, queue):
-    return [(each.body, each.priority, dict(each.headers)) for each in store.messages(queue)]
+    return [(each.body, each.priority, unmarked(each.headers)) for each in store.messages(queue)]
+
+
+def unmarked(headers):
+    return {name: value for name, value in headers.items() if not name.startswith("x-forebay-")}
 
 
 def test_replay_publishes_the_selection_in_order_and_a_rerun_adds_nothing(store, replay):
@@ -54,6 +60,20 @@ def test_replay_keeps_original_addresses_and_accepts_an_empty_selection(store, r
     assert result.values["rows"] == 1
     assert [failure.partition(":")[0] for failure in result.failures] == ["orders"]  # no queue is bound to those
     assert replay("--from", "2030-01-01").values == {"rows": 0, "bytes": 0}
+
+
+def test_dead_letters_go_back_to_one_queue_and_a_complete_run_publishes_nothing_again(spark, store, replay, tmp_path):
+    dead, mail = store.new_queue(), store.new_queue(bindings=["letters.#"])
+    billing = store.new_queue(bindings=["letters.#"], ttl="1ms", deadLetter={"address": dead})
+    table = "--format", "delta", "--schema", "why STRING AS dead_letter.reason"
+    where = f"why = 'expired' and dead_letter.queue = '{billing}'"
+    for count, expected in enumerate([{"rows": 1, "bytes": 2}, {"rows": 0, "bytes": 0, "alreadyComplete": 1}], 1):
+        store.publish("letters.eu", [b"{}"])
+        store.run(eventually(lambda: store.status(dead).ready == 1))
+        run_archive("--store", store.server.address, "--queue", dead, "--output", tmp_path, *table, spark=spark)
+        result = replay("--input", tmp_path, "--to-queue", mail, "--where", where, "--run-id", "once:letters")
+        assert (result.values, result.failures) == (expected, [])
+        assert (store.status(mail).ready, store.status(billing).counters.published) == (count + 1, count)
 
 
 def test_a_typed_table_is_replayed_exactly_and_can_be_filtered_by_its_columns(spark, store, replay, tmp_path):
@@ -76,7 +96,10 @@ def test_a_typed_table_is_replayed_exactly_and_can_be_filtered_by_its_columns(sp
     replay("--input", tmp_path, "--address", some, "--where", "id > 1 and date < '2021-01-01'")
 
     assert contents(store, everything) == published
-    assert store.messages(everything)[-1].amqp_properties == amqp
+    properties = pika.BasicProperties()
+    properties.decode(store.messages(everything)[-1].amqp_properties)
+    assert (properties.message_id, properties.app_id, unmarked(properties.headers)) == ("7", "shop", {"tries": 3})
+    assert properties.headers["x-forebay-replay"] == "typed"
     assert store.bodies(some) == [bodies[0], bodies[2]]
 
 
@@ -139,7 +162,7 @@ def test_replay_rate_limit_is_shared_by_all_queues_and_ignores_duplicates(store,
     monkeypatch.setattr(RateLimit, "count", lambda limit, size: bursts.append((limit, size)) or count(limit, size))
     files = select_files(None, Location.of(FIXTURE), (), TimeRange()).files
     queues = [(name, [file for file in files if file.queue == name]) for name in ("orders", "returns")]
-    task = Replay(StoreEndpoint(store.server.address), "limited", queue, rate=40)
+    task = Replay(StoreEndpoint(store.server.address), "limited", PublishTarget(queue), rate=40)
     for expected in ([4, 2, 1], [0, 0, 0]):
         bursts.clear()
         assert [outcome.rows for outcome in task.publish_files(ArrowFiles(), TimeRange(), 0, queues)] == [6, 1]
@@ -180,6 +203,7 @@ def test_read_archive_opens_only_the_dates_in_its_range(spark):
         (["--input", FIXTURE / "queue=orders"], "is not an archive"),
         (["--from", "2026-03-02", "--until", "2026-03-01"], "is not before --until"),
         (["--address", " "], "--address is empty"),
+        (["--address", "a", "--to-queue", "b"], "invalid --to-queue: .* specify only the queue"),
     ],
 )
 def test_invalid_replay_selection_raises_an_explanatory_error(replay, options, problem):

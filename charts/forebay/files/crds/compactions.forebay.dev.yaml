@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:b0aba209f9bd85908c4ee3beeab9a171f0525c606c1519ec50a96aa0b4ffad98
+    forebay.dev/checksum: sha256:303724655fd55437fbd711193e972c7ec6340faaccb97b41a6696c7f2428babc
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -138,7 +138,8 @@ spec:
                 - name
               schedule:
                 description: Schedule in cron format. If omitted, runs are triggered by `threshold`. If both are omitted,
-                  the job runs once for each change of this spec, unless `archive.interval` makes it continuous.
+                  the job runs once for each change of this spec, unless `archive.interval` makes it continuous. A `replay`
+                  then publishes the same selection only once.
                 type: string
                 maxLength: 200
                 x-kubernetes-validations:
@@ -280,10 +281,20 @@ spec:
                         ''''))].all(size, !size.isLessThan(quantity(''1000000'')) && !size.isGreaterThan(quantity(''10000000000'')))'
                       message: expected 1MB to 10GB, as a number with a unit, e.g. 10MB or 16MiB
                   allowDataLoss:
-                    description: Whether to continue if messages were removed from a queue before they were archived. Otherwise
-                      the run fails.
+                    description: Whether a run succeeds despite a new gap, and continues with a queue that was restored or
+                      created again. Gaps are recorded and reported either way.
                     type: boolean
                     default: false
+                  clearGapsUntil:
+                    description: Time up to which the gaps that were found are cleared, so that they are no longer reported.
+                    type: string
+                    maxLength: 32
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[0-9]{4}-[0-9]{2}-[0-9]{2}(T[0-9]{2}:[0-9]{2}:[0-9]{2}(\\.[0-9]{1,6})?(Z|[+-][0-9]{2}:[0-9]{2}))?$")
+                      message: expected a date in UTC or an RFC 3339 time, e.g. 2026-11-28 or 2026-11-28T09:30:00Z
+                  includeReplays:
+                    description: Whether to archive the messages that a replay has published. Otherwise they are only counted.
+                    type: boolean
                   format:
                     description: 'Format of the archive: `delta` or `parquet`. `bodySchema`, `retention` and `additionalStores`
                       imply `delta`. Otherwise it defaults to the format of the existing archive, or to `parquet`.'
@@ -513,6 +524,20 @@ spec:
                     x-kubernetes-validations:
                     - rule: self.matches("^[^\\x00-\\x20\\x7f.*#]+(\\.[^\\x00-\\x20\\x7f.*#]+)*$")
                       message: expected dot-separated words without '*' or '#', e.g. orders.eu.new
+                  toExchange:
+                    description: Exchange to publish to. It is in each message's virtual host, unless it is written `HOST::NAME`.
+                    type: string
+                    maxLength: 253
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[^\\x00-\\x20\\x7f,/]+$")
+                      message: expected a queue name without spaces, ',' or '/', e.g. orders or billing::orders
+                  toQueue:
+                    description: The only queue to publish to, named like `toExchange`. It excludes `address` and `toExchange`.
+                    type: string
+                    maxLength: 253
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[^\\x00-\\x20\\x7f,/]+$")
+                      message: expected a queue name without spaces, ',' or '/', e.g. orders or billing::orders
                   rate:
                     description: Maximum number of messages to publish per second. Unlimited if omitted.
                     type: integer
@@ -2133,6 +2158,24 @@ spec:
                           type: integer
                           minimum: 0
                           maximum: 9007199254740992
+                        gaps:
+                          description: Number of gaps that are not cleared. In a gap, messages left the queue before they
+                            were archived.
+                          type: integer
+                          minimum: 0
+                          maximum: 9007199254740992
+                        missingMessages:
+                          description: Number of messages in those gaps, as far as they can be counted.
+                          type: integer
+                          minimum: 0
+                          maximum: 9007199254740992
+                        lastGap:
+                          description: Time at which the last of those gaps was found.
+                          type: string
+                          maxLength: 20
+                          x-kubernetes-validations:
+                          - rule: self.matches("^[0-9-]{10}T[0-9:]{8}Z$")
+                            message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                       required:
                       - store
                       - queue

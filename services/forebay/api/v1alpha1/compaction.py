@@ -238,7 +238,14 @@ class ArchiveOptions(Model):
     file_size: Annotated[int, Size("1MB", "10GB")] | None = None
     """Size up to which small Parquet files are merged. Defaults to that of the job."""
     allow_data_loss: Flag = False
-    """Whether to continue if messages were removed from a queue before they were archived. Otherwise the run fails."""
+    """Whether a run succeeds despite a new gap, and continues with a queue that was restored or created again.
+
+    Gaps are recorded and reported either way.
+    """
+    clear_gaps_until: Moment | None = None
+    """Time up to which the gaps that were found are cleared, so that they are no longer reported."""
+    include_replays: Flag | None = None
+    """Whether to archive the messages that a replay has published. Otherwise they are only counted."""
     format: TableFormat | None = None
     """Format of the archive: `delta` or `parquet`.
 
@@ -357,6 +364,10 @@ class ReplayOptions(Model):
     """Spark SQL condition on the archive's columns, e.g. `priority > 3`."""
     address: Address | None = None
     """Address to publish to. Defaults to each message's original address."""
+    to_exchange: QueueReference | None = None
+    """Exchange to publish to. It is in each message's virtual host, unless it is written `HOST::NAME`."""
+    to_queue: QueueReference | None = None
+    """The only queue to publish to, named like `toExchange`. It excludes `address` and `toExchange`."""
     rate: Annotated[int, Integer(1, 1_000_000_000, "messages per second")] | None = None
     """Maximum number of messages to publish per second. Unlimited if omitted."""
 
@@ -508,7 +519,7 @@ class CompactionSpec(Model):
     """Schedule in cron format.
 
     If omitted, runs are triggered by `threshold`. If both are omitted, the job runs once for each change of this spec,
-    unless `archive.interval` makes it continuous.
+    unless `archive.interval` makes it continuous. A `replay` then publishes the same selection only once.
     """
     time_zone: Zone = "Etc/UTC"
     """Time zone of the schedule."""
@@ -589,6 +600,9 @@ class CompactionSpec(Model):
     def check_archive(self) -> Self:
         """Raise a validation error for mistakes that the CRD's rules do not cover. The operator reports them."""
         if self.backfill and (problems := [(f"backfill.{field}", text) for field, text in self.backfill.problems()]):
+            raise PydanticCustomError("rules", "{text}", error_context(problems))
+        if self.replay and self.replay.to_queue and (self.replay.address or self.replay.to_exchange):
+            problems = [("replay.toQueue", "cannot be set together with address or toExchange; remove those")]
             raise PydanticCustomError("rules", "{text}", error_context(problems))
         if self.archive is None:
             return self

@@ -323,6 +323,12 @@ class ArchiveQueueProgress(Model):
     """Reason that the latest attempt failed."""
     misfit_percent: Count | None = None
     """Percentage of the latest rows, about a thousand, that do not fit the schema. Absent if it is 0."""
+    gaps: Count | None = None
+    """Number of gaps that are not cleared. In a gap, messages left the queue before they were archived."""
+    missing_messages: Count | None = None
+    """Number of messages in those gaps, as far as they can be counted."""
+    last_gap: CommitTime | None = None
+    """Time at which the last of those gaps was found."""
 
 
 class ArchiveProgress(Model):

@@ -166,7 +166,14 @@ def archive(
         str, typer.Option("--file-size", metavar="SIZE", help="Merge small files up to this size. Default: 128MiB.")
     ] = "",
     allow_data_loss: Annotated[
-        bool, typer.Option("--allow-data-loss", help="Continue if messages were removed before they were archived.")
+        bool,
+        typer.Option(
+            "--allow-data-loss",
+            help="Succeed despite a gap, and continue with a queue that was restored or created again.",
+        ),
+    ] = False,
+    include_replays: Annotated[
+        bool, typer.Option("--include-replays", help="Also archive the messages that a replay has published.")
     ] = False,
     tls: Annotated[
         list[str] | None,
@@ -195,7 +202,11 @@ def archive(
     }
     _refuse_empty({**table, **running, "--tls": tls})
     options = {"--store": stores, "--tls": tls, "--queue": queues, "--output": location, "--file-size": file_size}
-    batches = {"--max-rows-per-batch": max_rows_per_batch, "--allow-data-loss": allow_data_loss}
+    batches = {
+        "--max-rows-per-batch": max_rows_per_batch,
+        "--allow-data-loss": allow_data_loss,
+        "--include-replays": include_replays,
+    }
     _run("archive", {**options, **table, **running, **batches, **_spark_options(cores, master, conf)}, output)
 
 
@@ -267,6 +278,20 @@ def convert_archive(
     _run("convert-archive", {"--output": location, **_spark_options(cores, master, conf)}, output)
 
 
+@group.command(epilog="Example: `forebay spark gaps --output lake --clear`")
+def gaps(
+    location: Annotated[str, typer.Option("--output", metavar="URI", help="The archive.")],
+    clear: Annotated[bool, typer.Option("--clear", help="Stop reporting the present gaps.")] = False,
+    conf: ConfOption = None,
+    output: Annotated[Output, typer.Option("-o", help="Output format.")] = Output.TABLE,
+) -> None:
+    """List the messages that left their queues before they were archived. The archive can keep running."""
+    from forebay.cli.spark.gaps import print_gaps
+    from forebay.cli.spark.launcher import format_options, run_job
+
+    run_job(["gaps", *format_options({"--output": location, "--clear": clear, "--conf": conf})], output, print_gaps)
+
+
 @group.command(epilog="Example: `forebay spark replay --store 127.0.0.1:7672 --input lake --from 2026-03-01`")
 def replay(
     store: StoreOption,
@@ -287,6 +312,12 @@ def replay(
     address: Annotated[
         str | None, typer.Option("--address", metavar="ADDRESS", help="Publish here. Default: each message's address.")
     ] = None,
+    to_exchange: Annotated[
+        str | None, typer.Option("--to-exchange", metavar="NAME", help="Publish to this exchange.")
+    ] = None,
+    to_queue: Annotated[
+        str | None, typer.Option("--to-queue", metavar="NAME", help="Publish only to this queue.")
+    ] = None,
     run_id: Annotated[
         str | None,
         typer.Option("--run-id", metavar="ID", help="Skip what an earlier run with this ID and selection published."),
@@ -301,12 +332,17 @@ def replay(
     conf: ConfOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Publish archived messages to a Store, selected by queue, time range or SQL condition."""
+    """Publish archived messages to a Store, selected by queue, time range or SQL condition.
+
+    They stay in their virtual host, and are marked so that they are not archived again.
+    """
+    target = {"--to-exchange": to_exchange, "--to-queue": to_queue}
+    _refuse_empty(target)
     options = {"--store": store, "--tls": tls, "--input": location, "--address": address, "--run-id": run_id}
     selection = {"--queue": queues, "--from": since, "--until": until, "--where": where}
     if "" in (since, until, where, address, run_id, *(queues or ())):
         raise InputError("a filter, --address or --run-id is empty", "Specify a value, or omit the option.")
-    _run("replay", {**options, **selection, "--rate": rate, **_spark_options(cores, master, conf)}, output)
+    _run("replay", {**options, **target, **selection, "--rate": rate, **_spark_options(cores, master, conf)}, output)
 
 
 @group.command(epilog="Example: `forebay spark compact -f demo --max-age 10d`")

@@ -28,6 +28,9 @@ def derive(resource: Resource, items: Mapping[Ref, Item]) -> Item:
         errors = [run.get("message"), archive.get("error"), *(each.get("error") for each in archive.get("queues", ()))]
         if error := next(filter(None, errors), None):
             item.report(Health.WARNING, "ArchiveFailing", error, "See the log of `forebay up`.")
+        if archive.get("figures", {}).get("gaps"):
+            problem = "Messages left their queues before they were archived."
+            item.report(Health.WARNING, "ArchiveGaps", problem, "List and clear them with `forebay spark gaps`.")
     return item
 
 

@@ -7,7 +7,7 @@ from cryptography import x509
 from kubeflow_spark_api.models.spark_v1beta2_spark_application import SparkV1beta2SparkApplication
 
 from forebay.pb.store.v1.store_pb2 import QueueStatus
-from forebay_operator.kube.kinds import NETWORK_POLICY, POD, SECRET, SPARK_APPLICATION
+from forebay_operator.kube.kinds import COMPACTION, NETWORK_POLICY, POD, SECRET, SPARK_APPLICATION
 from forebay_operator.queue import Depth, Key
 from forebay_spark.__main__ import build_parser
 from support.kube.operator_harness import NAMESPACE, resource, store, storequeue
@@ -117,7 +117,20 @@ async def test_replay_filters_are_passed_as_escaped_job_arguments(env):
         "2026-11-28T00:00:00+00:00",
         "2026-11-29T00:00:00+00:00",
     )
-    assert options.run_id.startswith(env.runs()[0])
+
+
+async def test_replay_has_a_new_run_id_only_for_another_selection_or_destination(env):
+    async def run_id(**replay):
+        _, options = await started(env, job="replay", replay={"input": "s3a://lake/a", **replay}, **ON_STORE, **S3)
+        assert options.to_queue == replay.get("toQueue")
+        env.delete(COMPACTION, "nightly")
+        await env.settle()
+        return options.run_id
+
+    first = await run_id()
+    assert first.startswith("once:nightly-")
+    assert await run_id(rate=5) == first
+    assert await run_id(toQueue="mail") != first
 
 
 async def test_outcomes_go_to_a_bucket_without_the_outfeeds_volume(env):

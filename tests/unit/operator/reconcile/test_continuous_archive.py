@@ -294,6 +294,17 @@ async def test_archive_is_degraded_while_many_rows_do_not_fit_the_schema(env):
     assert env.conditions()["Degraded"] == ("False", "AsExpected")
 
 
+@pytest.mark.slow
+async def test_archive_with_a_gap_is_ready_and_degraded_until_that_is_cleared(env):
+    await env.archive()
+    await env.start_driver()
+    await env.report(gaps=1, missingMessages=10, lastGap=COMMITTED)
+    assert (env.conditions()["Ready"][0], env.conditions()["Degraded"]) == ("True", ("True", "ArchiveGaps"))
+    assert (env.metric("gaps"), env.metric("missing_messages")) == (1, 10)
+    await env.report()
+    assert env.conditions()["Degraded"] == ("False", "AsExpected")
+
+
 async def test_only_the_status_port_is_open_to_other_pods(env):
     await env.archive()
     own, status = env.kube.get(NETWORK_POLICY, "nightly-compaction")["spec"]["ingress"]

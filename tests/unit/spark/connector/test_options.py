@@ -7,6 +7,7 @@ import pyarrow as pa
 import pytest
 from pyspark.sql.types import BinaryType, IntegerType, StringType, StructField, StructType
 
+from forebay.client.store.target import Route
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import AddressError, CertificateError
 from forebay_spark.connector import StoreSource
@@ -117,13 +118,13 @@ def test_batch_writer_refuses_overwrite_mode():
 )
 def test_a_row_that_cannot_be_published_is_explained(row, problem):
     with pytest.raises(RowError, match=problem):
-        encode_rows(pa.record_batch({"body": [b""], "address": ["orders"], **row}), "")
+        encode_rows(pa.record_batch({"body": [b""], "address": ["orders"], **row}))
 
 
 def test_rows_are_encoded_like_messages_and_the_address_option_wins():
     headers = pa.array([None, [("b", "2"), ("a", "1")]], HEADERS)
     rows = pa.record_batch({"Body": ["", "ü" * 100], "address": [None, "x"], "priority": [None, 3], "headers": headers})
-    assert list(map(pb.Message.FromString, encode_rows(rows, "orders"))) == [
+    assert list(map(pb.Message.FromString, encode_rows(rows, Route("amq.topic", "orders")))) == [
         pb.Message(address="orders"),
         pb.Message(address="orders", body="ü".encode() * 100, priority=3, headers={"a": "1", "b": "2"}),
     ]

@@ -6,6 +6,7 @@ from datetime import UTC, datetime
 import pyarrow as pa
 import pytest
 
+from forebay.client.store.target import Route
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc import proto_wire
 from forebay_spark.connector import pages
@@ -40,6 +41,10 @@ def decode(records):
 
 
 def expected_rows(records):
+    messages = list(map(pb.Message.FromString, records))
+    death = {"reason": "unspecified", "queue": "dead", "address": ""}
+    letter = death | {"exchange": None, "count": 0} | {f"first_{name}": value for name, value in death.items()}
+    has_letters = any(message.deaths for message in messages)
     return [
         {
             "queue": "orders",
@@ -49,8 +54,9 @@ def expected_rows(records):
             "priority": message.priority,
             "headers": sorted(message.headers.items()),
             "body": message.body,
+            **({"dead_letter": letter if message.deaths else None} if has_letters else {}),
         }
-        for position, message in enumerate(map(pb.Message.FromString, records), 5)
+        for position, message in enumerate(messages, 5)
     ]
 
 
@@ -102,9 +108,21 @@ def test_properties_survive_decoding_and_encoding(monkeypatch, repeats):
     cases = [{}, full, {"exchange": ""}, {"message_id": "7"}] * repeats
     batch = decode([pb.Message(address="a", delay_ms=9, **each).SerializeToString() for each in cases])
     assert batch["message_properties"].to_pylist() == [dict.fromkeys(full) | each if each else None for each in cases]
-    copies, redirected = ([*map(pb.Message.FromString, encode_rows(batch.slice(1), to))] for to in ("", "b"))
+    copies, redirected = (
+        [*map(pb.Message.FromString, encode_rows(batch.slice(1), to))] for to in (None, Route("amq.topic", "b"))
+    )
     assert copies == [pb.Message(address="a", **each) for each in cases[1:]]
     assert redirected == [pb.Message(address="b", **each | {"exchange": None}) for each in cases[1:]]
+
+
+@pytest.mark.parametrize("repeats", [1, 40])
+def test_dead_letter_column_has_the_last_and_the_first_death(repeats):
+    last = {"reason": pb.DEATH_REASON_EXPIRED, "queue": "retry", "address": "b", "exchange": "", "count": 2}
+    first = {"reason": pb.DEATH_REASON_REJECTED, "queue": "mail", "address": "a", "first_ms": 1}
+    messages = [pb.Message(address="c"), pb.Message(address="c", deaths=[last | {"first_ms": 2}, first])] * repeats
+    column = decode([each.SerializeToString() for each in messages])["dead_letter"]
+    firsts = {"first_reason": "rejected", "first_queue": "mail", "first_address": "a"}
+    assert column.to_pylist()[:2] == [None, last | {"reason": "expired"} | firsts]
 
 
 @pytest.mark.parametrize("repeats", [1, 30])
@@ -114,7 +132,7 @@ def test_mqtt_origin_becomes_a_column_and_is_forwarded(repeats):
     batch = decode([pb.Message(address="a", **each).SerializeToString() for each in cases])
     decoded = {"payload_is_text": True, "user_properties": [{"name": "a", "value": "b"}]}
     assert batch["mqtt_origin"].to_pylist()[:2] == [None, origin | decoded | {"retain": True, "forwarded": False}]
-    assert [*map(pb.Message.FromString, encode_rows(batch.slice(0, 2), ""))] == [
+    assert [*map(pb.Message.FromString, encode_rows(batch.slice(0, 2)))] == [
         pb.Message(address="a"),
         pb.Message(address="a", mqtt=origin | {"forwarded": True}),
     ]
@@ -123,7 +141,7 @@ def test_mqtt_origin_becomes_a_column_and_is_forwarded(repeats):
 def test_row_encoding_is_byte_compatible_with_released_writers():
     rows = expected_rows(random_records(200))
     rows[7] |= {"headers": None, "priority": None}
-    encoded = encode_rows(pa.RecordBatch.from_pylist(rows, ARROW_SCHEMA).slice(3, 150), "")
+    encoded = encode_rows(pa.RecordBatch.from_pylist(rows, ARROW_SCHEMA).slice(3, 150))
     assert encoded == [
         pb.Message(address=row["address"]).SerializeToString()
         + proto_wire.repeated(2, [row["body"]])
@@ -134,5 +152,7 @@ def test_row_encoding_is_byte_compatible_with_released_writers():
 
 def test_a_slice_without_headers_and_an_empty_batch_are_encoded():
     rows = pa.record_batch({"body": ["a", "b"], "headers": pa.array([[], [("k", "v")]], ARROW_SCHEMA[5].type)})
-    assert encode_rows(rows.slice(0, 1), "x") == [pb.Message(address="x", body=b"a").SerializeToString()]
-    assert encode_rows(rows.slice(0, 0), "x") == []
+    assert encode_rows(rows.slice(0, 1), Route("amq.topic", "x")) == [
+        pb.Message(address="x", body=b"a").SerializeToString()
+    ]
+    assert encode_rows(rows.slice(0, 0), Route("amq.topic", "x")) == []

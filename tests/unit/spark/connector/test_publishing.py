@@ -1,6 +1,6 @@
 """A task succeeds only if the Store has all of its rows, and only the retry of a task is deduplicated."""
 
-from collections import Counter
+from collections import defaultdict
 from contextlib import asynccontextmanager
 from functools import partial
 from types import SimpleNamespace
@@ -12,7 +12,7 @@ from pyspark.sql.types import BinaryType, StructType
 
 from forebay.client import Store
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ResourceExhaustedError
+from forebay.runtime.errors import PermissionDeniedError, ResourceExhaustedError
 from forebay_spark.connector.connection import StoreEndpoint
 from forebay_spark.connector.writers import BatchWriter, StreamWriter
 from forebay_spark.replay.ordering import MissingFileError
@@ -30,19 +30,26 @@ class FakeStore:
     def __init__(self):
         self.bodies = []
         self.refused = None
-        self._last_numbers = Counter()
+        self.answers = True
+        self._numbers = defaultdict(set)
 
     @asynccontextmanager
-    async def publisher(self, name, settings, exclusive):
+    async def publisher(self, name, first, settings, exclusive):
         assert not exclusive  # Two attempts of a task may run at once.
-        yield SimpleNamespace(send_serialized=partial(self._store, name))
+        yield SimpleNamespace(send_serialized=partial(self._store, name, first))
 
-    async def _store(self, name, contents):
-        bodies = [pb.Message.FromString(each).body for each in contents]
-        if self.refused in bodies:
-            raise ResourceExhaustedError("the queue is full")
-        self.bodies += bodies[self._last_numbers[name] :]
-        self._last_numbers[name] = max(self._last_numbers[name], len(bodies))
+    async def _store(self, name, first, contents):
+        for number, message in enumerate(map(pb.Message.FromString, contents), first):
+            if message.body == self.refused:
+                raise ResourceExhaustedError("the queue is full")
+            if number not in self._numbers[name]:
+                self._numbers[name].add(number)
+                self.bodies.append(message.body)
+
+    async def last_number(self, name):
+        if not self.answers:
+            raise PermissionDeniedError("GetPublisher is not allowed")
+        return max(self._numbers[name], default=0)
 
     async def close(self):
         pass
@@ -69,16 +76,21 @@ def write(bodies=BODIES, partition=0, write_id="first"):
     run_task(BatchWriter(options, SCHEMA, overwrite=False), bodies, partition, {})
 
 
-def stream(bodies=BODIES, partition=0, query="first", batch="1"):
+def stream(bodies=BODIES, partition=0, query="first", batch="1", **options):
     properties = {"sql.streaming.queryId": query, "streaming.sql.batchId": batch}
-    run_task(StreamWriter(OPTIONS, SCHEMA), bodies, partition, properties)
+    run_task(StreamWriter(OPTIONS | options, SCHEMA), bodies, partition, properties)
 
 
 def replay(bodies=BODIES, run_id="first", queue="orders", first=1):
     count = len(bodies)
-    source = {"store": ["main"] * count, "incarnation": ["1"] * count, "timestamp": [0] * count}
+    source = {
+        "store": ["main"] * count,
+        "incarnation": ["1"] * count,
+        "timestamp": [0] * count,
+        "address": ["a"] * count,
+    }
     rows = pa.table({"body": bodies, "position": range(first, first + count), **source})
-    return list(Replay(StoreEndpoint(OPTIONS["store"]), run_id, "orders")._publish([(queue, [rows])]))
+    return list(Replay(StoreEndpoint(OPTIONS["store"]), run_id)._publish([(queue, [rows])]))
 
 
 @pytest.mark.parametrize(
@@ -121,6 +133,33 @@ def test_write_fails_if_the_store_refuses_any_batch(store, task, refused):
     store.refused = refused
     with pytest.raises(ResourceExhaustedError):
         task()
+
+
+@pytest.mark.parametrize("task", [write, stream])
+def test_retry_with_the_same_rows_in_another_order_is_deduplicated(store, task):
+    task()
+    task(BODIES[::-1])
+    assert store.bodies == BODIES
+
+
+@pytest.mark.parametrize("refused", BODIES)
+@pytest.mark.parametrize("retried", [BODIES, BODIES[::-1]])
+@pytest.mark.parametrize("preserve_order", [True, False])
+def test_retry_of_an_interrupted_task_loses_no_row(store, refused, retried, preserve_order):
+    store.refused = refused
+    with pytest.raises(ResourceExhaustedError):
+        stream(preserveOrder=str(preserve_order))
+    store.refused = None
+    stream(retried, preserveOrder=str(preserve_order))
+    may_repeat = preserve_order and retried != BODIES
+    assert sorted(set(store.bodies) if may_repeat else store.bodies) == BODIES
+
+
+def test_writer_that_may_only_publish_is_deduplicated_in_the_same_order(store):
+    store.answers = False
+    write()
+    write()
+    assert store.bodies == BODIES
 
 
 def test_replay_reports_a_refused_batch_and_does_not_count_it(store):

@@ -1,0 +1,62 @@
+"""Holds the messages of one task in a temporary file, and identifies them whatever their order."""
+
+import mmap
+from array import array
+from collections.abc import Iterator, Sequence
+from hashlib import blake2b
+from typing import IO
+
+import numpy as np
+from numpy.typing import NDArray
+
+MAX_BATCH_MESSAGES, MAX_BATCH_BYTES = 10_000, 16 << 20
+_HASH_WORDS = 2
+_NUMBER_BITS = 52
+
+Indexes = NDArray[np.int64]
+
+
+class MessageSpool:
+    """Serialized messages by index. Each takes 24 bytes of memory. Methods raise `OSError`."""
+
+    def __init__(self, file: IO[bytes]) -> None:
+        self._file = file
+        self._sizes = array("q")
+        self._hashes = bytearray()
+
+    def __len__(self) -> int:
+        return len(self._sizes)
+
+    def extend(self, contents: Sequence[bytes]) -> None:
+        """Append messages."""
+        self._file.writelines(contents)
+        self._sizes.extend(map(len, contents))
+        self._hashes += b"".join([blake2b(content, digest_size=8 * _HASH_WORDS).digest() for content in contents])
+
+    def digest(self) -> bytes:
+        """Return a value that is the same for the same messages in any order."""
+        return b"%d/%b" % (len(self), self._words().sum(axis=0, dtype=np.uint64).astype("<u8").tobytes())
+
+    def numbers(self) -> Indexes:
+        """Return a positive number for each message that depends only on its content."""
+        return (self._words()[:, 0] >> np.uint64(64 - _NUMBER_BITS)).astype(np.int64) + 1
+
+    def canonical_order(self) -> Indexes:
+        """Return the indexes in an order that depends only on the contents."""
+        return np.lexsort(self._words().T).astype(np.int64)
+
+    def batches(self, indexes: Indexes) -> Iterator[list[bytes]]:
+        """Yield the messages with these indexes. A batch ends with the message that reaches one of the limits."""
+        self._file.flush()
+        sizes = np.array(self._sizes, np.int64)
+        ends = sizes.cumsum()
+        with mmap.mmap(self._file.fileno(), 0, access=mmap.ACCESS_READ) as data:
+            while len(indexes):
+                totals = sizes[indexes[:MAX_BATCH_MESSAGES]].cumsum()
+                count = min(int(totals.searchsorted(MAX_BATCH_BYTES)) + 1, len(totals))
+                batch, indexes = indexes[:count], indexes[count:]
+                extents = zip((ends[batch] - sizes[batch]).tolist(), ends[batch].tolist(), strict=True)
+                yield [data[start:end] for start, end in extents]
+
+    def _words(self) -> NDArray[np.uint64]:
+        return np.frombuffer(self._hashes, "<u8").reshape(-1, _HASH_WORDS)

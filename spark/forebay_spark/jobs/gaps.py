@@ -1,0 +1,66 @@
+"""List the gaps of an archive, which are the messages that left their queues unarchived, or clear them.
+
+A cleared gap stays on record, and is no longer reported. The archive job can keep running.
+"""
+
+import argparse
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from forebay_spark.archive.cleared_gaps import ClearedGaps
+from forebay_spark.archive.delta_records import read_record, record_number
+from forebay_spark.archive.progress import WORK, Progress, QueueLayout, parquet_queues, read_progress
+from forebay_spark.archive.sources import DEFAULT_STORE
+from forebay_spark.archive.table import is_table, open_table
+from forebay_spark.errors import OptionError
+from forebay_spark.runtime import arguments as types
+from forebay_spark.runtime.locations import Location
+from forebay_spark.runtime.result import JobResult
+from forebay_spark.storage import Storage, open_storage
+
+if TYPE_CHECKING:
+    from pyspark.sql import SparkSession
+
+
+def arguments(parser: argparse.ArgumentParser) -> None:
+    """Add the job's options."""
+    parser.add_argument("--output", type=types.location, required=True, metavar="URI", help="the archive")
+    parser.add_argument("--clear", action="store_true", help="stop reporting the present gaps")
+
+
+def needs_spark(options: argparse.Namespace) -> bool:
+    """Return whether the location or its settings need a session."""
+    return bool(options.conf or options.master) or not options.output.uri.startswith(("file:", "s3"))
+
+
+def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
+    """Return the gaps, after clearing them if that is requested."""
+    storage = open_storage(spark, options.output)
+    listed = []
+    for layout, store, progress in _sources(storage, options.output, spark):
+        cleared = ClearedGaps(storage, layout)
+        if options.clear:
+            cleared.clear(progress)
+        last = cleared.last(progress)
+        source = {"store": store, "queue": layout.queue}
+        listed += [{**source, **gap.to_json(), "cleared": gap.number <= last} for gap in progress.gaps]
+    return JobResult({"gaps": sum(not gap["cleared"] for gap in listed)}, details={"recorded": listed})
+
+
+def _sources(
+    storage: Storage, root: Location, spark: "SparkSession | None"
+) -> Iterator[tuple[QueueLayout, str, Progress]]:
+    """Yield the progress of each queue and Store."""
+    if is_table(storage, root):
+        table = open_table(root, spark)
+        for queue in storage.directories(root / WORK):
+            layout = QueueLayout(root, queue)
+            record = read_record(storage, layout, record_number(table, queue))
+            yield from ((layout, store, progress) for store, progress in record.items())
+        return
+    if not (queues := parquet_queues(storage, root)):
+        raise OptionError(f"{root} is not an archive: specify the directory that contains {WORK} and queue=NAME")
+    for queue in queues:
+        layout = QueueLayout(root, queue)
+        if progress := read_progress(storage, layout, has_parts=True):
+            yield layout, DEFAULT_STORE, progress

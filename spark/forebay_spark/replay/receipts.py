@@ -1,0 +1,40 @@
+"""Records in an archive that a replay is complete, for longer than a Store remembers its publishers."""
+
+import json
+import logging
+from datetime import UTC, datetime
+from hashlib import sha256
+
+from forebay.api.replay_job import ONCE_PREFIX
+from forebay.runtime import ForebayError
+from forebay_spark.runtime.locations import Location
+from forebay_spark.storage import Storage
+
+log = logging.getLogger(__name__)
+
+DIRECTORY = "_forebay_replays"
+
+
+class Receipt:
+    """The receipt of one run. Only a run whose ID starts with `ONCE_PREFIX` has one."""
+
+    def __init__(self, storage: Storage, root: Location, run_id: str) -> None:
+        self._storage = storage
+        self._run_id = run_id
+        self._is_wanted = run_id.startswith(ONCE_PREFIX)
+        self._file = root / DIRECTORY / f"{sha256(run_id.encode()).hexdigest()[:32]}.json"
+
+    def exists(self) -> bool:
+        """Return whether the run has been completed before. Raises `OSError`."""
+        return self._is_wanted and self._storage.exists(self._file)
+
+    def write(self, rows: int) -> None:
+        """Record the completion. The archive may be read-only, so a failure is only logged."""
+        if self._is_wanted:
+            fields = {"runId": self._run_id, "completedAt": datetime.now(UTC).isoformat(), "rows": rows}
+            try:
+                self._storage.write(self._file, json.dumps(fields).encode() + b"\n")
+            except (ForebayError, OSError) as error:
+                log.warning(
+                    "only the Store deduplicates a repetition, because %s was not written: %s", self._file, error
+                )
