@@ -79,7 +79,7 @@ def test_recreated_queue_holds_only_its_own_messages(channel):
 
 
 async def test_no_damage_is_reported(server):
-    intended = {"BindingsSuspended", "DeadLettersBlocked", "DetachedData"}
+    intended = {"DeadLettersSetAside", "BindingsSuspended", "DeadLettersBlocked", "DetachedData"}
     assert [each for each in await server.degradations() if each.reason not in intended] == []
 
 
@@ -123,9 +123,16 @@ def test_consistent_hash_exchange_routes_each_value_to_the_same_queue(server, ch
     assert state.shard_customers(channel) == server.facts["shards"]
 
 
-async def test_waiting_dead_letters_reach_their_target_and_no_consumer(channel):
+async def test_waiting_dead_letters_are_set_aside_and_reach_no_consumer(server, channel):
     assert bodies(channel, "jobs") == [b"unacknowledged", b"ready"]
-    channel.queue_declare("jobs.dead")
+    async with server.client() as store:
+
+        async def are_set_aside():
+            return any((each.name, each.ready) == ("amq.set-aside", 2) for each in await store.queues())
+
+        await eventually(are_set_aside)
+        channel.queue_declare("jobs.dead")
+        assert await store.resend() == 2
     await wait_for_depth(channel, "jobs.dead", 2)
     letters = [(body, each.headers["x-death"][0]["reason"]) for each, body in get_all(channel, "jobs.dead")]
     assert sorted(letters) == [(b"expired", "expired"), (b"rejected", "rejected")]

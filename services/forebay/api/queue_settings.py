@@ -65,6 +65,7 @@ OVERFLOWS = Choice(
     ("reject-publish", "reject-publish", "RejectPublish"),
     ("reject-publish-dead-letter", "reject-publish-dlx", "RejectPublishDeadLetter"),
 )
+STRATEGIES = Choice(("at-most-once", "at-most-once", "AtMostOnce"), ("at-least-once", "at-least-once", "AtLeastOnce"))
 SETTINGS = (
     QueueSetting("durable", "durable", "", Boolean(), immutable=True),
     QueueSetting(
@@ -135,6 +136,15 @@ SETTINGS = (
         "x-dead-letter-routing-key",
         Name(),
         "Their routing key; by default the message's own",
+        policy="default",
+    ),
+    QueueSetting(
+        "dead_letter_strategy",
+        "deadLetterStrategy",
+        "x-dead-letter-strategy",
+        STRATEGIES,
+        "Whether dead letters [wait for their targets](queues.md#waiting-dead-letters); by default they do not",
+        difference="By default they do",
         policy="default",
     ),
     QueueSetting(

@@ -25,6 +25,7 @@ from forebay.store.configuration import Implementations, Selection, queue_spec
 from forebay.store.policies import policy_file
 from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing.hub import QueueHub
+from forebay.store.queueing.set_aside import is_set_aside_queue
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.serving import ServingStore
 from forebay.util.turns import in_turns
@@ -193,7 +194,7 @@ class QueueBackend(LifecycleBackend):
         """See `LifecycleBackend`."""
         assert self._serving  # noqa: S101 - `serve` is called first
         queues = self._serving.broker.queues
-        if name in INTERNAL_NAMES:
+        if name in INTERNAL_NAMES or is_set_aside_queue(name):
             raise FailedPreconditionError(f"{name} belongs to the Store: use another name", reason="RESERVED_NAME")
         await queues.idle(name)
         if current := queues.by_name.get(name):

@@ -42,6 +42,7 @@ _COUNTERS = {
 }
 _OTHER_COUNTERS = {
     "dead_letters_dropped": "Dead letters dropped because of a cycle, or because deadLetter was removed.",
+    "dead_letters_set_aside": "Dead letters set aside, because a target did not take them.",
     "index_damage": "Missing or damaged parts of the queue's index.",
 }
 _STATES = {

@@ -67,6 +67,7 @@ class ServingStore:
             self._undo_space,
             clock,
         )
+        self._disk.on_measured = self.broker.set_aside.limit
         # What a full virtual host may not store must not count against the limits of MQTT.
         hub.router.rules += [self._disk, self.mqtt.admission]
         self._running: list[asyncio.Task[None]] = []
@@ -106,6 +107,7 @@ class ServingStore:
     def degradations(self) -> Iterator[Degradation]:
         """Yield the problems of single tenants."""
         yield from (Degradation("VirtualHostFull", problem) for problem in self._disk.full.values())
+        yield from self.broker.set_aside.degradations()
         if suspended := self.broker.binding_owners.problem:
             yield Degradation("BindingsSuspended", suspended)
 

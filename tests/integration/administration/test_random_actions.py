@@ -58,7 +58,7 @@ class Administrator:
         self.deployment.write()
 
     def with_target(self, names):
-        """Keep the dead-letter target beside the length limit, which would drop the letters that wait for it."""
+        """Keep the dead-letter target beside the length limit, which would set aside the letters that wait for it."""
         return [*names, "dead"] if self.fields and "capped" in names and "dead" not in names else names
 
     def some(self, names):

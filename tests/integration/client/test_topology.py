@@ -125,3 +125,21 @@ async def test_listings_of_an_earlier_release_ask_for_an_upgrade(store, address,
     with pytest.raises(IncompleteError, match="does not support this command"):
         await topology.show_exchanges(address, None, Output.TABLE)
     assert "Upgrade" in (await list_exchanges(Mock(session=Mock(client=lambda _: store)))).empty
+
+
+async def test_dead_letters_that_were_set_aside_are_listed_and_resent(store, address, capsys):
+    await store.declare_queue("brief", arguments={"x-dead-letter-exchange": "amq.direct", "x-message-ttl": 0})
+    for body in "ab":
+        await store.publish("brief", body, exchange="")
+
+    async def are_set_aside():
+        return any((each.name, each.ready) == ("amq.set-aside", 2) for each in await store.queues())
+
+    await eventually(are_set_aside)
+    assert await store.resend() == 0
+    await store.declare_queue("expired")
+    await store.bind("amq.direct", "expired", "brief")
+    capsys.readouterr()
+    await views.resend_letters("amq.set-aside", "brief", address, None, Output.JSON)
+    assert json.loads(capsys.readouterr().out) == {"resent": 2, "remaining": 0}
+    assert [each.message.body async for each in store.browse("expired")] == [b"a", b"b"]

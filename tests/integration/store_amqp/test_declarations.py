@@ -143,7 +143,8 @@ async def test_delays_of_publishes_and_requeues_survive_a_crash(server, connect)
 
 async def test_dead_letter_without_a_target_waits_for_one_and_does_not_hold_up_others(server, connect):
     channel = connect(server)
-    channel.queue_declare("jobs", durable=True, arguments={"x-dead-letter-exchange": "amq.direct", "x-message-ttl": 1})
+    arguments = {"x-dead-letter-exchange": "amq.direct", "x-dead-letter-strategy": "at-least-once", "x-message-ttl": 1}
+    channel.queue_declare("jobs", durable=True, arguments=arguments)
     channel.queue_bind("jobs", "amq.fanout")
     channel.queue_declare("dead", durable=True)
     channel.queue_bind("dead", "amq.direct", "bound")

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:1fea857341205b2a9f905a4fdc2b97b99ef86e59b52ec0c2f8f7c3a02d920c5a
+    forebay.dev/checksum: sha256:1dbceeb4ef3766f4408daecab4fd4f3d7f5b70492aaaf915906e229c8cf89a3c
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -224,6 +224,12 @@ spec:
                 x-kubernetes-validations:
                 - rule: self.matches("^[^\\x00-\\x1f\\x7f]*$")
                   message: expected text without control characters
+              deadLetterStrategy:
+                description: What happens to a dead letter whose target is missing or full, as in a StoreQueue.
+                type: string
+                enum:
+                - AtLeastOnce
+                - AtMostOnce
               deliveryLimit:
                 description: Maximum number of deliveries of a message. 0 lifts the Store's `queueDefaults.quorumDeliveryLimit`.
                 type: integer
@@ -330,6 +336,10 @@ spec:
               message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
               reason: FieldValueForbidden
               fieldPath: .deadLetter
+            - rule: '!(has(self.deadLetterStrategy)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+              message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
+              reason: FieldValueForbidden
+              fieldPath: .deadLetterStrategy
             - rule: '!(has(self.deliveryLimit)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
               message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
               reason: FieldValueForbidden

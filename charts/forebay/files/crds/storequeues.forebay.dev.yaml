@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:a8334b15a8098098eaf00965216d8577df855c56576c5d682cc5b3e23e2a1114
+    forebay.dev/checksum: sha256:ab4b8e524fe3221d03bec43c88ea7db9a768e5ac5bbcaf7568b25a18eb8326da
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -255,6 +255,13 @@ spec:
                   message: must be dot-separated words without '*' or '#', e.g. orders.eu.new; correct it or set exchange
                   reason: FieldValueForbidden
                   fieldPath: .address
+              deadLetterStrategy:
+                description: What happens to a dead letter whose target is missing or full. If omitted, `AtLeastOnce`. With
+                  `AtLeastOnce` it waits until all targets take it. With `AtMostOnce` it is set aside for an administrator.
+                type: string
+                enum:
+                - AtLeastOnce
+                - AtMostOnce
               deliveryLimit:
                 description: Maximum number of deliveries of a message, after which it is dead-lettered instead of redelivered.
                   No limit if omitted.

@@ -9,7 +9,7 @@ from forebay.api.queue_settings import POLICY_SETTINGS
 from forebay.api.rules import AllowedWhen, AtMostOne, ClusterRule, Immutable, Rule, Transition
 from forebay.api.v1alpha1.metadata import Resource, StoreReference
 from forebay.api.v1alpha1.storeexchange import AmqpName, ShortText, VirtualHostName
-from forebay.api.v1alpha1.storequeue import DeadLetterAddress, Overflow, Redelivery
+from forebay.api.v1alpha1.storequeue import DeadLetterAddress, DeadLetterStrategy, Overflow, Redelivery
 from forebay.api.values import Duration, Flag, Integer, RegularExpression, Size
 from forebay.util.qualified_names import DEFAULT_HOST
 
@@ -83,6 +83,8 @@ class StorePolicySpec(Model):
     """Destination of messages that expire, are rejected, overflow or exceed the delivery limit."""
     dead_letter_key: ShortText | None = None
     """Routing key of dead letters, only for queues that have a dead-letter exchange from another source."""
+    dead_letter_strategy: DeadLetterStrategy | None = None
+    """What happens to a dead letter whose target is missing or full, as in a StoreQueue."""
     delivery_limit: Annotated[int, Integer(0, 65_535, "deliveries")] | None = None
     """Maximum number of deliveries of a message. 0 lifts the Store's `queueDefaults.quorumDeliveryLimit`."""
     ack_timeout: Annotated[timedelta, Duration("1ms", "3650d")] | None = None

@@ -56,6 +56,15 @@ class Overflow(StrEnum):
     """The new message is refused and dead-lettered."""
 
 
+class DeadLetterStrategy(StrEnum):
+    """What happens to a dead letter whose target is missing or full."""
+
+    AT_LEAST_ONCE = "AtLeastOnce"
+    """It waits in its queue until all targets take it."""
+    AT_MOST_ONCE = "AtMostOnce"
+    """The other targets get it at once, and it is set aside for an administrator."""
+
+
 class DeadLetterAddress(Model):
     """Destination of dead-lettered messages."""
 
@@ -148,6 +157,11 @@ class StoreQueueSpec(Model):
     """Destination of messages that expire, are rejected, overflow or exceed `deliveryLimit`.
 
     If omitted, they are discarded.
+    """
+    dead_letter_strategy: DeadLetterStrategy | None = None
+    """What happens to a dead letter whose target is missing or full. If omitted, `AtLeastOnce`.
+
+    With `AtLeastOnce` it waits until all targets take it. With `AtMostOnce` it is set aside for an administrator.
     """
     delivery_limit: Annotated[int, Integer(1, 65_535, "deliveries")] | None = None
     """Maximum number of deliveries of a message, after which it is dead-lettered instead of redelivered.

@@ -24,7 +24,7 @@ from forebay.cli.store.login import PASSWORD, logged_in
 from forebay.cli.store.settle_action import SettleAction
 
 PANELS = {
-    "Publish and consume": ("publish", "consume", "get", "browse", "replay"),
+    "Publish and consume": ("publish", "consume", "get", "browse", "replay", "resend"),
     "Observe": ("status", "top", "queues", "queue", "exchanges", "bindings"),
     "Manage queues": ("declare-queue", "purge", "release", "delete-queue", "delete-exchange", "delete-binding"),
     "Manage clients": ("connections", "client-events", "close-connection"),
@@ -260,6 +260,27 @@ def replay(
     from forebay.cli.store.replay import replay_messages
 
     _run(replay_messages(queue, to, limit, address, tls, output))
+
+
+@group.command(epilog="Example: `forebay store resend amq.set-aside --from jobs`")
+def resend(
+    queue: Annotated[
+        str, typer.Argument(metavar="QUEUE", help="amq.set-aside or amq.set-aside.limited of a virtual host.")
+    ] = "amq.set-aside",
+    source: Annotated[
+        str, typer.Option("--from", metavar="QUEUE", help="Resend only the dead letters of this queue. Default: all.")
+    ] = "",
+    address: StoreAddressOption = DEFAULT_STORE,
+    tls: TlsOption = None,
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Send the dead letters that were set aside to the present targets of the queues that they came from.
+
+    A letter that some targets have already received goes only to the others. What no target takes stays in the queue.
+    """
+    from forebay.cli.store.views import resend_letters
+
+    _run(resend_letters(queue, source, address, tls, output))
 
 
 @group.command(epilog="Example: `forebay store purge rejects`")

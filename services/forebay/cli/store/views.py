@@ -171,6 +171,17 @@ async def purge_queue(queue: str, address: str, tls: Path | None, output: Output
         echo_line(f"{removed} {'message' if removed == 1 else 'messages'} removed from {queue}")
 
 
+async def resend_letters(queue: str, source: str, address: str, tls: Path | None, output: Output) -> None:
+    """Resend dead letters that were set aside, and print how many have left and how many remain."""
+    async with connect(address, tls) as store:
+        resent = await store.resend(queue, source=source)
+        remaining = (await store.queue(queue)).status.ready
+    if output is Output.JSON:
+        print_json({"resent": resent, "remaining": remaining})
+    else:
+        echo_line(f"{resent} {'message' if resent == 1 else 'messages'} resent; {remaining} still in {queue}")
+
+
 async def release_queue(queue: str, address: str, tls: Path | None, output: Output) -> None:
     """End the claim on a queue and print its former owner."""
     async with connect(address, tls) as store:

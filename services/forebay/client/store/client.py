@@ -577,6 +577,32 @@ class Store(TopologyCalls, Closing):
         """
         return (await self._call(lambda stub: stub.Purge(pb.PurgeRequest(queue=queue), timeout=TIMEOUT))).removed
 
+    async def resend(self, queue: str = "amq.set-aside", *, source: str = "") -> int:
+        """Send the dead letters that were set aside to the present targets of the queues that they came from.
+
+        Each is tried once. Those that no target takes stay in the queue, in their order.
+
+        Args:
+            queue: `amq.set-aside` or `amq.set-aside.limited` of a virtual host.
+            source: Name of the only queue whose dead letters are resent. Default: all.
+
+        Returns:
+            The number of letters that have left the queue.
+
+        Raises:
+            NotFoundError: No letter has been set aside in the queue.
+            PermissionDeniedError: The client has logged in as a user.
+        """
+        request = pb.ResendRequest(queue=queue, source_queue=source)
+        left = (await self.queue(queue)).status.ready
+        resent = 0
+        while left > 0:
+            request.count = min(left, MAX_GET_COUNT)
+            response = await self._call(lambda stub: stub.Resend(request, timeout=TIMEOUT))
+            resent += response.resent
+            left -= response.examined or left
+        return resent
+
     async def claim(self, queue: str, owner: str) -> int:
         """Claim a durable queue in order to read it by position. Until `release`, nobody else can remove messages.
 

@@ -358,6 +358,10 @@ class SyncStore(SyncClient[Store]):
         """Delete a queue's ready messages, and return their number. See `Store.purge`."""
         return self._call(lambda store: store.purge(queue))
 
+    def resend(self, queue: str = "amq.set-aside", *, source: str = "") -> int:
+        """Resend the dead letters that were set aside, and return their number. See `Store.resend`."""
+        return self._call(lambda store: store.resend(queue, source=source))
+
     def declare_queue(
         self, name: str, *, durable: bool = True, auto_delete: bool = False, arguments: Arguments | None = None
     ) -> pb.QueueStatus:

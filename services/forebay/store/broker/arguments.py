@@ -4,7 +4,7 @@ import json
 from collections.abc import Collection
 from typing import Any
 
-from forebay.api.queue_settings import BY_ARGUMENT, SETTINGS, Settings, complete, from_arguments
+from forebay.api.queue_settings import BY_ARGUMENT, SETTINGS, STRATEGIES, Settings, complete, from_arguments
 from forebay.api.setting_values import ArgumentError, Count, Name, SettingValue
 from forebay.api.v1alpha1.storeexchange import HashProperty
 from forebay.api.v1alpha1.storeimport import MAX_ARGUMENTS_LENGTH
@@ -24,6 +24,7 @@ REDECLARE = "; declare the same, or delete it"
 MAX_HASHES = 8
 """Bounds the time to match one pattern."""
 DELAYED_TYPE = "x-delayed-message"
+STRATEGY = "x-dead-letter-strategy"
 HIGH_PRIORITY = "x-forebay-high-priority"
 QUORUM_HIGH_PRIORITY = 5
 """The lowest priority that a quorum queue of RabbitMQ 4 treats as high."""
@@ -67,6 +68,14 @@ def parse(text: str) -> dict[str, Any]:
         pass
     expected = f"a JSON object of at most {MAX_ARGUMENTS_LENGTH} characters and {MAX_BRACKETS} arrays and objects"
     raise invalid("arguments", text, expected)
+
+
+def drop_invalid_strategy(queue: pb.QueueDeclaration) -> None:
+    """Repair a stored declaration: before release 0.5.0, this argument had no effect and could have any value."""
+    stated = parse(queue.arguments)
+    if STRATEGY in stated and str(stated[STRATEGY]) not in STRATEGIES.by_argument:
+        del stated[STRATEGY]
+        queue.arguments = dump(stated)
 
 
 def dump(arguments: dict[str, Any]) -> str:
@@ -136,7 +145,10 @@ def check_fits_resource(new: pb.QueueDeclaration, spec: QueueSpec) -> None:
     current = {setting.attribute: getattr(spec, setting.attribute) for setting in SETTINGS}
     if spec.dead_letter_exchange is not None:
         current["dead_letter_exchange"] = split(spec.dead_letter_exchange)[1]
+    current["dead_letter_strategy"] = "at-least-once" if spec.retains_dead_letters else "at-most-once"
     stated = _stated_settings(new)
+    if stated.get("dead_letter_strategy") == "at-most-once":  # Either strategy gives it that much.
+        del stated["dead_letter_strategy"]
     # An application may repeat the resource's own value, whatever a policy makes of it.
     own = {"overflow": QueueSpec.overflow} | spec.stated
     differing = {name: value for name, value in stated.items() if name not in own or own[name] != value}

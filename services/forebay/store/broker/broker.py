@@ -29,6 +29,7 @@ from forebay.store.broker.publisher_owners import PublisherOwners
 from forebay.store.broker.queue import Queue
 from forebay.store.broker.quorum_queues import QuorumQueues
 from forebay.store.broker.requeue_delays import RequeueDelays
+from forebay.store.broker.set_aside_queues import SetAsideQueues
 from forebay.store.broker.shared_limits import GroupOwner, SharedLimits
 from forebay.store.broker.shared_publisher import SharedPublisher
 from forebay.store.broker.stream_publisher import StreamPublisher
@@ -41,6 +42,7 @@ from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.publishing.router import DELAYED
+from forebay.store.queueing.set_aside import LIMITED, SET_ASIDE
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.store_snapshot import StoreSnapshot
 from forebay.util.qualified_names import DEFAULT_HOST
@@ -53,7 +55,7 @@ DEFINITIONS_QUEUE = QueueSpec("amq.definitions", "internal-definitions", interna
 DELAYED_QUEUE = QueueSpec(DELAYED, "internal-delayed", internal=True, delays=True, always_persistent=True)
 MQTT_STATE_QUEUE = QueueSpec("amq.mqtt.sessions", "internal-mqtt-sessions", internal=True)
 MQTT_LOG_QUEUE = QueueSpec(MQTT_LOG, "internal-mqtt-messages", internal=True, always_persistent=True)
-INTERNAL_NAMES = DEFINITIONS_QUEUE.name, DELAYED, MQTT_STATE_QUEUE.name, MQTT_LOG
+INTERNAL_NAMES = DEFINITIONS_QUEUE.name, DELAYED, MQTT_STATE_QUEUE.name, MQTT_LOG, SET_ASIDE, LIMITED
 SWEEP_SECONDS = 60.0
 """Interval between removals of the records that no queue needs any more."""
 CLOSE_SECONDS = 5.0
@@ -101,6 +103,8 @@ class Broker:
             hub, self.table, self.exchanges, self.quorum_queues, lifecycle, self.undo_copies, clock, levels
         )
         hub.listeners.unused.append(self.queues.on_unused)
+        self.set_aside = SetAsideQueues(hub, self.table, clock)
+        hub.router.prepare_set_aside = self.set_aside.prepare
         self._lifecycle = lifecycle
         self._clock = clock
         self._delays: dict[str, RequeueDelays] = {}
@@ -119,6 +123,7 @@ class Broker:
                 self._on_started(process.live)
         self.exchanges.load()
         await self.queues.load([process.spec for process in configured])
+        await self.set_aside.load()
         self.undo_copies.load(lambda uid: uid in self._hub.unmanaged or self._lifecycle.has_entry(uid))
         await self.delayed.recover()
         self._running = [
@@ -150,6 +155,7 @@ class Broker:
         with suppress(TimeoutError):
             async with asyncio.timeout(CLOSE_SECONDS):
                 await self.queues.close()
+                await self.set_aside.close()
                 self.undo_copies.save()
                 await self.table.flush()
         for task in self._running:
@@ -218,6 +224,10 @@ class Broker:
     def queue(self, name: str) -> Queue:
         """Return a queue, without checking any permission. Raises `NotFoundError`."""
         return self._hub.queue(name)
+
+    async def resend(self, name: str, source: str, count: int) -> pb.ResendResponse:
+        """Resend leading letters of a queue in `set_aside`: those of the queue `source` or, if that is empty, all."""
+        return await self._hub.resend(self.set_aside.by_name[name], source, count)
 
     def subscription(self, queue: Queue, consumer: ConsumerFactory, receiver: Receiver) -> Subscription:
         """Return a subscription that has not started yet."""

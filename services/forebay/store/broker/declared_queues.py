@@ -29,6 +29,7 @@ from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.queue_process import QueueProcess
+from forebay.store.queueing.set_aside import is_set_aside_queue
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.timer import Timer
 from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
@@ -70,7 +71,11 @@ def immutable_settings(spec: QueueSpec) -> Settings:
 
 def saved_declaration(record: Settings | None) -> pb.QueueDeclaration | None:
     """Return the declaration in a record of the table, or in the spec of a catalog entry."""
-    return ParseDict(record["declaration"], pb.QueueDeclaration()) if record and "declaration" in record else None
+    if not record or "declaration" not in record:
+        return None
+    declaration = ParseDict(record["declaration"], pb.QueueDeclaration())
+    arguments.drop_invalid_strategy(declaration)
+    return declaration
 
 
 def _counted(name: str) -> int:
@@ -120,7 +125,7 @@ class DeclaredQueues:
             declaration = saved_declaration(record)
             if declaration and record["id"] in taken:  # a handover to a StoreQueue was interrupted
                 self._forget(arguments.declared_spec(declaration, record["id"]))
-            elif declaration:
+            elif declaration and not is_set_aside_queue(declaration.name):
                 found.append((declaration, self._spec(declaration, record["id"])))
                 if not self._hub.is_stored(record["id"]):
                     self._lifecycle.report.missing(CatalogEntry(record["id"], declaration.name), kind="")

@@ -16,6 +16,7 @@ from forebay.store.broker.broker import Broker
 from forebay.store.broker.queue import Queue
 from forebay.store.queueing.publishing.router import DELAYED
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
+from forebay.store.queueing.set_aside import LIMITED, SET_ASIDE, is_set_aside_queue
 from forebay.util.qualified_names import qualify, split
 
 if TYPE_CHECKING:
@@ -113,10 +114,25 @@ class Session:
         return queue
 
     def inspect(self, name: str) -> Queue:
-        """Like `queue`. An unrestricted client also gets exclusive queues, and that of the delayed messages."""
+        """Like `queue`. An unrestricted client also gets exclusive queues, and delayed or set-aside messages."""
         if self.principal.restricted:
             return self.queue(name)
-        return (name == DELAYED and self.broker.delayed.process) or self.broker.queue(name)
+        own = self.broker.delayed.process if name == DELAYED else self.broker.set_aside.by_name.get(name)
+        return own or self.broker.queue(name)
+
+    async def resend(self, name: str, source: str, count: int) -> pb.ResendResponse:
+        """See `Broker.resend`."""
+        if self.principal.restricted:  # The letters come from all queues of a virtual host, and go to any.
+            problem = f"user '{self.principal.name}' may not resend dead letters: connect without a user's login"
+            raise PermissionDeniedError(problem, reason="ACCESS_DENIED")
+        if not is_set_aside_queue(name):
+            raise arguments.invalid("queue", name, f"{SET_ASIDE} or {LIMITED}; for another queue, use `store replay`")
+        if name not in self.broker.set_aside.by_name:
+            raise NotFoundError(f"no dead letter has been set aside in {name:.600}: see `forebay store queues`")
+        response = await self.broker.resend(name, source, count)
+        if response.resent:
+            self.record("dead letters resent", queue=name, messages=response.resent)
+        return response
 
     async def declare_queue(self, declaration: pb.QueueDeclaration) -> Queue:
         """Create a queue, or check that the existing one is equivalent. An empty name is replaced by a random one."""

@@ -18,7 +18,7 @@ from forebay.util.qualified_names import DEFAULT_HOST, SEPARATOR, qualify, split
 
 SERVICE = pb.DESCRIPTOR.services_by_name["StoreService"]
 METHODS = {f"/{SERVICE.full_name}/{method.name}": method for method in SERVICE.methods}
-NAME_FIELDS = ("queue", "exchange", "destination")
+NAME_FIELDS = ("queue", "source_queue", "exchange", "destination")
 """The text fields that name a queue or exchange, in any message."""
 NAMED_MESSAGES = ("QueueDeclaration", "QueueStatus", "Exchange")
 """The messages whose `name` does."""

@@ -169,6 +169,11 @@ class StoreServicer(GeneratedServicer):
         session = self._session(context)
         return pb.PurgeResponse(removed=await session.purge(session.inspect(request.queue)))
 
+    async def Resend(self, request: pb.ResendRequest, context: Context) -> pb.ResendResponse:
+        """Resend dead letters that were set aside."""
+        count = checked_count("count", request.count, MAX_COUNT)
+        return await self._session(context).resend(request.queue, request.source_queue, count)
+
     async def ListQueues(self, request: pb.ListQueuesRequest, context: Context) -> pb.ListQueuesResponse:
         """List a page of queues, or all of them."""
         session = self._session(context)

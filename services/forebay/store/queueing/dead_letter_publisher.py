@@ -9,7 +9,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Sequence, Set
 from functools import partial
 from math import inf
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 import structlog
 
@@ -31,8 +31,10 @@ from forebay.store.queueing.publishing.topology import Topology
 from forebay.store.queueing.queue_core import QueueCore
 from forebay.store.queueing.queue_moves import QueueMoves
 from forebay.store.queueing.route_watch import RouteWatch
+from forebay.store.queueing.set_aside import NO_EXCHANGE
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.stored_rejections import StoredRejections
+from forebay.util.qualified_names import qualify, split
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -75,9 +77,12 @@ class Forwarded(NamedTuple):
     """See `Accepted`."""
     unwanted: int = 0
     """Number of delayed messages that are dropped because they have no target."""
+    set_aside: int = 0
 
 
-Forward = Callable[[QueueSpec, Sequence[pb.Message], Callable[[Forwarded], None]], Accepted]
+LetterKind = Literal["held", "refused", "evicted"]
+"""Whether the queue holds the messages, has refused them, or has no more room for them to wait for a target."""
+Forward = Callable[[QueueSpec, Sequence[pb.Message], Callable[[Forwarded], None], LetterKind], Accepted]
 """Publishes dead letters. If any are accepted, the callback gets their outcome, possibly before the call returns."""
 
 
@@ -109,13 +114,15 @@ class DeadLetterPublisher:
         self._on_expired = on_expired
         self._guarded = guarded
         self._front: list[LetterBatch] = []
+        self._evicted: list[LetterBatch] = []
+        """Letters from `unrouted` that are about to be set aside. They go before all others."""
         self._backlog = ParkedLetters(core)
         self._batches: deque[LetterBatch] = deque()
         self._refused = ParkedLetters(core)
         """Letters whose own targets are full or down. They do not hold up the others."""
         self._rejections = StoredRejections(core)
         self._watch: RouteWatch | None = None
-        self._target = core.spec.dead_letter_target
+        self._target = core.spec.dead_letter_target, core.spec.retains_dead_letters
         self._had_own_target = core.spec.has_own_dead_letter_target
         """Whether the target came from the queue's own definition, rather than from a policy."""
         self._in_flight = self._in_flight_bytes = 0
@@ -125,6 +132,7 @@ class DeadLetterPublisher:
 
     async def recover(self) -> None:
         """Take up the rejections that were waiting when the queue stopped."""
+        self._rejections.restore_waiting()
         async for run, reason in self._rejections.recover():
             if reason == dead_letters.EXPIRED:
                 self._core.counters.expired += len(run)
@@ -135,7 +143,11 @@ class DeadLetterPublisher:
     def discard(self, runs: Sequence[Run], reason: Reason, rejection: Rejection | None = None) -> None:
         """Dead-letter held messages, or remove them if the queue has no dead-letter address."""
         core = self._core
-        if runs and core.spec.has_dead_letter_target:
+        if not core.spec.has_dead_letter_target:
+            runs, unwanted = self._rejections.split_waiting(runs) if reason != dead_letters.REJECTED else ((), runs)
+            if unwanted:
+                self._remove(spans_of(unwanted), reason)
+        if runs:
             self._had_own_target = core.spec.has_own_dead_letter_target
             core.begin_dead_lettering(runs)
             cause = Cause(reason, total(runs), rejection)
@@ -144,8 +156,6 @@ class DeadLetterPublisher:
                 rejection.defer()
             core.wake()
             return
-        if runs:
-            self._remove(spans_of(runs), reason)
         if rejection:
             core.wait(rejection)
 
@@ -161,7 +171,7 @@ class DeadLetterPublisher:
 
         spec = self._core.spec
         letters = self._letters(contents, dead_letters.MAXLEN) if spec.has_dead_letter_target else []
-        accepted = self._forward(spec, letters, forwarded) if letters else Accepted(0, "")
+        accepted = self._forward(spec, letters, forwarded, "refused") if letters else Accepted(0, "")
         untaken = {*accepted.refused, *accepted.unrouted, *range(accepted.letters, len(contents))}
         if not accepted.letters:
             done(untaken)
@@ -202,7 +212,8 @@ class DeadLetterPublisher:
 
     async def purge(self) -> int:
         """Remove the waiting dead letters and return their number."""
-        batches = [*self._front, *self._batches]
+        batches = [*self._evicted, *self._front, *self._batches]
+        self._evicted.clear()
         self._front.clear()
         self._batches.clear()
         parked = ParkedLetters(self._core)
@@ -217,40 +228,44 @@ class DeadLetterPublisher:
             self._backlog.prepend(parked)
         return count
 
-    async def drop_unrouted(self, count: int, size_bytes: int) -> None:
-        """Drop the oldest letters without a target, until both amounts are freed or one turn is over."""
+    async def evict_unrouted(self, count: int, size_bytes: int) -> bool:
+        """Have the oldest letters without a target set aside, to free both amounts. Returns whether any have moved."""
         if self._resume_unrouted(urgent=True):
-            return
+            return True
+        if self._evicted:
+            return False
         kept = ParkedLetters(self._core)
         estimate = max(count, 1 + size_bytes * self.unrouted.count // max(self.unrouted.size_bytes, 1))
         for batch in await self.unrouted.load(min(estimate, 2 * MAX_PER_TURN)):
-            dropped = 0
+            evicted = 0
             for size in (size for run in self._core.backing.held([batch.span]) for size in run.sizes):
                 if count <= 0 and size_bytes <= 0:
                     break
-                dropped += 1
+                evicted += 1
                 count -= 1
                 size_bytes -= size - round(self._core.overhead or 0)
             seqs = range(batch.span.first, batch.span.first + batch.span.count)
-            kept.extend(batch.select(seqs[dropped:]))
-            if dropped:
-                self._count_dropped(dropped, "they have no target, and the queue is full")
-                self._release(batch.select(seqs[:dropped]))
+            kept.extend(batch.select(seqs[evicted:]))
+            self._evicted += batch.select(seqs[:evicted])
         self.unrouted.prepend(kept)
+        return True
 
     async def send(self) -> None:
         """Forward the waiting dead letters, in order, until a target refuses or one turn is over."""
         core = self._core
         self._end_pauses()
         sent = 0
-        while self._may_send and (self._front or self._backlog.count or self._batches):
+        while self._may_send and (self._evicted or self._front or self._backlog.count or self._batches):
             if sent >= MAX_PER_TURN:
                 core.wake()
                 await asyncio.sleep(0)
                 break
-            if self._front:
+            if self._evicted:
+                sent += self._evicted[0].span.count
+                await self._send_first(self._evicted, "evicted")
+            elif self._front:
                 sent += self._front[0].span.count
-                await self._send_first()
+                await self._send_first(self._front, "held")
             elif self._batches and (core.spec.delays or not self._backlog.count):  # Due messages do not queue up.
                 self._front.append(self._batches.popleft())
             else:
@@ -272,8 +287,9 @@ class DeadLetterPublisher:
     def _resume_unrouted(self, *, urgent: bool) -> bool:
         """Put the letters without a target first in line if they may have one now, and return whether so."""
         core = self._core
-        redirected = self._target != core.spec.dead_letter_target
-        self._target = core.spec.dead_letter_target
+        target = core.spec.dead_letter_target, core.spec.retains_dead_letters
+        redirected = self._target != target
+        self._target = target
         if not (self._watch and self.unrouted.count):
             return False
         if urgent:
@@ -286,25 +302,26 @@ class DeadLetterPublisher:
         self._backlog.prepend(self.unrouted)
         return True
 
-    async def _send_first(self) -> None:
+    async def _send_first(self, batches: list[LetterBatch], kind: LetterKind) -> None:
         backing = self._core.backing
         budget = self._core.deliveries
         with budget.holder() as holder:
-            await budget.acquire(holder, sum(run.size_bytes for run in backing.held([self._front[0].span])))
-            if self._front:  # A purge may have removed them meanwhile.
-                batch = self._front.pop(0)
+            await budget.acquire(holder, sum(run.size_bytes for run in backing.held([batches[0].span])))
+            if batches:  # A purge may have removed them meanwhile.
+                batch = batches.pop(0)
                 loaded = await backing.contents_of(backing.held([batch.span]))
-                self._front.insert(0, batch)
-                if not self._resume_unrouted(urgent=True):  # It must not overtake those.
-                    self._send(self._front.pop(0), loaded)
+                batches.insert(0, batch)
+                if kind == "evicted" or not self._resume_unrouted(urgent=True):  # It must not overtake those.
+                    self._send(batches.pop(0), loaded, kind)
 
     @property
     def _may_send(self) -> bool:
         within_limits = self._in_flight < MAX_IN_FLIGHT and self._in_flight_bytes < self._core.deliveries.limit
         return within_limits and not self._retry_at
 
-    def _send(self, batch: LetterBatch, loaded: Sequence[Run]) -> None:
-        if not self._core.spec.has_dead_letter_target:
+    def _send(self, batch: LetterBatch, loaded: Sequence[Run], kind: LetterKind) -> None:
+        spec = self._core.spec
+        if not spec.has_dead_letter_target and spec.retains_dead_letters and kind == "held":
             self._handle_removed_target(batch)
             return
         seqs = [seq for run in loaded for seq in run.seqs]
@@ -317,7 +334,7 @@ class DeadLetterPublisher:
         moved: set[int] = set()
         finish = partial(self._finish, batch, seqs, size, moved)
         with self._moves.all.open() as move:
-            accepted = self._forward(self._core.spec, letters, lambda done: self._guarded(lambda: finish(done)))
+            accepted = self._forward(spec, letters, lambda done: self._guarded(lambda: finish(done)), kind)
             if move.targets and move.atomic:
                 moved.update(set(range(accepted.letters)).difference(accepted.unrouted, accepted.refused))
                 self._release_with(move, batch.select([seqs[at] for at in sorted(moved)]))
@@ -328,7 +345,7 @@ class DeadLetterPublisher:
             batches = batch.select([seqs[at] for at in unrouted])
             self._park_unrouted(batches, [letters[at] for at in unrouted], accepted.problem)
         if accepted.letters < len(seqs):
-            self._retry_later(batch.select(seqs[accepted.letters :]), accepted.problem)
+            self._retry_later(batch.select(seqs[accepted.letters :]), accepted.problem, kind)
 
     def _handle_removed_target(self, batch: LetterBatch) -> None:
         if self._had_own_target:
@@ -342,6 +359,8 @@ class DeadLetterPublisher:
         if spec.delays:
             return list(map(dead_letters.end_delay, contents))
         exchange = None if spec.has_dead_letter_address else spec.dead_letter_exchange
+        if not spec.has_dead_letter_target:
+            exchange = qualify(split(spec.name)[0], NO_EXCHANGE)
         return [
             dead_letters.make_dead_letter(content, spec.name, reason, spec.dead_letter_key, now, exchange)
             for content in contents
@@ -379,9 +398,9 @@ class DeadLetterPublisher:
         self.unrouted.extend(batches)
         self._report(batches, problem)
 
-    def _retry_later(self, batches: Sequence[LetterBatch], problem: str) -> None:
+    def _retry_later(self, batches: Sequence[LetterBatch], problem: str, kind: LetterKind = "held") -> None:
         self._store_rejections(batches)
-        self._front[:0] = batches
+        (self._evicted if kind == "evicted" else self._front)[:0] = batches
         self._retry_at = self._core.clock.monotonic() + self._retry_seconds
         self._retry_seconds = min(2 * self._retry_seconds, MAX_RETRY_SECONDS)
         if problem:
@@ -390,6 +409,7 @@ class DeadLetterPublisher:
 
     def _store_rejections(self, batches: Iterable[LetterBatch]) -> None:
         for span, cause in batches:
+            self._rejections.add_waiting(span)
             if cause.reason == dead_letters.REJECTED:
                 self._rejections.add(span)
 
@@ -445,6 +465,9 @@ class DeadLetterPublisher:
         waiting = len(outcome.failed) + len(outcome.parked) + len(outcome.unrouted)
         self._core.counters.dead_lettered += outcome.letters - waiting - outcome.unwanted
         self._core.counters.dropped += outcome.unwanted
+        if outcome.set_aside:
+            self._core.counters.dead_letters_set_aside += outcome.set_aside
+            self._warn("dead letters are set aside", count=outcome.set_aside, problem=outcome.problem)
         if outcome.cycled:
             self._count_dropped(outcome.cycled, "they would cycle forever")
 

@@ -29,6 +29,7 @@ def make_dead_letter(
     if message.mqtt.retain:
         message.mqtt.retain = False
     death = _death(message.deaths, queue, reason, now_ms)
+    death.ClearField("refused_by")
     death.count += 1
     death.last_ms = now_ms
     death.address = message.address

@@ -32,12 +32,12 @@ from forebay.store.budgets.intake import Intake
 from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.queueing.accounting.memory_control import MemoryControl
 from forebay.store.queueing.commit.group_committer import FsyncPolicy, GroupCommitter
-from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded
+from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded, LetterKind
 from forebay.store.queueing.live_queue import HubLinks, LiveQueue, MemoryHooks, QueueListeners
 from forebay.store.queueing.loop_pass import LoopPass
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.messages import Messages, malformed_messages
-from forebay.store.queueing.publishing.router import DELAYED, MessageRouter
+from forebay.store.queueing.publishing.router import MessageRouter
 from forebay.store.queueing.publishing.session import HubPublisher
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Binding
 from forebay.store.queueing.queue_process import QueueProcess, not_found
@@ -253,10 +253,18 @@ class QueueHub:
     def _now_ms(self) -> int:
         return int(self._clock.wall() * 1000)
 
-    def _forward(self, source: QueueSpec, letters: Sequence[pb.Message], done: Callable[[Forwarded], None]) -> Accepted:
+    def _forward(
+        self, source: QueueSpec, letters: Sequence[pb.Message], done: Callable[[Forwarded], None], kind: LetterKind
+    ) -> Accepted:
         if source.delays:
             done = self.router.delayed_bytes.releasing(letters, done)
-        return self.router.forward(source, letters, self._now_ms, done)
+        return self.router.forward(source, letters, self._now_ms, done, kind)
+
+    async def resend(self, queue: QueueProcess, source: str, count: int) -> pb.ResendResponse:
+        """Resend leading letters that were set aside: those of the queue `source` or, if that is empty, all."""
+        return await queue.resend(
+            count, lambda letters, done: self.router.resend(queue.spec, source, letters, self._now_ms, done)
+        )
 
     # Inspection
     @property
@@ -270,7 +278,8 @@ class QueueHub:
 
     def served(self) -> Iterable[QueueProcess]:
         """Return the configured queues, and those of the others that have a name that clients can use."""
-        named = {*self.router.queues.values(), self.router.internal.get(DELAYED)}
+        shown = (each for each in self.router.internal.values() if each.spec.delays or each.spec.sets_aside)
+        named = {*self.router.queues.values(), *shown}
         return (each for uid, each in self._queues.items() if uid not in self.unmanaged or each in named)
 
     def check_progress(self) -> None:
@@ -469,6 +478,10 @@ class QueueHub:
             await process.ready.wait()
         self._bind()
         self.router.reconfiguring = False
+        self.retry_dead_letters()
+
+    def retry_dead_letters(self) -> None:
+        """End the pauses of all waiting dead letters."""
         for process in self._queues.values():
             if process.live and process.live.core.dead_lettering:
                 process.live.dead_letters.retry_now()

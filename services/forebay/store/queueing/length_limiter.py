@@ -55,7 +55,7 @@ class LengthLimiter:
             core.wake()
 
     async def trim_deep(self) -> None:
-        """Like `trim`, but also load messages that are only on disk, and drop dead letters without a target."""
+        """Like `trim`, but also load messages that are only on disk, and set aside dead letters without a target."""
         core = self._core
         if self._needs_sample:
             runs, _ = await core.backing.browse(0, SAMPLE_MESSAGES, SAMPLE_BYTES)
@@ -64,8 +64,7 @@ class LengthLimiter:
         if self.excess:
             await self._core.backing.warm_victims()
             self.trim()
-        if max(amounts := self._excess_letters()) > 0:
-            await self._dead_letters.drop_unrouted(*amounts)
+        if max(amounts := self._excess_letters()) > 0 and await self._dead_letters.evict_unrouted(*amounts):
             core.wake()
 
     def measure(self, contents: Sequence[bytes]) -> None:

@@ -10,6 +10,7 @@ from typing import NamedTuple
 import structlog
 
 from forebay.msgstore.wal.logged_index import LoggedIndex
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.grpc.response_size import exceeds_receive_limit
@@ -21,7 +22,7 @@ from forebay.store.backing.queue_reader import LOAD_BYTES, split_by_size
 from forebay.store.backing.registry import BUILT_IN
 from forebay.store.backing.run import Run, spans_of, total
 from forebay.store.backing.variable_queue import VariableQueue
-from forebay.store.queueing import dead_letters, limits
+from forebay.store.queueing import dead_letters, limits, resending
 from forebay.store.queueing.claims.claim import QueueClaim
 from forebay.store.queueing.commit.group_committer import GroupCommitter
 from forebay.store.queueing.commit.moves import Moves
@@ -594,6 +595,10 @@ class LiveQueue:
         self.core.counters.purged += removed
         self.core.request_commit()
         return removed
+
+    async def resend(self, count: int, send: resending.Resend) -> pb.ResendResponse:
+        """See `resending.resend`."""
+        return await resending.resend(self.core, self._moves, self._guarded, count, send)
 
     # Background maintenance
     async def work(self) -> None:

@@ -28,6 +28,7 @@ from forebay.store.queueing.live_queue import HubLinks, LiveQueue
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.pending_confirm import REFUSED, PendingConfirm
+from forebay.store.queueing.resending import Resend
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.replication.primary.followers import Followers
 from forebay.store.storage import StoredQueue
@@ -387,6 +388,13 @@ class QueueProcess:
             removed = await live.purge()
             await live.committed(removals_only=True)
             return removed
+
+    async def resend(self, count: int, send: Resend) -> pb.ResendResponse:
+        """See `resending.resend`; the result is durable on return."""
+        async with self._reading_call(count) as live:
+            response = await live.resend(count, send)
+            await live.committed(removals_only=True)
+            return response
 
     @property
     def claiming_user(self) -> str | None:

@@ -28,6 +28,7 @@ class QueueCounters:
     dead_lettered: int = 0
     purged: int = 0
     dead_letters_dropped: int = 0
+    dead_letters_set_aside: int = 0
     timed_out: int = 0
     lost: int = 0
     index_damage: int = 0

@@ -47,6 +47,8 @@ class QueueSpec:
     dead_letter_exchange: str | None = None
     dead_letter_key: str | None = None
     """Routing key on that exchange; None to keep the message's own."""
+    dead_letter_strategy: Literal["at-most-once", "at-least-once"] | None = None
+    """None for the default of its kind; see `retains_dead_letters`."""
     requeue_delay_ms: int = 0
     """Delay after an explicit requeue. Unlike the redelivery delay, it is stored."""
     always_persistent: bool = False
@@ -57,6 +59,8 @@ class QueueSpec:
     """Whether the Store itself owns it."""
     delays: bool = False
     """Whether it holds each message for its `delay_ms`, and then routes it."""
+    sets_aside: bool = False
+    """Whether it keeps the dead letters that no target took."""
     stated: dict[str, Any] = field(default_factory=dict, hash=False)
     """What its own arguments or fields state, by attribute. The attributes include policies and defaults."""
     declared: bool = False
@@ -76,6 +80,11 @@ class QueueSpec:
     def dead_letter_target(self) -> tuple[str | None, str | None]:
         """The exchange and routing key of its dead letters."""
         return self.dead_letter_exchange, self.dead_letter_key
+
+    @property
+    def retains_dead_letters(self) -> bool:
+        """Whether its dead letters wait until all targets take them. If not, each target gets them independently."""
+        return self.dead_letter_strategy == "at-least-once" if self.dead_letter_strategy else not self.declared
 
     @property
     def has_own_dead_letter_target(self) -> bool:

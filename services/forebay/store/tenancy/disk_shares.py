@@ -45,6 +45,8 @@ class DiskShares:
         """The reason for each virtual host whose publishers are stopped."""
         self.active = False
         """See `AdmissionRule`."""
+        self.on_measured: Callable[[Callable[[str], int]], None] = lambda _: None
+        """Receives a function that returns the bytes that a virtual host could store."""
         self._hub = hub
         self._quota = quotas.add(
             Quota(quotas.tenants, "stored bytes", self._budget, setting="max_stored_bytes", enlarge="expand the volume")
@@ -60,6 +62,10 @@ class DiskShares:
 
     def _budget(self) -> int:
         return self._quota.total_cost + max(0, self._free - self.free_limit)
+
+    def _space_of(self, host: str) -> int:
+        limit = self._quota.limit(host)
+        return self._budget() if limit is None else min(limit, self._budget())
 
     def shortage(self) -> int:
         """Return the bytes that must be freed to clear the disk alarm and to cover all reserves."""
@@ -90,6 +96,7 @@ class DiskShares:
     def check(self) -> None:
         """Measure, and stop or release publishers."""
         self._measure()
+        self.on_measured(self._space_of)
         reserves = self._quota.reserves()
         hosts = [host for host, size in self._quota.counts.items() if size]
         is_shared = reserves.holders > 1 or any(map(reserves.is_shared_by, hosts))

@@ -113,27 +113,6 @@ async def test_purge_removes_pending_dead_letters(timed):
     assert (await timed.contents("q"), timed.problems()) == ([], set())
 
 
-async def test_oldest_dead_letters_without_a_target_give_way_to_new_messages(queues):
-    source = replace(SOURCE, max_length=len(BODIES))
-    await queues.open(source)
-    tap = await reject_all(queues)
-    await tap.until(lambda: tap.deferred)
-    tap.close()
-    await queues.publish("q", b"a", b"b", b"c")
-    await queues.until(lambda: queues.status("q").counters.dead_letters_dropped == 3)
-    await queues.apply(source, queue("dead"))
-    await queues.until(lambda: not queues.status("q").dead_letters_pending)
-    assert (await queues.contents("dead"), await queues.contents("q")) == (BODIES[3:], [b"a", b"b", b"c"])
-
-
-@pytest.mark.parametrize("limit", [{"max_length": 3}, {"max_bytes": 3500}])
-async def test_overflow_without_a_target_keeps_a_queue_at_its_limit(queues, limit):
-    await queues.open(replace(SOURCE, **limit))
-    await queues.publish("q", *[bytes(1000)] * 300)
-    await queues.until(lambda: queues.status("q").counters.dead_letters_dropped == 297)
-    assert (queues.status("q").ready, queues.status("q").dead_letters_pending) == (3, 0)
-
-
 async def test_dead_letters_without_a_target_fill_a_queue_that_rejects_publishes(queues):
     await queues.open(replace(SOURCE, max_length=len(BODIES) + 1, overflow="reject-publish"))
     tap = await reject_all(queues)

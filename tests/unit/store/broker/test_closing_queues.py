@@ -39,7 +39,8 @@ async def fill(core, name, content):
 async def test_data_of_a_durable_queue_is_erased_only_if_nobody_can_want_it(core, content):
     await core.declare("full", {"x-max-length": 0, "x-overflow": "reject-publish"})
     for cause in CAUSES:
-        await core.declare(cause, {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "full"})
+        target = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "full"}
+        await core.declare(cause, target | {"x-dead-letter-strategy": "at-least-once"})
         uid = core.hub.queue(cause).spec.uid
         await fill(core, cause, content)
         await core.broker.queues.delete(core.broker.queues.by_name[cause], cause)

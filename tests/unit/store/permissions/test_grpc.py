@@ -7,7 +7,7 @@ from grpc import StatusCode
 from pika.spec import BasicProperties, Queue
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import InvalidArgumentError, NotFoundError
+from forebay.runtime.errors import InvalidArgumentError, NotFoundError, PermissionDeniedError
 from forebay.store.amqp_codec.copy_keys import record_copies
 from support.store.socketless import EVERYTHING
 from unit.store.grpc.streams import Requests
@@ -140,7 +140,7 @@ LISTINGS = {
     "ListSessions": "owner",
 }
 """With a text that only the user `owner` may see."""
-TESTED_BELOW = {"GetStore", "GetPublisher", "DeleteSession"}
+TESTED_BELOW = {"GetStore", "GetPublisher", "DeleteSession", "Resend"}
 
 
 @table.each_row(ROWS)
@@ -180,6 +180,11 @@ async def test_listings_omit_what_the_user_has_no_access_to(shared):
 async def test_store_status_has_only_the_usage_of_own_virtual_hosts(shared):
     usage = (await shared.call("GetStore", "foreign")).usage
     assert {each.virtual_host for each in usage} == {"shop"}
+
+
+async def test_no_user_may_resend_dead_letters(shared):
+    with pytest.raises(PermissionDeniedError, match="may not resend"):
+        await shared.call("Resend", "foreign", queue="shop::amq.set-aside")
 
 
 async def test_publisher_names_of_two_users_do_not_collide(shared):

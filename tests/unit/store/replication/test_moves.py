@@ -9,6 +9,7 @@ from forebay.msgstore import DiskFullError
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.pb.store.v1 import store_pb2
 from forebay.store.backing.run import Run
+from forebay.store.queueing.set_aside import SET_ASIDE
 from forebay.store.replication.mirror.replica import Replica
 from forebay.store.replication.primary import changes
 from forebay.store.replication.steps import ReceivedStep
@@ -122,6 +123,28 @@ async def test_mirror_of_an_earlier_release_removes_a_moved_message_one_step_lat
     assert not followers.store_moves
     assert await counts(world) == [0, 1, 1]
     await world.check_replicas()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("accepts_moves", [True, False])
+def test_letter_that_is_set_aside_outlasts_a_failover_once(accepts_moves):
+    async def run(world):
+        await world.start()
+        reject = await reject_first_message(world)
+        world.queues["work"] |= {"deadLetter": {"address": "nowhere"}, "deadLetterStrategy": "AtMostOnce"}
+        world.configure()
+        old = world.primary
+        await world.until(lambda: not old.hub.queue("work").spec.retains_dead_letters)
+        for link in old.pod.primary.followers.in_sync.links.values():
+            link.accepts_moves = accepts_moves
+        reject()
+        await asyncio.sleep(1)
+        old.node.kill()
+        await world.until(lambda: world.primary not in (None, old) and SET_ASIDE in world.primary.hub.router.internal)
+        assert await counts(world) == [0, 0, 0]
+        assert world.primary.hub.router.internal[SET_ASIDE].ready_messages == 1
+
+    simulate(run, 0)
 
 
 @pytest.mark.slow

@@ -152,7 +152,7 @@ class MqttOrigin(_message.Message):
     def __init__(self, client_id: _Optional[str] = ..., user: _Optional[str] = ..., device: _Optional[str] = ..., qos: _Optional[int] = ..., retain: _Optional[bool] = ..., properties: _Optional[bytes] = ..., forwarded: _Optional[bool] = ...) -> None: ...
 
 class Death(_message.Message):
-    __slots__ = ("queue", "reason", "count", "first_ms", "last_ms", "address", "original_ttl_ms", "exchange")
+    __slots__ = ("queue", "reason", "count", "first_ms", "last_ms", "address", "original_ttl_ms", "exchange", "refused_by")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
@@ -161,6 +161,7 @@ class Death(_message.Message):
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     ORIGINAL_TTL_MS_FIELD_NUMBER: _ClassVar[int]
     EXCHANGE_FIELD_NUMBER: _ClassVar[int]
+    REFUSED_BY_FIELD_NUMBER: _ClassVar[int]
     queue: str
     reason: DeathReason
     count: int
@@ -169,7 +170,8 @@ class Death(_message.Message):
     address: str
     original_ttl_ms: int
     exchange: str
-    def __init__(self, queue: _Optional[str] = ..., reason: _Optional[_Union[DeathReason, str]] = ..., count: _Optional[int] = ..., first_ms: _Optional[int] = ..., last_ms: _Optional[int] = ..., address: _Optional[str] = ..., original_ttl_ms: _Optional[int] = ..., exchange: _Optional[str] = ...) -> None: ...
+    refused_by: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, queue: _Optional[str] = ..., reason: _Optional[_Union[DeathReason, str]] = ..., count: _Optional[int] = ..., first_ms: _Optional[int] = ..., last_ms: _Optional[int] = ..., address: _Optional[str] = ..., original_ttl_ms: _Optional[int] = ..., exchange: _Optional[str] = ..., refused_by: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class PublishRequest(_message.Message):
     __slots__ = ("publisher", "first", "messages", "origin", "owner", "acquire", "isolate_faults")
@@ -411,6 +413,24 @@ class PurgeResponse(_message.Message):
     removed: int
     def __init__(self, removed: _Optional[int] = ...) -> None: ...
 
+class ResendRequest(_message.Message):
+    __slots__ = ("queue", "source_queue", "count")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    SOURCE_QUEUE_FIELD_NUMBER: _ClassVar[int]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    source_queue: str
+    count: int
+    def __init__(self, queue: _Optional[str] = ..., source_queue: _Optional[str] = ..., count: _Optional[int] = ...) -> None: ...
+
+class ResendResponse(_message.Message):
+    __slots__ = ("examined", "resent")
+    EXAMINED_FIELD_NUMBER: _ClassVar[int]
+    RESENT_FIELD_NUMBER: _ClassVar[int]
+    examined: int
+    resent: int
+    def __init__(self, examined: _Optional[int] = ..., resent: _Optional[int] = ...) -> None: ...
+
 class ClaimQueueRequest(_message.Message):
     __slots__ = ("queue", "owner")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
@@ -644,7 +664,7 @@ class EffectiveSetting(_message.Message):
     def __init__(self, name: _Optional[str] = ..., value: _Optional[str] = ..., source: _Optional[str] = ...) -> None: ...
 
 class QueueCounters(_message.Message):
-    __slots__ = ("published", "delivered", "redelivered", "acked", "requeued", "rejected", "expired", "dropped", "refused", "delivery_limited", "duplicates", "dead_lettered", "purged", "dead_letters_dropped", "timed_out", "lost", "index_damage")
+    __slots__ = ("published", "delivered", "redelivered", "acked", "requeued", "rejected", "expired", "dropped", "refused", "delivery_limited", "duplicates", "dead_lettered", "purged", "dead_letters_dropped", "timed_out", "lost", "index_damage", "dead_letters_set_aside")
     PUBLISHED_FIELD_NUMBER: _ClassVar[int]
     DELIVERED_FIELD_NUMBER: _ClassVar[int]
     REDELIVERED_FIELD_NUMBER: _ClassVar[int]
@@ -662,6 +682,7 @@ class QueueCounters(_message.Message):
     TIMED_OUT_FIELD_NUMBER: _ClassVar[int]
     LOST_FIELD_NUMBER: _ClassVar[int]
     INDEX_DAMAGE_FIELD_NUMBER: _ClassVar[int]
+    DEAD_LETTERS_SET_ASIDE_FIELD_NUMBER: _ClassVar[int]
     published: int
     delivered: int
     redelivered: int
@@ -679,7 +700,8 @@ class QueueCounters(_message.Message):
     timed_out: int
     lost: int
     index_damage: int
-    def __init__(self, published: _Optional[int] = ..., delivered: _Optional[int] = ..., redelivered: _Optional[int] = ..., acked: _Optional[int] = ..., requeued: _Optional[int] = ..., rejected: _Optional[int] = ..., expired: _Optional[int] = ..., dropped: _Optional[int] = ..., refused: _Optional[int] = ..., delivery_limited: _Optional[int] = ..., duplicates: _Optional[int] = ..., dead_lettered: _Optional[int] = ..., purged: _Optional[int] = ..., dead_letters_dropped: _Optional[int] = ..., timed_out: _Optional[int] = ..., lost: _Optional[int] = ..., index_damage: _Optional[int] = ...) -> None: ...
+    dead_letters_set_aside: int
+    def __init__(self, published: _Optional[int] = ..., delivered: _Optional[int] = ..., redelivered: _Optional[int] = ..., acked: _Optional[int] = ..., requeued: _Optional[int] = ..., rejected: _Optional[int] = ..., expired: _Optional[int] = ..., dropped: _Optional[int] = ..., refused: _Optional[int] = ..., delivery_limited: _Optional[int] = ..., duplicates: _Optional[int] = ..., dead_lettered: _Optional[int] = ..., purged: _Optional[int] = ..., dead_letters_dropped: _Optional[int] = ..., timed_out: _Optional[int] = ..., lost: _Optional[int] = ..., index_damage: _Optional[int] = ..., dead_letters_set_aside: _Optional[int] = ...) -> None: ...
 
 class QueueInsides(_message.Message):
     __slots__ = ("priority", "q1", "q2", "delta", "q3", "q4", "next_seq", "target_ram_count", "ram_count", "ram_bytes", "ingress_rate", "egress_rate", "ack_ingress_rate", "ack_egress_rate")

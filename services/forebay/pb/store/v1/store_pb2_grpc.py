@@ -52,6 +52,11 @@ class StoreServiceStub:
                 request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.PurgeRequest.SerializeToString,
                 response_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.PurgeResponse.FromString,
                 _registered_method=True)
+        self.Resend = channel.unary_unary(
+                '/forebay.store.v1.StoreService/Resend',
+                request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.ResendRequest.SerializeToString,
+                response_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.ResendResponse.FromString,
+                _registered_method=True)
         self.ListQueues = channel.unary_unary(
                 '/forebay.store.v1.StoreService/ListQueues',
                 request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.ListQueuesRequest.SerializeToString,
@@ -229,6 +234,14 @@ class StoreServiceServicer:
 
     def Purge(self, request, context):
         """Deletes all messages of a queue except unacknowledged ones.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Resend(self, request, context):
+        """Sends dead letters that were set aside to the present target of the queue that they came from, atomically. Those
+        that it still does not take go to the end of the queue. Only for clients that no StoreUser restricts.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -438,6 +451,11 @@ def add_StoreServiceServicer_to_server(servicer, server):
                     servicer.Purge,
                     request_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.PurgeRequest.FromString,
                     response_serializer=forebay_dot_store_dot_v1_dot_store__pb2.PurgeResponse.SerializeToString,
+            ),
+            'Resend': grpc.unary_unary_rpc_method_handler(
+                    servicer.Resend,
+                    request_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.ResendRequest.FromString,
+                    response_serializer=forebay_dot_store_dot_v1_dot_store__pb2.ResendResponse.SerializeToString,
             ),
             'ListQueues': grpc.unary_unary_rpc_method_handler(
                     servicer.ListQueues,
@@ -728,6 +746,33 @@ class StoreService:
             '/forebay.store.v1.StoreService/Purge',
             forebay_dot_store_dot_v1_dot_store__pb2.PurgeRequest.SerializeToString,
             forebay_dot_store_dot_v1_dot_store__pb2.PurgeResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Resend(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/forebay.store.v1.StoreService/Resend',
+            forebay_dot_store_dot_v1_dot_store__pb2.ResendRequest.SerializeToString,
+            forebay_dot_store_dot_v1_dot_store__pb2.ResendResponse.FromString,
             options,
             channel_credentials,
             insecure,

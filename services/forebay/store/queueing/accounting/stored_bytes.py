@@ -8,7 +8,7 @@ from forebay.util.qualified_names import split
 
 
 class StoredBytes:
-    """The Store's own queues belong to no virtual host, and are left out."""
+    """The Store's own queues are left out, except those with the dead letters of one virtual host."""
 
     def __init__(self) -> None:
         self._by_host: Counter[str] = Counter()
@@ -19,8 +19,9 @@ class StoredBytes:
         for queue in changed:
             if before := self._by_queue.pop(queue, None):
                 self._by_host[before[0]] -= before[1]
-            if not (queue.ended or queue.core.spec.internal) and (size := size_of(queue)):
-                host = split(queue.core.spec.name)[0]
+            spec = queue.core.spec
+            if not queue.ended and (spec.sets_aside or not spec.internal) and (size := size_of(queue)):
+                host = split(spec.name)[0]
                 self._by_queue[queue] = host, size
                 self._by_host[host] += size
         return self._by_host.copy()

@@ -12,9 +12,9 @@ from forebay.msgstore.queue_index.marks import MAX_MARKS
 from forebay.msgstore.queue_index.records import embeds
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.amqp_codec.copy_keys import copies_of
-from forebay.store.queueing import dead_letters
+from forebay.store.queueing import dead_letters, set_aside
 from forebay.store.queueing.commit.group_committer import GroupCommitter
-from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded
+from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded, LetterKind
 from forebay.store.queueing.publishing import delayed_routes
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.delayed_bytes import DelayedBytes
@@ -31,6 +31,7 @@ _ID = Struct(">8sQ")
 """Message ID: a random prefix chosen at startup, and a counter."""
 
 Shares = list[tuple[QueueProcess, Sequence[int]]]
+Done = Callable[[Forwarded], None]
 Admitted = Sequence[tuple[QueueProcess, Admission]]
 
 
@@ -60,6 +61,8 @@ class MessageRouter:
         self.delayed_bytes = DelayedBytes()
         self.rules: list[AdmissionRule] = []
         """Applied in order, after the limits of each queue. They do not apply to dead letters."""
+        self.prepare_set_aside: Callable[[str], bool] = lambda _: False
+        """Begins to create a queue in which letters are set aside, and returns whether it is worth waiting for."""
         self._committer = committer
         self._start = os.urandom(8)
         self._ids = 0
@@ -121,11 +124,122 @@ class MessageRouter:
         return first
 
     def forward(
-        self, source: QueueSpec, letters: Sequence[pb.Message], taken_ms: int, done: Callable[[Forwarded], None]
+        self, source: QueueSpec, letters: Sequence[pb.Message], taken_ms: int, done: Done, kind: LetterKind = "held"
     ) -> Accepted:
-        """Publish the leading dead letters that all queues at their address accept; see `dead_letters.Forward`."""
+        """Publish dead letters, according to the strategy of their queue; see `Forward`."""
         if self.reconfiguring or self.loading:
             return Accepted(0, "")
+        if kind != "evicted" and source.retains_dead_letters:
+            return self._forward_to_all(source, letters, taken_ms, done)
+        targets = [() if kind == "evicted" else self.route(letter, watched=True) for letter in letters]
+        return self._forward_independently(None if kind == "refused" else source, letters, targets, taken_ms, done)
+
+    def resend(
+        self, queue: QueueSpec, source: str, letters: Sequence[pb.Message], taken_ms: int, done: Done
+    ) -> Accepted:
+        """Like `forward`, for letters that were set aside in `queue`. Unless it is empty, `source` selects some."""
+        if self.reconfiguring or self.loading:
+            return Accepted(0, "")
+        targets = [self._route_again(each) if source in ("", each.deaths[0].queue) else () for each in letters]
+        return self._forward_independently(queue, letters, targets, taken_ms, done)
+
+    def _route_again(self, letter: pb.Message) -> tuple[str, ...]:
+        death = letter.deaths[0]
+        if death.refused_by:  # A queue that is missing may only be detached.
+            return tuple(death.refused_by) if all(map(self._find, death.refused_by)) else ()
+        if (source := self.queues.get(death.queue)) and source.spec.has_dead_letter_target:
+            set_aside.readdress(letter, source.spec)
+        return tuple(name for name in self.route(letter) if name in self.queues or name == DELAYED)
+
+    def _find(self, name: str) -> QueueProcess | None:
+        return self.queues.get(name) or self.internal.get(name)
+
+    def _forward_independently(
+        self,
+        source: QueueSpec | None,
+        letters: Sequence[pb.Message],
+        targets: list[tuple[str, ...]],
+        taken_ms: int,
+        done: Done,
+    ) -> Accepted:
+        """Give each target the letters that it accepts, and set aside what is missed.
+
+        Without a `source`, their sender still has them, so those that no target takes are only reported.
+        """
+        messages = Messages.of(letters)
+        messages.targets = targets
+        incoming = IncomingBatch(messages, taken_ms, letters=True)
+        routed = self._shares(incoming)
+        shares = [(queue, _without_cycles(queue, incoming, positions)) for queue, positions in routed]
+        before, after = fanouts(routed, len(letters)), fanouts(shares, len(letters))
+        cycling = {at for at in incoming.positions if before[at] and not after[at]}
+        admitted = [(queue, queue.admit(incoming, positions)) for queue, positions in shares if positions]
+        answers = [set_aside.Answer(queue.spec, admission) for queue, admission in admitted]
+        refusal = next((admission.reason for _, admission in admitted if admission.refused), "")
+        keeper = None
+        waiting: set[int] = set()
+        at_risk = set_aside.missed_by(letters, answers, cycling, failed=incoming.positions)
+        problem = refusal or (_no_route(letters[min(at_risk)]) if at_risk else "")
+        if source and at_risk:
+            name = set_aside.queue_for(source, refused=bool(refusal))
+            keeper = self.internal.get(name)
+            if not (keeper and keeper.live):
+                if self.prepare_set_aside(name):
+                    return Accepted(0, "")
+                # No target gets them yet, or each retry would give it another copy.
+                waiting = set(at_risk)
+                shares = [(queue, [at for at in positions if at not in waiting]) for queue, positions in shares]
+                admitted = [(queue, queue.admit(incoming, positions)) for queue, positions in shares if positions]
+                at_risk = {}
+        missed: dict[int, list[str]] = {}
+
+        def finish(confirm: PendingConfirm) -> None:
+            kept = len(missed.keys() - confirm.broken) if source else 0
+            done(Forwarded(len(letters), frozenset(), len(cycling), problem, confirm.broken | waiting, set_aside=kept))
+
+        incoming.ids = self._new_ids(len(letters))
+        confirm = PendingConfirm(0, len(letters), 0, finish)
+        self._enter(incoming, confirm, admitted, fanouts(shares, len(letters)))
+        if at_risk:
+            missed = set_aside.missed_by(letters, answers, cycling, confirm.broken)
+        confirm.broken.difference_update(at for _, admission in admitted for at in admission.refused)
+        if keeper and missed:
+            self._set_aside(keeper, letters, missed, taken_ms, confirm)
+        else:
+            confirm.broken.update(at for at, queues in missed.items() if not queues)
+        refused = confirm.broken | waiting
+        confirm.close()
+        return Accepted(len(letters), "", refused=refused)
+
+    def _set_aside(
+        self,
+        keeper: QueueProcess,
+        letters: Sequence[pb.Message],
+        missed: Mapping[int, Sequence[str]],
+        taken_ms: int,
+        whole: PendingConfirm,
+    ) -> None:
+        """Store the `missed` letters of a batch, and add the outcome to that of the `whole` batch."""
+        positions = list(missed)
+
+        def note_broken() -> None:
+            whole.broken.update(positions[at] for at in confirm.broken)
+
+        def finish(_: PendingConfirm) -> None:
+            note_broken()
+            whole.close()
+
+        copies = [set_aside.with_refusals(letters[at], queues) for at, queues in missed.items()]
+        incoming = IncomingBatch(Messages.of(copies), taken_ms, letters=True)
+        incoming.ids = self._new_ids(len(copies))
+        whole.wait()
+        confirm = PendingConfirm(0, len(copies), 0, finish)
+        self._enter(incoming, confirm, [(keeper, keeper.admit(incoming, incoming.positions))], [1] * len(copies))
+        note_broken()
+        confirm.close()
+
+    def _forward_to_all(self, source: QueueSpec, letters: Sequence[pb.Message], taken_ms: int, done: Done) -> Accepted:
+        """Publish the leading dead letters that all queues at their address accept."""
         is_uniform = source.has_dead_letter_address and self.topology.fixed_route(TOPIC_EXCHANGE, letters[0].address)
         names = self.route(letters[0]) if is_uniform else ()
         if not names:
@@ -145,9 +259,7 @@ class MessageRouter:
         confirm.close()
         return Accepted(len(letters), "", refused=frozenset(confirm.broken))
 
-    def _forward_each(
-        self, source: QueueSpec, letters: Sequence[pb.Message], taken_ms: int, done: Callable[[Forwarded], None]
-    ) -> Accepted:
+    def _forward_each(self, source: QueueSpec, letters: Sequence[pb.Message], taken_ms: int, done: Done) -> Accepted:
         """Publish the letters whose own targets all accept them, and report the others."""
         targets = list(map(self._route_due if source.delays else self.route, letters))
         messages = Messages.of(letters)
@@ -214,8 +326,8 @@ class MessageRouter:
             if (queue := self.queues.get(name) or self.internal.get(name))
         ]
 
-    def route(self, message: pb.Message) -> tuple[str, ...]:
-        """Return the names of the queues that take a message now."""
+    def route(self, message: pb.Message, *, watched: bool = False) -> tuple[str, ...]:
+        """Return the names of the queues that take a message now. If `watched`, MQTT alone may take a dead letter."""
         exchange = message.exchange if message.HasField("exchange") else None
         targets = self.topology.route(exchange, message.address, message)
         if exchange is not None and (copies := copies_of(message)):
@@ -224,7 +336,7 @@ class MessageRouter:
         if subscribers := self.topology.subscribers:
             if message.retain:
                 return targets if subscribers.log in targets else (*targets, subscribers.log)
-            if targets == (subscribers.log,) and message.deaths:
+            if targets == (subscribers.log,) and message.deaths and not watched:
                 return ()  # A dead letter waits for a queue, whoever is watching its topic.
         return (DELAYED,) if targets and message.delay_ms else targets
 

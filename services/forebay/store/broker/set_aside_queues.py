@@ -1,0 +1,107 @@
+"""Creates and recovers the queues in which dead letters are set aside."""
+
+import asyncio
+import json
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from math import inf
+from uuid import uuid4
+
+import structlog
+from google.protobuf.json_format import MessageToDict
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.clock import Clock
+from forebay.runtime.errors import UnavailableError
+from forebay.runtime.service import Degradation
+from forebay.store.broker.declared_queues import OWN_ID, QUEUE
+from forebay.store.broker.table import Table
+from forebay.store.queueing.hub import QueueHub
+from forebay.store.queueing.queue_process import QueueProcess
+from forebay.store.queueing.set_aside import LIMITED, is_set_aside_queue
+from forebay.store.queueing.spec import QueueSpec
+from forebay.util.qualified_names import split
+
+log = structlog.stdlib.get_logger(__name__)
+
+LIMITED_SHARE = 0.1
+"""The part of a virtual host's space that its queue `LIMITED` may take."""
+OPENING_SECONDS = 10.0
+"""Time for which other letters wait behind those whose queue is being created."""
+
+
+class SetAsideQueues:
+    """Each is recorded like a declared queue, so that a pod of release 0.4.0 keeps it after a failover."""
+
+    def __init__(self, hub: QueueHub, table: Table, clock: Clock) -> None:
+        self.by_name: dict[str, QueueProcess] = {}
+        self._hub = hub
+        self._table = table
+        self._clock = clock
+        self._opening: dict[str, tuple[asyncio.Task[None], float]] = {}
+        """Each creation in progress, with the time of its start."""
+        self._closed = False
+
+    async def load(self) -> None:
+        """Start the queues in the table."""
+        for key, value in list(self._table.values.items()):
+            if key.startswith(QUEUE) and is_set_aside_queue(name := key.removeprefix(QUEUE)):
+                self._register(await self._start(name, json.loads(value)["id"]))
+
+    def prepare(self, name: str) -> bool:
+        """Begin to create a queue, unless it exists. Returns whether it is likely to be ready in a moment."""
+        if name in self.by_name or self._closed:
+            return False
+        now = self._clock.monotonic()
+        task, since = self._opening.get(name, (None, -inf))
+        if task is None or (task.done() and now >= since + OPENING_SECONDS):
+            task, since = self._opening[name] = asyncio.ensure_future(self._create(name)), now
+        return not (task.done() or self._hub.disk_full) and now < since + OPENING_SECONDS
+
+    async def _create(self, name: str) -> None:
+        try:
+            await self._table.queue.open()
+            process = await self._start(name, str(uuid4()))
+            declaration = pb.QueueDeclaration(name=name, durable=True)
+            record = {"id": process.spec.uid, "declaration": MessageToDict(declaration), OWN_ID: True}
+            self._table.put(QUEUE + name, json.dumps(record).encode())
+            await self._table.flush()
+        except Exception:
+            log.exception("a queue for dead letters could not be created", queue=name)
+            return
+        self._register(process)
+        del self._opening[name]
+        self._hub.retry_dead_letters()
+
+    async def _start(self, name: str, uid: str) -> QueueProcess:
+        (process,) = await self._hub.add([QueueSpec(name, uid, internal=True, sets_aside=True, always_persistent=True)])
+        return process
+
+    def _register(self, process: QueueProcess) -> None:
+        self.by_name[process.spec.name] = process
+        self._hub.set_name(process.spec.name, process)
+
+    def limit(self, space_of: Callable[[str], int]) -> None:
+        """Adjust the size limits, given the bytes that each virtual host could store."""
+        for name, process in self.by_name.items():
+            host, local = split(name)
+            if local == LIMITED:
+                wanted = int(space_of(host) * LIMITED_SHARE)
+                present = process.spec.max_bytes
+                if present is None or abs(wanted - present) > present * LIMITED_SHARE:
+                    try:
+                        process.change(replace(process.spec, max_bytes=wanted))
+                    except UnavailableError:  # It restarts with the new limit.
+                        continue
+
+    def degradations(self) -> Iterator[Degradation]:
+        """Yield a warning if any letters are set aside."""
+        if names := sorted(name for name, process in self.by_name.items() if process.ready_messages):
+            remedy = "repair their target and run `forebay store resend`, or purge them"
+            problem = f"dead letters that no target took are in {', '.join(names[:3])}: {remedy}"
+            yield Degradation("DeadLettersSetAside", problem)
+
+    async def close(self) -> None:
+        """Wait for the creations in progress."""
+        self._closed = True
+        await asyncio.gather(*(task for task, _ in self._opening.values()))

@@ -1,0 +1,264 @@
+"""Dead letters of declared queues reach each target independently, and those that are missed are set aside."""
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from forebay.api.v1alpha1 import StorePolicySpec
+from forebay.msgstore.bodies import slab_index
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import InvalidArgumentError, NotFoundError, PermissionDeniedError
+from forebay.store.broker import arguments
+from forebay.store.broker.declared_queues import QUEUE, saved_declaration
+from forebay.store.policies.matching import Policy
+from forebay.store.policies.policy_set import PolicySet
+from forebay.store.queueing.set_aside import LIMITED, SET_ASIDE
+from support.common.eventually import eventually
+from support.common.fake_clock import FakeClock
+from support.store.broker import BrokerHarness, FakeUser
+from support.store.hub import CONFIRMED, REFUSED, REJECT, RecordingConsumer, queue
+from support.store.moves import RecordingDisk
+
+BODIES = [b"%d" % number for number in range(6)]
+TO_FANOUT = {"x-dead-letter-exchange": "amq.fanout"}
+FULL = {"x-max-length": 2, "x-overflow": "reject-publish"}
+
+
+@pytest.fixture
+async def core(monkeypatch):
+    monkeypatch.setattr(slab_index, "SHARDS", 4)  # It makes the recoveries cheap.
+    monkeypatch.setattr(slab_index, "_SHARD_MASK", 3)
+    core = BrokerHarness(FakeClock())
+    core.disk = RecordingDisk(limit=100 << 20)
+    await core.open()
+    yield core
+    await core.close()
+
+
+async def subscribe(core, name, settings=None):
+    await core.declare(name, settings)
+    await core.session().bind(pb.Binding(exchange="amq.fanout", destination=name))
+
+
+async def until(core, condition):
+    async def holds():
+        await core.pass_time(0.01)
+        return condition()
+
+    await eventually(holds, every=0.001)
+
+
+async def idle(core, name="jobs"):
+    await until(core, lambda: not core.status(name).dead_letters_pending)
+    await core.hub.flush()
+
+
+async def reject(core, *bodies, name="jobs"):
+    assert await core.publish(name, *bodies, exchange="") == [CONFIRMED] * len(bodies)
+    consumer = RecordingConsumer(core.hub, name, credit=len(bodies))
+    await consumer.deliveries(len(bodies))
+    consumer.settle(1, len(bodies), REJECT)
+    consumer.close()
+
+
+async def set_aside(core, name=SET_ASIDE):
+    return [each.message.body for each in (await core.session().inspect(name).browse(0, 1000)).deliveries]
+
+
+async def resend(core, source="", name=SET_ASIDE):
+    return (await core.session().resend(name, source, 1000)).resent
+
+
+async def set_policy(core, **settings):
+    spec = StorePolicySpec.model_validate({"storeRef": {"name": "main"}, "pattern": "^jobs$"})
+    await core.broker.set_policies(PolicySet([Policy("jobs", spec, settings)] if settings else []))
+
+
+async def test_letters_without_a_target_do_not_count_against_their_queue(core):
+    await core.declare("jobs", TO_FANOUT | FULL)
+    for body in BODIES:
+        await reject(core, body)
+    await idle(core)
+    assert await set_aside(core) == BODIES
+    assert core.status("jobs").counters.dead_letters_set_aside == len(BODIES)
+    assert not core.problems()
+    assert [each.reason for each in core.broker.set_aside.degradations()] == ["DeadLettersSetAside"]
+
+
+async def test_later_subscriber_gets_letters_only_when_they_are_resent(core):
+    await core.declare("jobs", TO_FANOUT)
+    await reject(core, *BODIES)
+    await idle(core)
+    assert await resend(core) == 0
+    await subscribe(core, "late")
+    await core.restart(clean=False)
+    await core.pass_time(60)
+    assert (await core.contents("late"), await set_aside(core)) == ([], BODIES)
+    assert await resend(core) == len(BODIES)
+    assert (await core.contents("late"), await set_aside(core)) == (BODIES, [])
+    assert not list(core.broker.set_aside.degradations())
+
+
+async def test_full_target_holds_up_no_other_and_alone_gets_what_is_resent(core):
+    await core.declare("jobs", TO_FANOUT)
+    await subscribe(core, "healthy")
+    await subscribe(core, "full", FULL)
+    await reject(core, *BODIES)
+    await idle(core)
+    assert (await core.contents("healthy"), await set_aside(core)) == (BODIES, BODIES[2:])
+    for expected in (BODIES[2:4], BODIES[4:]):
+        assert await resend(core) == 0
+        await core.hub.queue("full").purge()
+        assert await resend(core) == 2
+        assert await core.contents("full") == expected
+    assert await core.contents("healthy") == BODIES
+
+
+async def test_letter_that_a_full_target_passes_on_is_set_aside_only_if_that_fails(core):
+    await core.declare("jobs", TO_FANOUT)
+    onward = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "last", "x-overflow": "reject-publish-dlx"}
+    await subscribe(core, "relay", FULL | onward)
+    await core.declare("last", FULL)
+    await reject(core, *BODIES)
+    await idle(core)
+    assert [await core.contents(name) for name in ("relay", "last")] == [BODIES[:2], BODIES[2:4]]
+    assert await core.publish("relay", b"its publisher keeps it", exchange="") == [REFUSED]
+    assert await set_aside(core) == BODIES[4:]
+
+
+async def test_resend_selects_a_source_and_follows_its_present_target(core):
+    await set_policy(core, dead_letter_exchange="mistyped")
+    await core.declare("jobs")
+    await core.declare("other", TO_FANOUT)
+    for name in ("other", "jobs"):
+        await reject(core, name.encode(), name=name)
+        await idle(core, name)
+    await subscribe(core, "dead")
+    await set_policy(core, dead_letter_exchange="amq.fanout")
+    assert await resend(core, "jobs") == 1
+    assert (await core.contents("dead"), await set_aside(core)) == ([b"jobs"], [b"other"])
+
+
+async def test_letters_of_a_limited_queue_cannot_fill_the_disk(core):
+    await core.declare("jobs", TO_FANOUT | {"x-max-length": 0})
+    bodies = [body * 1000 for body in BODIES]
+    await core.publish("jobs", *bodies, exchange="")
+    await idle(core)
+    assert await set_aside(core, LIMITED) == bodies
+    assert core.hub.memory.queues.stored_bytes()["/"] > 6000
+    core.broker.set_aside.limit(lambda _: 25_000)
+    await until(core, lambda: core.session().inspect(LIMITED).ready_messages == 2)
+    assert await set_aside(core, LIMITED) == bodies[4:]
+
+
+@pytest.mark.slow
+async def test_setting_aside_and_resending_are_atomic(core):
+    await core.declare("jobs", TO_FANOUT)
+    await reject(core, b"creates the queue")
+    await idle(core)
+    await core.session().inspect(SET_ASIDE).purge()
+    await subscribe(core, "healthy")
+    await subscribe(core, "full", FULL)
+    await core.publish("full", b"1", b"2", exchange="")
+    await core.publish("jobs", b"letter", exchange="")
+    consumer = RecordingConsumer(core.hub, "jobs")
+    await consumer.deliveries(1)
+    await core.hub.flush()
+    uids = {name: core.session().inspect(name).spec.uid for name in (SET_ASIDE, "full", "healthy", "jobs")}
+    core.disk.record()
+    consumer.settle(1, disposition=REJECT)
+    await idle(core)
+    assert await core.disk.outcomes(b"letter", **uids) == {("jobs",), (SET_ASIDE, "healthy")}
+    await core.hub.queue("full").purge()
+    core.disk.record()
+    await resend(core)
+    assert await core.disk.outcomes(b"letter", **uids) == {(SET_ASIDE, "healthy"), ("full", "healthy")}
+
+
+async def test_letters_wait_if_at_least_once_is_asked_for(core):
+    await core.declare("jobs", TO_FANOUT | {"x-dead-letter-strategy": "at-least-once"})
+    await reject(core, *BODIES)
+    await until(core, lambda: core.status("jobs").dead_letter_problem)
+    await subscribe(core, "late")
+    await idle(core)
+    assert (await core.contents("late"), core.broker.set_aside.by_name) == (BODIES, {})
+
+
+async def test_waiting_letters_are_set_aside_when_their_policy_is_removed(core):
+    await set_policy(core, dead_letter_exchange="amq.fanout", dead_letter_strategy="at-least-once")
+    await core.declare("jobs")
+    await reject(core, *BODIES)
+    await until(core, lambda: core.status("jobs").dead_letter_problem)
+    await set_policy(core)
+    await idle(core)
+    await core.declare("watcher")
+    await core.session().bind(pb.Binding(exchange="amq.topic", destination="watcher", routing_key="#"))
+    assert (await resend(core), await set_aside(core)) == (0, BODIES)
+
+
+@pytest.mark.parametrize("settings", [{"ttl_ms": 0}, {"max_length": 0}])
+async def test_waiting_letters_outlast_a_restart_without_their_target(core, settings):
+    source = queue("jobs", dead_letter_address="dead", inherits=True, **settings)
+    await core.apply(source, queue("dead", max_length=0, overflow="reject-publish"))
+    await core.publish("jobs", *BODIES)
+    await until(core, lambda: core.status("jobs").dead_letter_problem)
+    await core.close()
+    await core.open(replace(source, dead_letter_exchange=None, dead_letter_key=None))
+    if "max_length" in settings:
+        await until(core, lambda: core.status("jobs").counters.dead_letters_set_aside == len(BODIES))
+        assert await set_aside(core, LIMITED) == BODIES
+    else:
+        await until(core, lambda: core.status("jobs").dead_letter_problem)
+        await core.apply(source, queue("dead"))
+        await idle(core)
+        assert await core.contents("dead") == BODIES
+
+
+async def test_oldest_waiting_letters_give_way_to_new_messages_and_are_set_aside(core):
+    source = queue("jobs", dead_letter_address="dead", max_length=len(BODIES))
+    await core.apply(source)
+    await reject(core, *BODIES)
+    await until(core, lambda: core.status("jobs").dead_letter_problem)
+    await core.publish("jobs", b"a", b"b")
+    await until(core, lambda: core.status("jobs").counters.dead_letters_set_aside == 2)
+    await core.apply(source, queue("dead"))
+    await idle(core)
+    assert await resend(core, name=LIMITED) == 2
+    assert (await core.contents("dead"), await core.contents("jobs")) == (BODIES[2:] + BODIES[:2], [b"a", b"b"])
+
+
+@pytest.mark.parametrize("limit", [{"max_length": 3}, {"max_bytes": 3500}])
+async def test_overflow_without_a_target_keeps_a_storequeue_at_its_limit(core, limit):
+    await core.apply(queue("jobs", dead_letter_address="dead", **limit))
+    await core.publish("jobs", *[bytes(1000)] * 300)
+    await until(core, lambda: core.status("jobs").counters.dead_letters_set_aside == 297)
+    assert (core.status("jobs").ready, core.status("jobs").dead_letters_pending) == (3, 0)
+
+
+async def test_only_an_unrestricted_client_reaches_the_letters(core):
+    with pytest.raises(NotFoundError, match="no dead letter"):
+        await resend(core)
+    await core.declare("jobs", TO_FANOUT)
+    await reject(core, b"private")
+    await idle(core)
+    with pytest.raises(InvalidArgumentError, match="store replay"):
+        await resend(core, name="jobs")
+    with pytest.raises(PermissionDeniedError):
+        await core.session(FakeUser()).resend(SET_ASIDE, "", 1)
+    with pytest.raises(NotFoundError):
+        core.session(FakeUser()).inspect(SET_ASIDE)
+    assert core.broker.route(pb.Message(exchange="", address=SET_ASIDE)) == ()
+
+
+async def test_record_is_that_of_a_durable_declared_queue_for_an_older_pod(core):
+    await core.declare("jobs", TO_FANOUT)
+    await reject(core, b"letter")
+    await idle(core)
+    record = json.loads(core.broker.table.values[QUEUE + SET_ASIDE])
+    assert arguments.declared_spec(saved_declaration(record), record["id"]).durable
+
+
+def test_stored_declaration_with_an_invalid_strategy_still_opens():
+    record = {"declaration": {"name": "jobs", "arguments": json.dumps({"x-dead-letter-strategy": ["any"]})}}
+    assert not arguments.declared_spec(saved_declaration(record), "id").retains_dead_letters
