@@ -1,7 +1,9 @@
 """Typed tables: `python -m bench.table_bench [ROWS]` in tests/.
 
-It archives 100,000 JSON orders (times SCALE) into five typed columns, in a Spark session that has done so before, as
-that of a continuous job has. The rivals are the jobs of release 0.3.0, and a plain pika and deltalake script. Each
+It archives 100,000 JSON or protobuf orders (times SCALE) into five typed columns, in a Spark session that has done so
+before, as that of a continuous job has.
+
+The rivals are the jobs of release 0.3.0, and a plain pika and deltalake script. Each
 figure is the median of three runs. CPU time includes the driver, the JVM and its workers, but not the Store.
 """
 
@@ -21,9 +23,12 @@ import pika
 import psutil
 import pyarrow as pa
 from deltalake import write_deltalake
+from google.protobuf import json_format
+from google.protobuf.message_factory import GetMessageClass
 
 from bench.common import ratio_line, scratch_directory
 from bench.pipeline_bench import released_code
+from support.spark.protobuf_orders import descriptor_set, order_type
 from support.spark.queues import blocking_store
 from support.store.server import StoreServer
 
@@ -33,6 +38,15 @@ RUNS = 3
 SCRIPT_BATCH = 10_000
 SCHEMA = "order_id BIGINT, region STRING, total DECIMAL(12,2), weight DOUBLE, placed_at TIMESTAMP"
 COMPUTED = f"{SCHEMA}, code STRING AS sha2(concat(region, order_id), 256)"
+PROTO = """
+syntax = "proto3";
+package shop;
+import "google/protobuf/timestamp.proto";
+message Order {
+  int64 order_id = 1; string region = 2; double total = 3; double weight = 4;
+  google.protobuf.Timestamp placed_at = 5; string note = 6; int32 items = 7;
+}
+"""
 DRIVER = """
 import json, sys
 from forebay_spark.__main__ import build_parser, load_job
@@ -57,15 +71,20 @@ def measure(work):
         released = repeat("archive of 0.3.0", lambda: work.archive(run, SCHEMA))
     with session(2) as run:
         clean = repeat("archive", lambda: work.archive(run, SCHEMA))
+        protobuf = repeat("archive of protobuf", lambda: work.archive_protobuf(run))
         misfits = repeat("archive with 5% misfits", lambda: work.archive(run, SCHEMA, with_misfits=True))
         typed_table = work.table
         repeat("archive with a computed column", lambda: work.archive(run, COMPUTED))
         repeat("backfill on two cores", lambda: work.backfill(run, typed_table))
     with session(1) as run:
+        clean_on_one = repeat("archive on one core", lambda: work.archive(run, SCHEMA))
+        protobuf_on_one = repeat("archive of protobuf on one core", lambda: work.archive_protobuf(run))
         repeat("backfill on one core", lambda: work.backfill(run, typed_table))
     script = repeat("pika and deltalake", work.script)
     print(ratio_line("typed-cpu", ROWS / clean, ROWS / released))
     print(ratio_line("misfits-cpu", ROWS / misfits, ROWS / clean))
+    print(ratio_line("protobuf-cpu", ROWS / protobuf, ROWS / clean))
+    print(ratio_line("protobuf-cpu-one-core", ROWS / protobuf_on_one, ROWS / clean_on_one))
     print(ratio_line("script-cpu", ROWS / clean, ROWS / script))
 
 
@@ -105,12 +124,20 @@ def order(number, *, fits):
     return json.dumps({**fields, "note": "Leave the parcel at the side door", "items": 2}).encode()
 
 
+def as_protobuf(orders):
+    kind = GetMessageClass(order_type(PROTO).descriptor)
+    return [json_format.Parse(each, kind()).SerializeToString() for each in orders]
+
+
 class Workload:
     def __init__(self, store, directory):
         self._store = store
         self._tables = (directory / f"table-{number}" for number in count())
         self._misfits = range(0, ROWS, 20)
         self._clean = [order(number, fits=True) for number in range(ROWS)]
+        self._protobuf = as_protobuf(self._clean)
+        self._descriptor_set = directory / "order.binpb"
+        self._descriptor_set.write_bytes(descriptor_set(PROTO))
         self._mixed = [order(number, fits=number not in self._misfits) for number in range(ROWS)]
 
     def _fill(self, bodies):
@@ -120,15 +147,18 @@ class Workload:
         return queue
 
     def archive(self, run, schema, *, with_misfits=False):
-        source = (
-            "--store",
-            self._store.server.address,
-            "--queue",
-            self._fill(self._mixed if with_misfits else self._clean),
-        )
+        bodies = self._mixed if with_misfits else self._clean
+        return self._archive(run, bodies, "--schema", schema, misfits=len(self._misfits) * with_misfits)
+
+    def archive_protobuf(self, run):
+        message = "--descriptor-set", self._descriptor_set, "--message", "shop.Order"
+        return self._archive(run, self._protobuf, "--schema", SCHEMA, *message, misfits=0)
+
+    def _archive(self, run, bodies, *options, misfits):
+        source = "--store", self._store.server.address, "--queue", self._fill(bodies)
         layout = "--max-rows-per-batch", ROWS, "--file-size", "1MiB"  # four tasks, whose files are not merged
-        table = "--output", self.table, "--format", "delta", "--schema", schema
-        return run("archive", *source, *table, *layout, misfits=len(self._misfits) * with_misfits)
+        table = "--output", self.table, "--format", "delta", *options
+        return run("archive", *source, *table, *layout, misfits=misfits)
 
     def backfill(self, run, original):
         copy = shutil.copytree(original, next(self._tables))

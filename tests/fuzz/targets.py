@@ -17,6 +17,7 @@ from forebay.announcer.wire import http_query, udp_packet
 from forebay.api import ManifestError
 from forebay.api.document import parse_documents
 from forebay.api.manifests import read_object
+from forebay.api.message_type import load_message_type
 from forebay.api.password_file import parse_password_file, shorten_hashes
 from forebay.api.quantities import parse_duration, parse_size
 from forebay.api.table_schema import format_schema, parse_schema
@@ -57,6 +58,7 @@ from forebay.store.mqtt.fields import read_varint
 from forebay.store.mqtt.messages import ClientKey, Publication, stored_message
 from forebay.store.mqtt.packets import Codec as MqttCodec
 from forebay.store.mqtt.topics import Filter as MqttFilter
+from support.spark.protobuf_orders import ORDER, descriptor_set, encoded, order_type
 from support.store.amqp_reference import check_deliveries, check_translation
 
 INPUTS = Path(__file__).parents[1] / "data/inputs"
@@ -247,6 +249,29 @@ def table_bodies(data):
 
     schema = "n INT, f FLOAT FROM n, total DECIMAL(38,18), a ARRAY<STRUCT<at: TIMESTAMP, m: MAP<STRING, STRING>>>"
     [parsed] = parse_bodies(pa.array([data], pa.binary()), parse_schema(schema))
+    pa.table(parsed.columns).validate(full=True)
+
+
+@target(descriptor_set(ORDER, ()))
+def descriptor_sets(data):
+    from forebay_spark.bodies.protobuf_columns import check_columns, propose_columns
+
+    try:
+        message = load_message_type(data, "shop.Order")
+    except ValueError:
+        return
+    check_columns(propose_columns(message), message)
+
+
+@target(encoded(id=1, lines=[{"weight": 1}], gifts={1: {}}, card="a", timestamp={}, wait={}, extra={"a": [1]}))
+def protobuf_bodies(data):
+    import pyarrow as pa
+
+    from forebay_spark.bodies.parsing import parse_bodies
+    from forebay_spark.bodies.protobuf_columns import propose_columns
+
+    message = order_type()
+    [parsed] = parse_bodies(pa.array([data], pa.binary()), propose_columns(message), message=message)
     pa.table(parsed.columns).validate(full=True)
 
 

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 
-from forebay.api.archive_job import archive_arguments, one_line, store_arguments
+from forebay.api.archive_job import archive_arguments, one_line, protobuf_options, store_arguments
 from forebay.api.quantities import format_duration, format_size
 from forebay.api.replay_job import lasting_run_id
 from forebay.api.v1alpha1 import Compaction, Job, Outfeed, Spill, Store
@@ -134,6 +134,9 @@ def _backfill_arguments(run: SparkRun) -> Iterator[str]:
         yield from _optional(
             {"--schema": one_line(backfill.body_schema), "--source-time-zone": backfill.source_time_zone}
         )
+        yield from _optional(protobuf_options(backfill.protobuf))
+        if backfill.allow_nulls:
+            yield "--allow-nulls"
         yield from (_escaped(f"--column={column}") for column in backfill.columns)
         yield from (_escaped(f"--queue={queue}") for queue in backfill.queues)
         yield from _optional({"--from": backfill.from_date, "--until": backfill.until_date})

@@ -4,8 +4,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, TypeVar
 
+from forebay.api.message_type import INLINE_PREFIX
 from forebay.api.quantities import format_duration, format_size
-from forebay.api.v1alpha1.compaction import CompactionSpec, TableFormat
+from forebay.api.v1alpha1.compaction import CompactionSpec, ProtobufBodies, TableFormat
 from forebay.api.v1alpha1.status import ArchiveProgress
 
 if TYPE_CHECKING:
@@ -45,6 +46,7 @@ def archive_arguments(spec: CompactionSpec) -> list[str]:
         "--format": archive.table_format,
         "--schema": one_line(archive.body_schema),
         "--source-time-zone": archive.source_time_zone,
+        **protobuf_options(archive.protobuf),
         "--max-event-age": archive.max_event_age and format_duration(archive.max_event_age),
         "--max-event-lead": archive.max_event_lead and format_duration(archive.max_event_lead),
         "--event-time": archive.event_time,
@@ -59,6 +61,13 @@ def archive_arguments(spec: CompactionSpec) -> list[str]:
     }
     arguments += (f"{option}={value}" for option, value in options.items() if value is not None)
     return [*arguments, *(flag for flag, is_set in flags.items() if is_set)]
+
+
+def protobuf_options(bodies: ProtobufBodies | None) -> dict[str, str]:
+    """Return the options that give a job the type of its bodies."""
+    if bodies is None:
+        return {}
+    return {"--descriptor-set": INLINE_PREFIX + "".join(bodies.descriptor_set.split()), "--message": bodies.message}
 
 
 def one_line(schema: str | None) -> str | None:

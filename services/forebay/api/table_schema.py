@@ -141,7 +141,7 @@ def merge_schemas(stored: Sequence[Column], changes: Sequence[Column]) -> tuple[
     """Add columns to a schema, or replace those of the same name. Hidden ones that are no longer used are dropped."""
     merged = list({column.name.lower(): column for column in (*stored, *changes)}.values())
     if len(merged) == len(changes):  # a complete schema also gives the order of evaluation
-        return tuple(changes)
+        merged = list(changes)
     used = {name for column in merged for name in names_in(column.expression)}
     return tuple(column for column in merged if not column.hidden or column.name.lower() in used)
 

@@ -1,19 +1,22 @@
 """Options of the jobs that call a Store."""
 
-from argparse import ArgumentParser, ArgumentTypeError
+from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from collections.abc import Callable
 from datetime import timedelta
 from zoneinfo import ZoneInfo
 
+from forebay.api.message_type import INLINE_PREFIX, MAX_DESCRIPTOR_SET_BYTES, load_message_type
 from forebay.api.quantities import format_duration
 from forebay.api.table_schema import Column, parse_schema
+from forebay_spark.archive.schema_history import BodySchema
 from forebay_spark.connector.options import parse_count
+from forebay_spark.errors import OptionError
 from forebay_spark.runtime.arguments import duration, local_path
 
 
-def add_store_arguments(parser: ArgumentParser) -> None:
+def add_store_arguments(parser: ArgumentParser, *, required: bool = True) -> None:
     """Add `--store` and `--tls`."""
-    parser.add_argument("--store", required=True, metavar="HOST:PORT", help="gRPC address of the Store")
+    parser.add_argument("--store", required=required, metavar="HOST:PORT", help="gRPC address of the Store")
     parser.add_argument(
         "--tls",
         type=local_path,
@@ -23,12 +26,12 @@ def add_store_arguments(parser: ArgumentParser) -> None:
 
 
 def add_schema_arguments(parser: ArgumentParser) -> None:
-    """Add `--schema` and `--source-time-zone`."""
+    """Add the options that `body_schema` reads."""
     parser.add_argument(
         "--schema",
         type=table_columns,
         metavar="COLUMNS",
-        help='JSON fields and computed columns, e.g. "watts INT FROM energy.power, kw DOUBLE AS watts / 1000"',
+        help='fields and computed columns, e.g. "watts INT FROM energy.power, kw DOUBLE AS watts / 1000"',
     )
     parser.add_argument(
         "--source-time-zone",
@@ -36,6 +39,35 @@ def add_schema_arguments(parser: ArgumentParser) -> None:
         metavar="ZONE",
         help="zone of the times in bodies that have no offset (default: the table's, or else UTC)",
     )
+    parser.add_argument(
+        "--descriptor-set",
+        type=descriptor_set,
+        metavar="FILE",
+        help=f"FileDescriptorSet of protobuf bodies, on the driver, or {INLINE_PREFIX}DATA (default: the table's)",
+    )
+    parser.add_argument("--message", metavar="NAME", help="full name of their message in it, e.g. shop.v1.Order")
+
+
+def body_schema(options: Namespace) -> BodySchema:
+    """Return what the options say about bodies. Raises `OptionError`."""
+    if (options.descriptor_set is None) != (options.message is None):
+        raise OptionError("--descriptor-set and --message belong together: specify both")
+    try:
+        message = None if options.message is None else load_message_type(options.descriptor_set, options.message)
+    except ValueError as error:
+        raise OptionError(f"cannot use --descriptor-set: {error}") from None
+    return BodySchema(options.schema or (), options.source_time_zone or "", message)
+
+
+def descriptor_set(text: str) -> bytes:
+    """Return a file's contents, or the data after `INLINE_PREFIX`. Raises `ArgumentTypeError`."""
+    if text.startswith(INLINE_PREFIX):
+        return text.removeprefix(INLINE_PREFIX).encode(errors="replace")
+    try:
+        with local_path(text).open("rb") as file:
+            return file.read(MAX_DESCRIPTOR_SET_BYTES + 1)
+    except OSError as error:
+        raise ArgumentTypeError(f"cannot read {text}: {error.strerror}") from None
 
 
 def time_zone(text: str) -> str:

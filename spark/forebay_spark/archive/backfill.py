@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 TASKS_PER_CORE = 8
 """The tasks whose results are committed together."""
 MAX_PASSES = 10
-COUNTER_NAMES = ("rows", "bodyErrors", "rowsWithoutBody", "filesRewritten", "filesUnchanged")
+COUNTER_NAMES = ("rows", "bodyErrors", "rowsWithoutBody", "rowsWithKeptValues", "filesRewritten", "filesUnchanged")
 
 
 class Backfill:

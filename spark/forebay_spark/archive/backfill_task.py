@@ -11,7 +11,7 @@ import pyarrow as pa  # type: ignore[import-untyped]
 from forebay_spark.archive.columns import conform, file_schema, with_columns
 from forebay_spark.archive.files import FileWriter, Target, WrittenFile, open_parquet, read_batches
 from forebay_spark.archive.progress import ArchiveError
-from forebay_spark.archive.rows import REJECTED, TableRows
+from forebay_spark.archive.rows import KEPT, REJECTED, TableRows
 from forebay_spark.archive.tasks import RowTask
 from forebay_spark.runtime.locations import Location
 
@@ -52,6 +52,7 @@ class BackfillTask(RowTask[Rewritten]):
                     raise ArchiveError(f"cannot change a row ({problem}): correct the schema, or drop the constraint")
                 misfits = len(rows) - rows["body_error"].null_count
                 figures.update(rows=len(rows), bodyErrors=misfits, rowsWithoutBody=rows["body"].null_count)
+                figures.update(rowsWithKeptValues=rows[KEPT].true_count if self.rules.keeps_values else 0)
                 writer.write_by_date(conform(rows, schema), rows["date"])
         file_system = self.target.files.open()
         with open_parquet(self.target.files, file_system, self.location) as original:

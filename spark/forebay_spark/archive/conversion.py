@@ -11,7 +11,8 @@ from forebay_spark.archive.delta_actions import add_action
 from forebay_spark.archive.delta_archive import check_table_location, has_commits
 from forebay_spark.archive.delta_log import DeltaLog, create_table
 from forebay_spark.archive.delta_records import write_record
-from forebay_spark.archive.delta_settings import TableOptions, apply_options
+from forebay_spark.archive.delta_schema import apply_options
+from forebay_spark.archive.delta_settings import TableOptions
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import FOOTER_READERS, read_footer
 from forebay_spark.archive.parquet_archive import ParquetLedger, date_of
@@ -26,8 +27,9 @@ def convert_archive(destination: Destination) -> dict[str, int]:
     """Convert an archive unless that is done, and return the size of the table. Raises `ForebayError` or `OSError`."""
     if not has_commits(destination):
         _convert(destination)
-    with DeltaLog(destination).latest() as table:
-        apply_options(table, TableOptions())
+    log = DeltaLog(destination)
+    apply_options(destination, log, TableOptions(), ())
+    with log.latest() as table:
         files = table_files(table, destination.root)
     rows = sum(file.rows or 0 for file in files)
     return {"queues": len({file.queue for file in files}), "files": len(files), "rows": rows}

@@ -1,29 +1,34 @@
 """Commits a batch to a Delta table together with its queue's position."""
 
+import logging
 import re
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import replace
 from functools import partial
 
 from deltalake import DeltaTable, Transaction
 
 from forebay.api.quantities import format_duration
+from forebay.api.table_schema import format_schema
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay_spark.archive.delta_actions import add_action
 from forebay_spark.archive.delta_log import Change, DeltaLog, create_table
 from forebay_spark.archive.delta_maintenance import Maintenance
 from forebay_spark.archive.delta_records import Record, read_record, record_number, write_record
-from forebay_spark.archive.delta_settings import TableOptions, add_optional_columns, apply_options, current_rules
+from forebay_spark.archive.delta_schema import add_optional_columns, apply_options
+from forebay_spark.archive.delta_settings import TableOptions
 from forebay_spark.archive.destination import Count, Destination, RulesChangedError
 from forebay_spark.archive.files import DataFile, Target
-from forebay_spark.archive.progress import ArchiveError, Progress, QueueLayout, parquet_queues
+from forebay_spark.archive.progress import WORK, ArchiveError, Progress, QueueLayout, parquet_queues
 from forebay_spark.archive.rows import TableRows
+from forebay_spark.archive.schema_history import BodySchema
 from forebay_spark.archive.sources import Source
 from forebay_spark.archive.table import LOG, is_table, retention, table_schema
 from forebay_spark.errors import BusyError, OptionError
 from forebay_spark.storage import delta_location
+
+log = logging.getLogger(__name__)
 
 
 class DeltaArchive:
@@ -33,27 +38,30 @@ class DeltaArchive:
         self._destination = destination
         self._sources = sources
         storage, root = destination.storage, destination.root
+        queues = sorted({source.queue for source in sources})
         if not has_commits(destination):
             # In this order, because the table's directories appear as soon as another run has created it.
             if parquet_queues(storage, root) and not has_commits(destination):
                 raise OptionError(f"{root} is a Parquet archive: run convert-archive first, or use another location")
-            rules = options.rows(None)
+            rules = options.settings(None, queues).rules[queues[0]]
             destination.check_rules(rules)
             check_table_location(destination)
             create_table(destination, [], [], rules.columns)
         self._log = DeltaLog(destination)
         with self._log.latest() as table:
-            rules = options.rows(table)
-        destination.check_rules(rules)
-        self._log.update(lambda latest: apply_options(latest, options))
-        self._rules_of = partial(current_rules, options=options, started_with=rules.columns)
-        self._maintenance = Maintenance(destination, self._log, {source.queue for source in sources})
+            settings = options.settings(table, queues, storage.directories(root / WORK))
+        for queue, rules in settings.rules.items():
+            destination.check_rules(rules)
+            _note_differences(queue, options.schema, rules)
+        apply_options(destination, self._log, options, queues)
+        self._options = options
+        self._maintenance = Maintenance(destination, self._log, queues)
 
     @contextmanager
     def open(self, source: Source, positions: pb.GetPositionsResponse) -> Iterator["DeltaLedger"]:
         """Load a source's progress. No lock is needed, because a stale run cannot commit."""
         others = {each.store for each in self._sources if each.queue == source.queue}
-        ledger = DeltaLedger(self._destination, self._log, source, self._rules_of)
+        ledger = DeltaLedger(self._destination, self._log, source, partial(self._options.rows, queue=source.queue))
         ledger.load(lambda store, progress: store not in others and _describes(progress, positions))
         yield ledger
 
@@ -124,7 +132,7 @@ class DeltaLedger:
                     f"a batch took longer than half the table's retention, {format_duration(limit)}: "
                     "lower --max-rows-per-batch, or raise --retention"
                 )
-            if files and replace(self._rules_of(table), schema=self._rules.schema) != self._rules:
+            if files and not self._rules.is_valid_under(self._rules_of(table)):
                 raise RulesChangedError
             schema = table_schema(table)
             actions = [add_action(self._layout.root, self._source.queue, file, schema) for file in files]
@@ -148,6 +156,17 @@ class DeltaLedger:
 
     def _write(self, previous: int, record: Record) -> Transaction:
         return write_record(self._destination.storage, self._layout, previous, record)
+
+
+def _note_differences(queue: str, given: BodySchema, rules: TableRows) -> None:
+    """Warn if the options are behind the table's schema."""
+    kept = [format_schema([column]) for column in rules.columns if given.columns and column not in given.columns]
+    if given.time_zone not in ("", rules.time_zone):
+        kept.append(f"the time zone {rules.time_zone}")
+    if given.message not in (None, rules.message):
+        kept.append("a later descriptor set")
+    if kept:
+        log.warning("%s: the table's schema applies, with %s; a backfill can change it back", queue, ", ".join(kept))
 
 
 def check_table_location(destination: Destination) -> None:

@@ -19,7 +19,7 @@ from pyspark.sql.types import DataType, FractionalType, IntegralType
 from forebay.api.table_schema import TIME_TYPES, ColumnType, names_in
 from forebay_spark.archive.columns import conform, optional_fields
 from forebay_spark.archive.delta_protocol import quoted
-from forebay_spark.archive.rows import REJECTED, TableRows
+from forebay_spark.archive.rows import KEPT, REJECTED, STORED_PREFIX, TableRows
 from forebay_spark.archive.tasks import RowTask, task_errors
 from forebay_spark.bodies.parsing import ERROR_SEPARATOR
 from forebay_spark.bodies.values import INTEGER_BITS
@@ -38,6 +38,8 @@ SETTINGS = {
     "spark.sql.alwaysInlineCommonExpr": "true",
     "spark.sql.codegen.wholeStage": "false",
 }
+CACHED_EVALUATORS = 8
+"""The queues of one job can have different schemas."""
 _RESULT = "#result"
 _CURRENT_TIME = re.compile(r"\b(current_date|current_timestamp|localtimestamp|now)\(")
 _BODY = "#body"
@@ -113,8 +115,14 @@ class RowEvaluator:
             present = (sql.col(name).isNotNull() for name in inputs)
             is_known = has_body | reduce(operator.and_, present, sql.lit("body" not in used))
             changes = {"body_error": _with_error(is_known & ~fits, f"column {column.name}: its expression failed")}
-            if column.name not in rules.preserved:
-                changes[column.name] = sql.when(has_body | (is_known & fits), value).otherwise(stored)
+            value = sql.when(has_body | (is_known & fits), value).otherwise(stored)
+            if column.name in rules.completed:
+                value = sql.coalesce(stored, value)
+            elif rules.keeps_values:
+                is_lost = _is_lost(stored, value, column.type)
+                changes[KEPT] = sql.col(KEPT) | is_lost
+                value = sql.when(is_lost, stored).otherwise(value)
+            changes[column.name] = value
             rows = rows.withColumn(_RESULT, self._values[column.name]).withColumns(changes)
         if rules.event_time in self._values:
             day = sql.col(rules.event_time).cast("date")
@@ -135,7 +143,9 @@ class RowEvaluator:
             used = names_in(rules.constraints[name])
             cleared = [each.name for each in rules.columns if each.name.lower() in used]
             cleared = [column for column in cleared if column not in rules.preserved]
-            changes = {column: sql.when(~violated | body.isNull(), sql.col(column)) for column in cleared}
+            stored = {column: sql.col(STORED_PREFIX + column) for column in rules.restorable}
+            stays = ~violated | body.isNull()
+            changes = {column: sql.when(stays, sql.col(column)).otherwise(stored.get(column)) for column in cleared}
             subject = f"column {', '.join(cleared)}:" if cleared else "the row"
             changes["body_error"] = _with_error(violated, f"{subject} violates the constraint {name}")
             rows = rows.withColumn(_RESULT, violation).withColumns(changes)
@@ -145,17 +155,18 @@ class RowEvaluator:
 
 
 class EvaluatorCache:
-    """Keeps the evaluator of the latest rules, because checking them takes many calls to the JVM."""
+    """Keeps the evaluators of the latest rules, because checking them takes many calls to the JVM."""
 
     def __init__(self) -> None:
-        self._latest: tuple[TableRows, RowEvaluator] | None = None
+        self._latest: tuple[tuple[TableRows, RowEvaluator], ...] = ()
 
     def get(self, spark: SparkSession | None, rules: TableRows) -> RowEvaluator:
         """Return the evaluator of some rules, on any thread. Raises `OptionError`."""
-        latest = self._latest
-        if latest is None or latest[0] != rules:
-            latest = self._latest = rules, RowEvaluator(spark, rules)
-        return latest[1]
+        evaluator = next((each for known, each in self._latest if known == rules), None)
+        if evaluator is None:
+            evaluator = RowEvaluator(spark, rules)
+            self._latest = ((rules, evaluator), *self._latest)[:CACHED_EVALUATORS]
+        return evaluator
 
 
 def _read(tasks: Sequence[RowTask[Any]], schema: pa.Schema, numbers: Iterable[Any]) -> Iterator[pa.RecordBatch]:
@@ -193,6 +204,13 @@ def _cast(source: Column, source_type: DataType, kind: ColumnType) -> Column:
     else:
         return value
     return sql.when(has_changed, sql.raise_error("the result does not fit")).otherwise(value)
+
+
+def _is_lost(old: Column, new: Column, kind: ColumnType) -> Column:
+    """Return whether a value, or a field of a struct, would become null."""
+    members = kind.members if kind.name == "STRUCT" else ()
+    inner = (_is_lost(old[member.name], new[member.name], member.type) for member in members)
+    return reduce(operator.or_, inner, old.isNotNull() & new.isNull())
 
 
 def _is_readable(value: Column, kind: ColumnType) -> Column:

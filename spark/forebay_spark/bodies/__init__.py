@@ -1,1 +1,1 @@
-"""Converts JSON bodies to typed columns, and proposes a schema for them. Nothing here needs a JVM."""
+"""Converts JSON and protobuf bodies to typed columns, and proposes a schema for them. Nothing here needs a JVM."""

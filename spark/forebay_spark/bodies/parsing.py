@@ -1,4 +1,4 @@
-"""Parses JSON bodies into typed columns. Each value is converted by itself, so a misfit leaves all others intact."""
+"""Parses bodies into typed columns. Each value is converted by itself, so a misfit leaves all others intact."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -10,10 +10,13 @@ import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
 from numpy.typing import NDArray
 
+from forebay.api.message_type import MessageType
 from forebay.api.table_schema import Column, ColumnType, JsonPath
 from forebay_spark.archive.columns import arrow_type
-from forebay_spark.bodies.documents import NULL, Expanded, expand, to_json
+from forebay_spark.bodies.coverage import paths_read
+from forebay_spark.bodies.documents import NULL, Expanded, to_json
 from forebay_spark.bodies.nodes import Nodes, Problems, decode_each, decode_object
+from forebay_spark.bodies.protobuf import expand_bodies
 from forebay_spark.bodies.scalars import convert_scalars
 
 NOTHING_READ = "the schema reads nothing from the body"
@@ -37,9 +40,11 @@ class _Converted(NamedTuple):
     """By the name of the column or nested field."""
 
 
-def parse_bodies(bodies: pa.Array, columns: Sequence[Column], zone: tzinfo = UTC) -> Iterator[ParsedBodies]:
-    """Parse binary bodies, in several parts if they are compressed. `zone` applies to times without an offset."""
-    for part in expand(bodies):
+def parse_bodies(
+    bodies: pa.Array, columns: Sequence[Column], zone: tzinfo = UTC, message: MessageType | None = None
+) -> Iterator[ParsedBodies]:
+    """Parse JSON or protobuf bodies, in several parts if they expand. `zone` applies to times without an offset."""
+    for part in expand_bodies(bodies, message, set(paths_read(columns))):
         nodes, errors = _documents(part, columns)
         converted = _Converter(columns, zone).members(nodes, columns, (), "")
         found = defaultdict(list, {row: [error] for row, error in errors.items()})

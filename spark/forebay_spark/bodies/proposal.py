@@ -11,6 +11,7 @@ from typing import Any
 
 import pyarrow as pa  # type: ignore[import-untyped]
 
+from forebay.api.message_type import MessageType
 from forebay.api.table_schema import (
     EPOCH_UNITS,
     MAX_SCHEMA_LENGTH,
@@ -21,8 +22,9 @@ from forebay.api.table_schema import (
     column_name,
     format_schema,
 )
-from forebay_spark.bodies.documents import NULL, expand, to_json
+from forebay_spark.bodies.documents import NULL, to_json
 from forebay_spark.bodies.nodes import Nodes
+from forebay_spark.bodies.protobuf import expand_bodies
 from forebay_spark.bodies.scalars import convert_scalars
 
 MAX_COLUMNS = 200
@@ -42,14 +44,23 @@ _PLAUSIBLE_NANOSECONDS = 10**18, 4 * 10**18
 
 def propose_schema(bodies: pa.Array) -> tuple[Column, ...]:
     """Return a column for each field, with nested objects flattened. It is empty if no body is JSON or text."""
+    return within_limits(name_columns(list(_columns(sample_documents(bodies), (), 0)), MESSAGE_COLUMNS))
+
+
+def sample_documents(bodies: pa.Array, message: MessageType | None = None) -> list[bytes]:
+    """Return the readable bodies as JSON, up to `MAX_SAMPLE_BYTES`."""
     texts = []
     size = 0
-    for text in chain.from_iterable(part.texts for part in expand(bodies)):
+    for text in chain.from_iterable(part.texts for part in expand_bodies(bodies, message)):
         with suppress(ValueError):
             texts.append(to_json(text))
         if (size := size + len(text)) > MAX_SAMPLE_BYTES:
             break
-    columns = _named(list(_columns(texts, (), 0)), MESSAGE_COLUMNS)
+    return texts
+
+
+def within_limits(columns: tuple[Column, ...]) -> tuple[Column, ...]:
+    """Return the first columns, as many as fit the length of a schema."""
     while len(format_schema(columns)) > MAX_SCHEMA_LENGTH:
         columns = columns[:-1]
     return columns
@@ -101,7 +112,7 @@ def _array_columns(nodes: Nodes, path: JsonPath, level: int) -> Iterator[Column]
 def _element_type(values: Sequence[Any], level: int) -> ColumnType:
     if not (members := list(_columns(values, (), level))):
         return _STRING
-    return ColumnType("STRUCT", members=_named(members, ())) if members[0].path else members[0].type
+    return ColumnType("STRUCT", members=name_columns(members, ())) if members[0].path else members[0].type
 
 
 def _scalar_type(texts: list[bytes], name: str) -> ColumnType:
@@ -136,12 +147,14 @@ def _kind(text: bytes) -> str:
     return _KINDS.get(text[:1], "number")
 
 
-def _named(columns: Sequence[Column], reserved: Sequence[str]) -> tuple[Column, ...]:
+def name_columns(columns: Sequence[Column], reserved: Sequence[str], prefix: str = "json_") -> tuple[Column, ...]:
+    """Name the first `MAX_COLUMNS` after their paths. A reserved name gets the prefix."""
     named: dict[str, Column] = {}
     for column in columns[:MAX_COLUMNS]:
         name = column_name("_".join(map(str, column.path)) or "value").lower()
         name = name if name.strip("_") else f"field_{len(named) + 1}"
-        name = f"json_{name}" if name in reserved else name
+        while name in reserved:
+            name = prefix + name
         while name in named:
             name += f"_{len(named) + 1}"
         named[name] = replace(column, name=name)

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 
 from forebay.api.table_schema import check_event_time
 from forebay_spark.archive.archiver import ArchiveRun
-from forebay_spark.archive.arguments import add_schema_arguments, duration_between, row_count
+from forebay_spark.archive.arguments import add_schema_arguments, body_schema, duration_between, row_count
 from forebay_spark.archive.destination import Archive, Destination
 from forebay_spark.archive.parquet_archive import ParquetArchive
 from forebay_spark.archive.reporting import add_status_argument, status_reporter
@@ -114,6 +114,7 @@ def check(options: argparse.Namespace) -> None:
     sources = resolve_sources(options.store, options.tls, options.queue)
     if options.format == "parquet":
         _check_parquet_options(options, sources)
+    body_schema(options)
     if options.schema and options.event_time is not None:
         try:
             check_event_time(options.schema, options.event_time)
@@ -185,11 +186,10 @@ def _open_archive(
 
         storage.check_fencing(root)
         table = TableOptions(
-            options.schema or (),
+            body_schema(options),
             options.event_time or "",
             options.drop_bodies,
             options.retention,
-            options.source_time_zone or "",
             options.max_event_age,
             options.max_event_lead,
         )
@@ -212,6 +212,7 @@ def _open_archive(
 def _check_parquet_options(options: argparse.Namespace, sources: Sequence[Source]) -> None:
     table_only = {
         "--schema": options.schema,
+        "--message": options.message,
         "--event-time": options.event_time is not None,
         "--drop-bodies": options.drop_bodies,
         "--source-time-zone": options.source_time_zone,

@@ -1,27 +1,32 @@
 """Fill new or corrected columns of a Delta table's earlier rows from their stored bodies.
 
-The archive job can keep running. Files are rewritten in parallel, and only replaced if a value has changed. A run that
-fails or is killed can be repeated.
+Only the columns that are named are filled, and no value becomes null without --allow-nulls. The archive job can keep
+running. Files are rewritten in parallel, and only replaced if a value has changed. A failed run can be repeated.
 """
 
 import argparse
-from collections.abc import Sequence
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from datetime import date
-from typing import TYPE_CHECKING
+from functools import partial
+from typing import TYPE_CHECKING, cast
 
-from forebay.api.table_schema import Column, merge_schemas, names_in
-from forebay_spark.archive.arguments import add_schema_arguments
+from forebay.api.table_schema import Column, names_in
+from forebay_spark.archive.arguments import add_schema_arguments, body_schema
 from forebay_spark.archive.backfill import Backfill
 from forebay_spark.archive.delta_archive import has_commits
 from forebay_spark.archive.delta_log import DeltaLog
+from forebay_spark.archive.delta_protocol import is_append_only
 from forebay_spark.archive.delta_repair import repair_statistics
-from forebay_spark.archive.delta_settings import TableOptions, apply_options
+from forebay_spark.archive.delta_schema import apply_options
+from forebay_spark.archive.delta_settings import TableOptions
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.progress import WORK
 from forebay_spark.archive.reading import check_queues
 from forebay_spark.archive.rows import TableRows
-from forebay_spark.archive.table import TableFile
+from forebay_spark.archive.schema_history import SchemaHistory
+from forebay_spark.archive.table import TableFile, table_files
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime import arguments as types
 from forebay_spark.runtime.result import JobResult
@@ -36,8 +41,13 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     add("--output", type=types.location, required=True, metavar="URI", help="the table")
     add_schema_arguments(parser)
     add(
-        "--column", action="append", default=[], metavar="NAME", help="a column to fill; may be repeated (default: all)"
+        "--column",
+        action="append",
+        default=[],
+        metavar="NAME",
+        help="a column to fill; may be repeated (default: those in --schema, or else all)",
     )
+    add("--allow-nulls", action="store_true", help="replace a stored value with null if its body now gives none")
     add("--queue", action="append", default=[], metavar="NAME", help="a queue; may be repeated (default: all)")
     add("--from", dest="since", type=day, default=date.min, metavar="DATE", help="first partition to include")
     add("--until", type=day, metavar="DATE", help="first partition to exclude")
@@ -53,6 +63,7 @@ def day(text: str) -> date:
 
 def check(options: argparse.Namespace) -> None:
     """Raise `OptionError` for the mistakes that show without Spark or the table."""
+    body_schema(options)
     if options.until and options.since >= options.until:
         raise OptionError(f"--from {options.since} is not before --until {options.until}: swap or widen them")
 
@@ -67,46 +78,78 @@ def backfill(options: argparse.Namespace, destination: Destination) -> JobResult
     root = destination.root
     if not has_commits(destination):
         raise OptionError(f"{root} is not a Delta table: check --output, or run convert-archive first")
-    queues = destination.storage.directories(root / WORK)
-    check_queues(root, options.queue, queues)
+    known = destination.storage.directories(root / WORK)
+    check_queues(root, options.queue, known)
     destination.storage.check_fencing(root)
     log = DeltaLog(destination)
+    changes = TableOptions(body_schema(options), may_revert=True)
     with log.latest() as table:
-        if table.metadata().configuration.get("delta.appendOnly", "").lower() == "true":
+        if is_append_only(table):
             raise OptionError(f"the table {root} has delta.appendOnly: unset that property for the backfill")
-        stored = TableOptions().rows(table).columns
-        settings = TableOptions(merge_schemas(stored, options.schema or ()), time_zone=options.source_time_zone or "")
-        rules = settings.rows(table)
-    if options.queue and set(options.queue) != set(queues):  # corrections must not reach the other queues
-        names = {column.name.lower() for column in stored}
-        settings = TableOptions(
-            merge_schemas(stored, [each for each in rules.columns if each.name.lower() not in names])
-        )
-    rules = replace(
-        rules, preserved=_preserved(rules, options.column, stored), may_be_shared=len(queues) > 1 and not options.queue
-    )
-    destination.check_rules(rules)
-    log.update(lambda latest: apply_options(latest, settings))
+        queues = sorted(set(options.queue) or {*known, *(file.queue for file in table_files(table, root))} - {""})
+        if not options.queue:
+            _check_alike(SchemaHistory.from_properties(table.metadata().configuration), queues, changes.schema.columns)
+        settings = changes.settings(table, queues, known)
+    _check_selection(settings.rules.values(), options.column)
+    groups = defaultdict(list)
+    for queue, rules in settings.rules.items():
+        groups[rules.columns, rules.time_zone, rules.message].append(queue)
+    for group in groups.values() if any(column.expression for column in changes.schema.columns) else ():
+        destination.check_rules(settings.rules[group[0]])
+    may_be_shared = len(known) > 1 and not options.queue
+    runs = [(_filling(settings.rules[group[0]], options, may_be_shared), group) for group in groups.values()]
+    for rules, _ in runs:
+        destination.check_rules(rules)
+    apply_options(destination, log, changes, queues)
 
-    def selects(file: TableFile) -> bool:
-        in_range = options.since <= file.date and (not options.until or file.date < options.until)
-        return in_range and (not options.queue or file.queue in options.queue)
-
-    result = Backfill(destination, log, rules).run(selects)
-    if not result.failures:
+    totals: Counter[str] = Counter()
+    failures: list[str] = []
+    for rules, group in runs:
+        if len(rules.preserved) < len(rules.columns):
+            result = Backfill(destination, log, rules).run(partial(_is_selected, options, group))
+            totals.update(cast("Counter[str]", result.values))
+            failures += result.failures
+    if not failures:
         repair_statistics(destination, log, lambda: False)
-    return result
+    return JobResult(totals, list(dict.fromkeys(failures)))
 
 
-def _preserved(rules: TableRows, selected: Sequence[str], stored: Sequence[Column]) -> frozenset[str]:
-    names = {column.name.lower(): column.name for column in rules.columns if not column.hidden}
+def _is_selected(options: argparse.Namespace, queues: Collection[str], file: TableFile) -> bool:
+    has_queue = file.queue in queues if file.queue else not options.queue
+    return has_queue and options.since <= file.date and (not options.until or file.date < options.until)
+
+
+def _check_alike(history: SchemaHistory, queues: Sequence[str], given: Sequence[Column]) -> None:
+    """Refuse to replace definitions that differ between queues, since a correction cannot be meant for both."""
+    for column in given:
+        found = {each: queue for queue in queues for each in history.current(queue).columns if each.name == column.name}
+        if len({(each.path, each.expression) for each in found}) > 1:
+            definitions = " and ".join(f"{queue} has {each}" for each, queue in found.items())
+            raise OptionError(f"the queues differ in column {column.name} ({definitions}): specify --queue")
+
+
+def _check_selection(rules: Iterable[TableRows], selected: Sequence[str]) -> None:
+    names = {column.name.lower(): column.name for each in rules for column in each.columns if not column.hidden}
     if not names:
         raise OptionError("the table has no typed columns: specify them with --schema")
     if unknown := [name for name in selected if name.lower() not in names]:
         raise OptionError(f"--column {unknown[0]!r} is not in the schema: use one of {', '.join(names.values())}")
-    filled = {name.lower() for name in selected or names}
-    changed = {column.name.lower() for column in rules.columns if column not in stored}
+
+
+def _filling(rules: TableRows, options: argparse.Namespace, may_be_shared: bool) -> TableRows:
+    """Limit the rules to the columns that were asked for, and to what their expressions need."""
+    given = {column.name.lower() for column in options.schema or ()}
+    hidden = {column.name.lower() for column in rules.columns if column.hidden}
+    filled = {name.lower() for name in options.column} or given or {column.name.lower() for column in rules.columns}
+    inputs: set[str] = set()
     for column in reversed(rules.computed):  # an input that is not filled yet would give a wrong result
-        if column.name.lower() in filled:
-            filled |= changed.intersection(names_in(column.expression))
-    return frozenset(name for key, name in names.items() if key not in filled)
+        if column.name.lower() in filled | inputs:
+            inputs |= names_in(column.expression)
+    filled |= inputs & (given | hidden)
+    return replace(
+        rules,
+        preserved=frozenset(each.name for each in rules.columns if each.name.lower() not in filled | inputs),
+        completed=frozenset(each.name for each in rules.columns if each.name.lower() in inputs - filled),
+        keeps_values=not options.allow_nulls,
+        may_be_shared=may_be_shared,
+    )

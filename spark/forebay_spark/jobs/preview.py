@@ -1,4 +1,4 @@
-"""Sample a queue, propose a schema for its bodies, and show the rows and misfits that a schema would give.
+"""Sample a queue or a table, propose a schema for its bodies, and show the rows and misfits that a schema would give.
 
 Nothing is claimed, removed or written. Spark is started only for computed columns.
 """
@@ -7,38 +7,48 @@ import argparse
 import json
 from collections import Counter
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pyarrow as pa  # type: ignore[import-untyped]
 
-from forebay.api.table_schema import format_schema
+from forebay.api.table_schema import Column, format_schema
 from forebay.client.store.client import Store
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay_spark.archive.arguments import add_schema_arguments, add_store_arguments, row_count
-from forebay_spark.archive.columns import full_schema, typed_schema
+from forebay_spark.archive.arguments import add_schema_arguments, add_store_arguments, body_schema, row_count
+from forebay_spark.archive.columns import full_schema, optional_fields, typed_schema, utc_dates, with_columns
 from forebay_spark.archive.expressions import RowEvaluator
+from forebay_spark.archive.reading import check_queues
 from forebay_spark.archive.rows import TableRows
+from forebay_spark.archive.sampling import sample_rows
+from forebay_spark.archive.schema_history import BodySchema, SchemaHistory
 from forebay_spark.archive.sources import DEFAULT_STORE
-from forebay_spark.archive.tasks import RowTask, message_rows
-from forebay_spark.bodies.proposal import MAX_SAMPLE_BYTES, propose_schema
+from forebay_spark.archive.table import is_table, open_table, table_files, table_schema
+from forebay_spark.archive.tasks import RowTask
+from forebay_spark.bodies.coverage import unread_fields
+from forebay_spark.bodies.proposal import MAX_SAMPLE_BYTES, propose_schema, sample_documents
+from forebay_spark.bodies.protobuf_columns import check_columns, propose_columns
 from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
 from forebay_spark.connector.pages import decode_page
-from forebay_spark.errors import JobError
+from forebay_spark.errors import JobError, OptionError
+from forebay_spark.runtime import arguments as types
 from forebay_spark.runtime.result import JobResult
+from forebay_spark.storage import arrow_files, open_storage
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
 MAX_SHOWN_BODY_BYTES = 200
+MAX_SHOWN_FIELDS = 50
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     """Add the job's options."""
     add = parser.add_argument
-    add_store_arguments(parser)
-    add("--queue", required=True, metavar="NAME", help="the queue")
+    add_store_arguments(parser, required=False)
+    add("--input", type=types.location, metavar="URI", help="a Delta table to sample instead of a Store")
+    add("--queue", metavar="NAME", help="the queue (default in a table: all)")
     add_schema_arguments(parser)
     add("--sample", type=row_count, default="1000", metavar="NUMBER", help="messages to read (default: %(default)s)")
     add(
@@ -51,22 +61,96 @@ def needs_spark(options: argparse.Namespace) -> bool:
     return any(column.expression for column in options.schema or ())
 
 
+def check(options: argparse.Namespace) -> None:
+    """Raise `OptionError` for the mistakes that show without the Store or the table."""
+    if bool(options.input) == bool(options.store) or (options.input and options.tls):
+        raise OptionError("specify either --input, or --store with --queue and optionally --tls")
+    if options.store and not options.queue:
+        raise OptionError("--store needs --queue: specify the queue to sample")
+    body_schema(options)
+
+
+class _Sample(NamedTuple):
+    messages: pa.RecordBatch
+    figures: dict[str, int]
+    """What was left out of it."""
+    stored: BodySchema = BodySchema()
+    version: int = 0
+
+
 def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
-    """Convert the first messages of the queue as the archive job would."""
+    """Convert some messages as the archive job would."""
+    given = body_schema(options)
+    sample = _sample_table(options, spark) if options.input else _sample_queue(options)
+    bodies = sample.messages["body"]
+    schema = BodySchema(
+        given.columns, given.time_zone or sample.stored.time_zone, given.message or sample.stored.message
+    )
+    columns = _columns(schema, bodies)
+    rules = TableRows(full_schema(columns), columns, time_zone=schema.time_zone, message=schema.message)
+    task = _PreviewTask(sample.messages, rules, options.rows)
+    result = RowEvaluator(spark, rules)([task])[0] if rules.needs_sql else task()
+    unread = unread_fields(sample_documents(bodies, schema.message), columns)
+    figures = {**result.values, **sample.figures, "fieldsUnread": len(unread)}
+    details = {**result.details, "unread": unread[:MAX_SHOWN_FIELDS]}
+    if sample.version:
+        details |= {"tableSchema": format_schema(sample.stored.columns), "tableSchemaVersion": sample.version}
+    return replace(result, values=figures, details=details)
+
+
+def _columns(schema: BodySchema, bodies: pa.Array) -> tuple[Column, ...]:
+    if schema.message:
+        try:
+            check_columns(schema.columns, schema.message)
+        except ValueError as error:
+            raise OptionError(str(error)) from None
+        return schema.columns or propose_columns(schema.message)
+    if not (columns := schema.columns or propose_schema(bodies)):
+        raise JobError(
+            "no sampled body has a JSON value: add --descriptor-set and --message, or archive without --schema"
+        )
+    return columns
+
+
+def _sample_table(options: argparse.Namespace, spark: "SparkSession | None") -> _Sample:
+    root = options.input
+    if not is_table(open_storage(spark, root), root):
+        raise OptionError(f"{root} is not a Delta table: check --input, or run convert-archive first")
+    table = open_table(root, spark)
+    if not (files := [file for file in table_files(table, root) if file.rows != 0]):
+        raise JobError(f"the table {root} is empty: sample its queue with --store")
+    if options.queue:
+        check_queues(root, [options.queue], {file.queue for file in files})
+        files = [file for file in files if file.queue == options.queue]
+    history = SchemaHistory.from_properties(table.metadata().configuration)
+    queues = sorted({file.queue for file in files})
+    if len(set(map(history.current, queues))) > 1:
+        raise OptionError(
+            f"the queues of {root} have different schemas: specify --queue with one of {', '.join(queues)}"
+        )
+    rows = sample_rows(arrow_files(root, spark), files, table_schema(table), options.sample)
+    if not len(messages := rows.filter(rows["body"].is_valid()).drop_columns("body_error")):
+        raise JobError(f"no sampled row of {root} has a body, as with --drop-bodies: sample its queue with --store")
+    total = sum(file.rows or 0 for file in files)
+    figures = {"notSampled": max(total - len(rows), 0), "rowsWithoutBody": len(rows) - len(messages)}
+    return _Sample(messages, figures, history.current(queues[0]), history.number(queues[0]))
+
+
+def _sample_queue(options: argparse.Namespace) -> _Sample:
+    queue = options.queue
     with StoreConnection(StoreEndpoint(options.store, options.tls)) as connection:
         connection.check()
-        page = connection.call(partial(_sample, options.queue, options.sample))
+        page = connection.call(partial(_browse, queue, options.sample))
+        total = sum(level.count for level in connection.positions(queue).levels)
     if not page.messages:
-        raise JobError(f"queue {options.queue} is empty: publish some messages, or pause its consumers or its archive")
-    _, messages = decode_page(options.queue, page.SerializeToString())
-    if not (columns := options.schema or propose_schema(messages["body"])):
-        raise JobError(f"no sampled body of queue {options.queue} has a JSON value: archive it without --schema")
-    rules = TableRows(full_schema(columns), columns, time_zone=options.source_time_zone or "")
-    task = _PreviewTask(messages, rules, options.rows)
-    return RowEvaluator(spark, rules)([task])[0] if rules.needs_sql else task()
+        raise JobError(f"queue {queue} is empty: publish some messages, or sample its table with --input")
+    _, messages = decode_page(queue, page.SerializeToString())
+    source = {"store": pa.repeat(DEFAULT_STORE, len(messages)), "incarnation": pa.repeat("", len(messages))}
+    messages = with_columns(messages, {"date": utc_dates(messages["timestamp"]), **source})
+    return _Sample(messages, {"notSampled": max(total - len(messages), 0)})
 
 
-async def _sample(queue: str, count: int, store: Store) -> pb.ReadRangeResponse:
+async def _browse(queue: str, count: int, store: Store) -> pb.ReadRangeResponse:
     page = pb.ReadRangeResponse()
     size = 0
     async for delivery in store.browse(queue):
@@ -85,7 +169,8 @@ class _PreviewTask(RowTask[JobResult]):
     shown: int
 
     def read(self) -> Iterator[pa.RecordBatch]:
-        yield from message_rows(self.messages, self.rules, DEFAULT_STORE, "")
+        names = {name: field.name for name, field in optional_fields(self.rules.schema).items()}
+        yield from self.rules.parse(self.messages.rename_columns([names.get(n, n) for n in self.messages.schema.names]))
 
     def write(self, batches: Iterable[pa.RecordBatch]) -> JobResult:
         names = typed_schema(self.rules.columns).names

@@ -177,7 +177,7 @@ def test_drop_bodies_keeps_a_body_that_does_not_match_the_schema(store, queue, a
     [
         (["--schema", "new INT, id STRING, placed_at TIMESTAMP"], "a column cannot change.*id_2 STRING FROM id"),
         (["--schema", "ID BIGINT, placed_at TIMESTAMP"], "a column cannot change"),
-        (["--schema", "id BIGINT"], "'placed_at' is not a TIMESTAMP or DATE column"),
+        (["--schema", "id BIGINT", "--event-time", "placed_at"], "'placed_at' is not a TIMESTAMP or DATE column"),
         (["--schema", f"{SCHEMA}, due DATE", "--event-time", "due"], "the table is partitioned by placed_at"),
     ],
 )

@@ -156,27 +156,28 @@ def test_backfill_respects_the_schema_of_another_job(table):
     assert sorted(table.rows("id")) == [(1,), (2,)]
 
 
-def test_backfill_does_not_compute_the_rows_of_another_job(spark, table):
+def test_backfill_does_not_compute_the_rows_of_another_job(table):
     other = QueueTable(table.store, table.path)
     other.publish({"meter": {"w": 5}})
     other.archive("--schema", "w INT FROM meter.w, kw INT FROM meter.w")
     table.archive("--schema", "w INT, kw INT")
-    [failure] = table.backfill("--schema", "kw INT AS w * 1000", spark=spark).failures
-    assert "specify --queue" in failure
+    with pytest.raises(OptionError, match="specify --queue"):
+        table.backfill("--schema", "kw INT AS w * 1000")
     assert table.rows("kw") == [(5,)]
 
 
 def test_backfill_clears_a_value_that_was_read_from_the_wrong_field(table):
     table.publish({"humidity": 40})
     table.archive("--schema", "temperature INT FROM humidity")
-    table.backfill("--schema", "temperature INT")
+    table.backfill("--schema", "temperature INT", "--allow-nulls")
     assert table.rows("temperature") == [(None,)]
 
 
 def test_backfill_of_one_column_fills_its_new_inputs(spark, table):
     table.publish({"total": 100, "discount": 30})
     table.archive("--schema", "total INT")
-    table.backfill("--schema", "discount INT, net INT AS total - coalesce(discount, 0)", "--column", "net", spark=spark)
+    table.archive("--schema", "discount INT, net INT AS total - coalesce(discount, 0)", spark=spark)
+    table.backfill("--column", "net", spark=spark)
     assert table.rows("net") == [(70,)]
 
 

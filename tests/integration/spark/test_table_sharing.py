@@ -52,7 +52,7 @@ def test_rows_that_no_null_can_make_valid_are_kept_beside_the_table(spark, table
 
     rejected = pq.read_table(table.path / "_forebay" / table.queue / "rejected")
     assert rejected["body"].to_pylist() == [b'{"n": 1, "total": -5}', b'{"total": 5}']
-    [failure] = table.backfill("--schema", "n INT, total INT FROM other", spark=spark).failures
+    [failure] = table.backfill("--schema", "n INT, total INT FROM other", "--allow-nulls", spark=spark).failures
     assert "violates the constraint positive" in failure
     assert table.rows("n", "total") == [(3, 5)]
 

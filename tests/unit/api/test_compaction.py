@@ -75,6 +75,7 @@ def archive_problems(archive, **spec):
         ({"bodySchema": "id BIGNIT"}, {}, "spec.archive.bodySchema: found 'BIGNIT' after 'id'"),
         ({"bodySchema": ""}, {}, "spec.archive.bodySchema: found nothing"),
         ({"bodySchema": "id INT", "eventTime": "id"}, {}, "spec.archive.eventTime: 'id' is not a TIMESTAMP"),
+        ({"protobuf": {"descriptorSet": "a", "message": "A"}}, {}, "spec.archive.protobuf: this is not a descriptor"),
         ({"eventTime": "at"}, {}, "spec.archive.eventTime: needs bodySchema"),
         ({"dropBodies": True}, {}, "spec.archive.dropBodies: needs bodySchema"),
         ({"format": "parquet", "retention": "1d"}, {}, "spec.archive.format: cannot be parquet while retention"),

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:303724655fd55437fbd711193e972c7ec6340faaccb97b41a6696c7f2428babc
+    forebay.dev/checksum: sha256:bdba4168b11af436f12ba6251ea6da92282097ad2ba496e29862579a30147ce2
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -296,18 +296,34 @@ spec:
                     description: Whether to archive the messages that a replay has published. Otherwise they are only counted.
                     type: boolean
                   format:
-                    description: 'Format of the archive: `delta` or `parquet`. `bodySchema`, `retention` and `additionalStores`
+                    description: 'Format of the archive: `delta` or `parquet`. `bodySchema`, `protobuf`, `retention` and `additionalStores`
                       imply `delta`. Otherwise it defaults to the format of the existing archive, or to `parquet`.'
                     type: string
                     enum:
                     - parquet
                     - delta
                   bodySchema:
-                    description: Columns to read from JSON bodies or to compute with Spark SQL, e.g. `watts INT FROM energy.power,
-                      kw DOUBLE AS watts / 1000`. Columns can be added later. A value that does not fit is null, and its row
-                      keeps the body and the error.
+                    description: Columns to read from bodies or to compute with Spark SQL, e.g. `watts INT FROM energy.power,
+                      kw DOUBLE AS watts / 1000`. Columns can be added or widened later. A value that does not fit is null,
+                      and its row keeps the body and the error.
                     type: string
                     maxLength: 16384
+                  protobuf:
+                    description: Type of protobuf bodies. Without `bodySchema`, each field gets a column. Defaults to the
+                      table's, or to JSON.
+                    type: object
+                    properties:
+                      descriptorSet:
+                        description: A FileDescriptorSet in base64, as from `protoc --include_imports --descriptor_set_out`.
+                        type: string
+                        maxLength: 120000
+                      message:
+                        description: Full name of the message, e.g. `shop.v1.Order`.
+                        type: string
+                        maxLength: 253
+                    required:
+                    - descriptorSet
+                    - message
                   sourceTimeZone:
                     description: Time zone of the times in bodies that have no offset. Defaults to that of the table, or to
                       UTC.
@@ -413,6 +429,10 @@ spec:
                   message: cannot be parquet while bodySchema is set, because that needs a Delta table; remove one of them
                   reason: FieldValueForbidden
                   fieldPath: .format
+                - rule: '!(has(self.protobuf) && has(self.format) && self.format in ["parquet"])'
+                  message: cannot be parquet while protobuf is set, because that needs a Delta table; remove one of them
+                  reason: FieldValueForbidden
+                  fieldPath: .format
                 - rule: '!(has(self.retention) && has(self.format) && self.format in ["parquet"])'
                   message: cannot be parquet while retention is set, because that needs a Delta table; remove one of them
                   reason: FieldValueForbidden
@@ -431,6 +451,21 @@ spec:
                     description: Columns to add to the table's schema or to correct, written as in `archive.bodySchema`.
                     type: string
                     maxLength: 16384
+                  protobuf:
+                    description: Type of protobuf bodies. Defaults to that of the table, or to JSON.
+                    type: object
+                    properties:
+                      descriptorSet:
+                        description: A FileDescriptorSet in base64, as from `protoc --include_imports --descriptor_set_out`.
+                        type: string
+                        maxLength: 120000
+                      message:
+                        description: Full name of the message, e.g. `shop.v1.Order`.
+                        type: string
+                        maxLength: 253
+                    required:
+                    - descriptorSet
+                    - message
                   sourceTimeZone:
                     description: Time zone of the times in bodies that have no offset. Defaults to that of the table, or to
                       UTC.
@@ -441,13 +476,16 @@ spec:
                         >= 0
                       message: expected an IANA time zone, e.g. Europe/Berlin
                   columns:
-                    description: Columns to fill. All of the schema if omitted.
+                    description: Columns to fill. If omitted, those of `bodySchema`, or else all.
                     type: array
                     items:
                       type: string
                       maxLength: 253
                     maxItems: 100
                     x-kubernetes-list-type: atomic
+                  allowNulls:
+                    description: Whether a stored value becomes null if its body now gives none. By default it is kept.
+                    type: boolean
                   queues:
                     description: Queues that the rows were archived from. All if omitted.
                     type: array

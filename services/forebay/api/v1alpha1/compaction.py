@@ -8,6 +8,7 @@ from typing import Annotated, ClassVar, Literal, Self
 from pydantic import Field, model_validator
 from pydantic_core import PydanticCustomError
 
+from forebay.api.message_type import MAX_INLINE_LENGTH, load_message_type
 from forebay.api.model import NO_CRD_DEFAULT, Items, Model
 from forebay.api.rules import (
     AllowedWhen,
@@ -219,7 +220,23 @@ class AdditionalStore(Model):
     """Names of queues of that Store."""
 
 
-_DELTA_FIELDS = ("bodySchema", "retention", "additionalStores")
+class ProtobufBodies(Model):
+    """The type of bodies that are protobuf messages."""
+
+    descriptor_set: Annotated[str, PlainText(MAX_INLINE_LENGTH)]
+    """A FileDescriptorSet in base64, as from `protoc --include_imports --descriptor_set_out`."""
+    message: Annotated[str, PlainText(253)]
+    """Full name of the message, e.g. `shop.v1.Order`."""
+
+    def problems(self) -> Iterator[Problem]:
+        """Yield the error that keeps the message from being loaded."""
+        try:
+            load_message_type(self.descriptor_set.encode(errors="replace"), self.message)
+        except ValueError as error:
+            yield "protobuf", str(error)
+
+
+_DELTA_FIELDS = ("bodySchema", "protobuf", "retention", "additionalStores")
 
 
 class ArchiveOptions(Model):
@@ -249,15 +266,17 @@ class ArchiveOptions(Model):
     format: TableFormat | None = None
     """Format of the archive: `delta` or `parquet`.
 
-    `bodySchema`, `retention` and `additionalStores` imply `delta`. Otherwise it defaults to the format of the existing
-    archive, or to `parquet`.
+    `bodySchema`, `protobuf`, `retention` and `additionalStores` imply `delta`. Otherwise it defaults to the format of
+    the existing archive, or to `parquet`.
     """
     body_schema: Annotated[str, PlainText(MAX_SCHEMA_LENGTH)] | None = None
-    """Columns to read from JSON bodies or to compute with Spark SQL, e.g.
+    """Columns to read from bodies or to compute with Spark SQL, e.g.
     `watts INT FROM energy.power, kw DOUBLE AS watts / 1000`.
 
-    Columns can be added later. A value that does not fit is null, and its row keeps the body and the error.
+    Columns can be added or widened later. A value that does not fit is null, and its row keeps the body and the error.
     """
+    protobuf: ProtobufBodies | None = None
+    """Type of protobuf bodies. Without `bodySchema`, each field gets a column. Defaults to the table's, or to JSON."""
     source_time_zone: Zone | None = None
     """Time zone of the times in bodies that have no offset. Defaults to that of the table, or to UTC."""
     event_time: Annotated[str, PlainText(253)] | None = None
@@ -283,7 +302,7 @@ class ArchiveOptions(Model):
     @property
     def table_format(self) -> TableFormat | None:
         """The format that is set, or that other fields imply."""
-        needs_delta = self.body_schema or self.retention or self.additional_stores
+        needs_delta = self.body_schema or self.protobuf or self.retention or self.additional_stores
         return self.format or (TableFormat.DELTA if needs_delta else None)
 
     def schema_problems(self) -> Iterator[Problem]:
@@ -291,6 +310,8 @@ class ArchiveOptions(Model):
         for field, limit in (("maxEventAge", self.max_event_age), ("maxEventLead", self.max_event_lead)):
             if limit and self.event_time is None:
                 yield field, "needs eventTime; set that, or remove this field"
+        if self.protobuf:
+            yield from self.protobuf.problems()
         if self.body_schema is None:
             dependent = {
                 "eventTime": self.event_time is not None,
@@ -298,7 +319,7 @@ class ArchiveOptions(Model):
                 "sourceTimeZone": self.source_time_zone,
             }
             for field, is_set in dependent.items():
-                if is_set:
+                if is_set and not self.protobuf:
                     yield field, "needs bodySchema; set that, or remove this field"
             return
         field = "bodySchema"
@@ -320,10 +341,14 @@ class BackfillOptions(Model):
 
     body_schema: Annotated[str, PlainText(MAX_SCHEMA_LENGTH)] | None = None
     """Columns to add to the table's schema or to correct, written as in `archive.bodySchema`."""
+    protobuf: ProtobufBodies | None = None
+    """Type of protobuf bodies. Defaults to that of the table, or to JSON."""
     source_time_zone: Zone | None = None
     """Time zone of the times in bodies that have no offset. Defaults to that of the table, or to UTC."""
     columns: Annotated[Items[Annotated[str, PlainText(253)]], Field(max_length=100)] = ()
-    """Columns to fill. All of the schema if omitted."""
+    """Columns to fill. If omitted, those of `bodySchema`, or else all."""
+    allow_nulls: Flag | None = None
+    """Whether a stored value becomes null if its body now gives none. By default it is kept."""
     queues: Annotated[Items[QueueReference], Field(max_length=MAX_QUEUES)] = ()
     """Queues that the rows were archived from. All if omitted."""
     from_date: Day | None = None
@@ -333,6 +358,8 @@ class BackfillOptions(Model):
 
     def problems(self) -> Iterator[Problem]:
         """Yield the errors in the schema and the dates."""
+        if self.protobuf:
+            yield from self.protobuf.problems()
         for field, text, parse in (
             ("bodySchema", self.body_schema, parse_schema),
             ("fromDate", self.from_date, date.fromisoformat),

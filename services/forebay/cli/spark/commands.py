@@ -39,7 +39,7 @@ SchemaOption = Annotated[
     typer.Option(
         "--schema",
         metavar="COLUMNS",
-        help="Delta: columns read from JSON bodies or computed with Spark SQL, e.g. "
+        help="Delta: columns read from bodies or computed with Spark SQL, e.g. "
         "'watts INT FROM energy.power, kw DOUBLE AS watts / 1000'.",
     ),
 ]
@@ -50,6 +50,18 @@ TimeZoneOption = Annotated[
         metavar="ZONE",
         help="Delta: zone of the times in bodies that have no offset. Default: the table's, or UTC.",
     ),
+]
+DescriptorSetOption = Annotated[
+    str | None,
+    typer.Option(
+        "--descriptor-set",
+        metavar="FILE",
+        help="Delta: the FileDescriptorSet of protobuf bodies, from protoc or buf. Default: the table's.",
+    ),
+]
+MessageOption = Annotated[
+    str | None,
+    typer.Option("--message", metavar="NAME", help="Delta: the full name of the bodies' message, e.g. shop.v1.Order."),
 ]
 
 
@@ -114,6 +126,8 @@ def archive(
     ] = None,
     schema: SchemaOption = None,
     source_time_zone: TimeZoneOption = None,
+    descriptor_set: DescriptorSetOption = None,
+    message: MessageOption = None,
     event_time: Annotated[
         str | None,
         typer.Option(
@@ -197,6 +211,8 @@ def archive(
     running = {"--drop-bodies": drop_bodies, "--interval": interval, "--status": status}
     table |= {
         "--source-time-zone": source_time_zone,
+        "--descriptor-set": descriptor_set,
+        "--message": message,
         "--max-event-age": max_event_age,
         "--max-event-lead": max_event_lead,
     }
@@ -212,10 +228,17 @@ def archive(
 
 @group.command(epilog="Example: `forebay spark preview --store 127.0.0.1:7672 --queue orders`")
 def preview(
-    store: StoreOption,
-    queue: Annotated[str, typer.Option("--queue", metavar="NAME", help="The queue to sample.")],
+    store: Annotated[str | None, typer.Option("--store", metavar="ADDRESS", help="The Store's host:port.")] = None,
+    queue: Annotated[
+        str | None, typer.Option("--queue", metavar="NAME", help="The queue to sample. Default in a table: all.")
+    ] = None,
+    location: Annotated[
+        str | None, typer.Option("--input", metavar="URI", help="A Delta table to sample instead of a Store.")
+    ] = None,
     schema: SchemaOption = None,
     source_time_zone: TimeZoneOption = None,
+    descriptor_set: DescriptorSetOption = None,
+    message: MessageOption = None,
     sample: Annotated[
         int, typer.Option("--sample", metavar="NUMBER", min=1, help="Messages to read, up to 32 MiB.")
     ] = 1000,
@@ -223,15 +246,16 @@ def preview(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Propose a schema for a queue's JSON bodies, or try one, and show the rows and misfits that it gives.
+    """Propose a schema for the bodies in a queue or table, or try one, and show the rows and misfits that it gives.
 
-    The first messages of the queue are read. Nothing is claimed, removed or written.
+    It reads a queue's first messages, or rows of all ages in a table. Nothing is claimed, removed or written.
     """
     from forebay.cli.spark.launcher import format_options, run_job
     from forebay.cli.spark.preview import print_preview
 
     options = {"--store": store, "--tls": tls, "--queue": queue, "--sample": sample, "--rows": rows}
-    options |= {"--schema": schema, "--source-time-zone": source_time_zone}
+    options |= {"--input": location, "--schema": schema, "--source-time-zone": source_time_zone}
+    options |= {"--descriptor-set": descriptor_set, "--message": message}
     _refuse_empty(options)
     run_job(["preview", *format_options(options)], output, print_preview)
 
@@ -241,10 +265,17 @@ def backfill(
     location: Annotated[str, typer.Option("--output", metavar="URI", help="The Delta table.")],
     schema: SchemaOption = None,
     source_time_zone: TimeZoneOption = None,
+    descriptor_set: DescriptorSetOption = None,
+    message: MessageOption = None,
     columns: Annotated[
         list[str] | None,
-        typer.Option("--column", metavar="NAME", help="A column to fill. May be repeated. Default: all of the schema."),
+        typer.Option(
+            "--column", metavar="NAME", help="A column to fill. May be repeated. Default: those in --schema, or all."
+        ),
     ] = None,
+    allow_nulls: Annotated[
+        bool, typer.Option("--allow-nulls", help="Replace a stored value with null if its body now gives none.")
+    ] = False,
     queues: Annotated[
         list[str] | None,
         typer.Option("--queue", metavar="NAME", help="An archived queue. May be repeated. Default: all."),
@@ -258,10 +289,17 @@ def backfill(
 ) -> None:
     """Fill new or corrected columns of a table's earlier rows from their stored bodies.
 
-    `--schema` adds columns to the table's schema, or corrects them. The archive can keep running.
+    `--schema` adds columns to the table's schema, corrects or widens them. The archive can keep running.
     """
     table = {"--output": location, "--schema": schema, "--source-time-zone": source_time_zone}
-    selection = {"--column": columns, "--queue": queues, "--from": since, "--until": until}
+    table |= {"--descriptor-set": descriptor_set, "--message": message}
+    selection = {
+        "--column": columns,
+        "--queue": queues,
+        "--from": since,
+        "--until": until,
+        "--allow-nulls": allow_nulls,
+    }
     _refuse_empty({**table, **selection})
     _run("backfill", {**table, **selection, **_spark_options(cores, master, conf)}, output)
 

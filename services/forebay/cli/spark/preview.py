@@ -14,7 +14,9 @@ MAX_CELL_LENGTH = 60
 
 
 def print_preview(result: Mapping[str, Any]) -> None:
-    """Print the schema as an option to copy, the first rows, and the first misfits."""
+    """Print the schema as an option to copy, the first rows, what was left out, and the first misfits."""
+    if "tableSchema" in result:
+        echo(f"Version {result['tableSchemaVersion']} of the table's schema: {result['tableSchema']}\n")
     echo(f"--schema {shlex.quote(result['schema'])}\n")
     names = list(result["nulls"])
     rows = [[_cell(row[name]) for name in names] for row in result["rows"]]
@@ -25,9 +27,20 @@ def print_preview(result: Mapping[str, Any]) -> None:
         print_table("", ["column", *(f"row {n + 1}" for n in range(len(rows)))], zip(names, *rows, strict=True))
     if empty := [name for name, count in result["nulls"].items() if count == result["sampled"]]:
         echo(f"\nNull in every row: {', '.join(empty)}")
+    _print_omissions(result)
     echo(f"\nMisfits: {result['bodyErrors']} of {result['sampled']} sampled messages")
     if result["misfits"]:
         print_table("", ("body_error", "body"), ((each["error"], each["body"]) for each in result["misfits"]))
+
+
+def _print_omissions(result: Mapping[str, Any]) -> None:
+    if result["unread"]:
+        more = result["fieldsUnread"] - len(result["unread"])
+        echo(f"\nFields that no column reads: {', '.join(result['unread'])}{f' and {more} more' if more else ''}")
+    if result["notSampled"]:
+        echo(f"\nNot sampled: {result['notSampled']} messages. --sample reads more, up to 32 MiB.")
+    if result.get("rowsWithoutBody"):
+        echo(f"\nSkipped: {result['rowsWithoutBody']} rows without a body")
 
 
 def _cell(value: object) -> str:

@@ -1,5 +1,6 @@
 """Compactions that call their target and use object storage, against a fake API server and fake pods."""
 
+import base64
 from base64 import b64decode
 
 import pytest
@@ -10,7 +11,9 @@ from forebay.pb.store.v1.store_pb2 import QueueStatus
 from forebay_operator.kube.kinds import COMPACTION, NETWORK_POLICY, POD, SECRET, SPARK_APPLICATION
 from forebay_operator.queue import Depth, Key
 from forebay_spark.__main__ import build_parser
+from forebay_spark.archive.arguments import body_schema
 from support.kube.operator_harness import NAMESPACE, resource, store, storequeue
+from support.spark.protobuf_orders import descriptor_set, order_type
 from unit.operator.reconcile.test_compaction import CompactionHarness
 
 PRINCIPAL = f"nightly.compaction.{NAMESPACE}.client.forebay"
@@ -104,6 +107,15 @@ async def test_backfill_options_become_job_arguments(env):
         env, job="backfill", backfill=backfill, output="/lake/a", volumes=LOCAL["volumes"], **ON_STORE
     )
     assert (options.schema[1].expression, options.column, str(options.since)) == ("watts / 1000", ["kw"], "2026-03-01")
+
+
+@pytest.mark.parametrize(("job", "fields"), [("archive", {"queues": ["orders"]}), ("backfill", {"allowNulls": True})])
+async def test_protobuf_type_is_passed_to_the_job(env, job, fields):
+    protobuf = {"descriptorSet": base64.encodebytes(descriptor_set()).decode(), "message": "shop.Order"}
+    spec = {"job": job, job: {**fields, "protobuf": protobuf}, "output": "/lake/a", "volumes": LOCAL["volumes"]}
+    _, options = await started(env, **spec, **ON_STORE)
+    assert body_schema(options).message == order_type()
+    assert options.format == "delta" if job == "archive" else options.allow_nulls
 
 
 async def test_replay_filters_are_passed_as_escaped_job_arguments(env):

@@ -14,8 +14,10 @@ from forebay_spark.archive import backfill_task, delta_rewrites
 from forebay_spark.archive.backfill import Backfill
 from forebay_spark.archive.delta_log import DeltaLog
 from forebay_spark.archive.delta_maintenance import Maintenance
-from forebay_spark.archive.delta_settings import TableOptions, apply_options
+from forebay_spark.archive.delta_schema import apply_options
+from forebay_spark.archive.delta_settings import TableOptions
 from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.schema_history import BodySchema
 from forebay_spark.errors import SparkFailedError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.result import JobResult
@@ -26,7 +28,7 @@ from support.spark.tables import before_first_commit
 
 pytestmark = pytest.mark.usefixtures("without_syncs")
 
-OPTIONS = TableOptions(parse_schema("at DATE"), event_time="at")
+OPTIONS = TableOptions(BodySchema(parse_schema("at DATE")), event_time="at")
 DATES = ["2026-03-01", "2026-02-28", "2026-03-01"]
 ROWS = [row(position, body=json.dumps({"at": at}).encode()) for position, at in enumerate(DATES)]
 
@@ -40,9 +42,9 @@ def merge(destination):
 def backfill(destination):
     """Add an event time, which spreads the rows of the first file over two dates."""
     log = DeltaLog(destination)
+    apply_options(destination, log, OPTIONS, ["orders"])
     with log.latest() as table:
         rules = OPTIONS.rows(table)
-        apply_options(table, OPTIONS)
     return Backfill(destination, log, rules).run(lambda _: True)
 
 
@@ -107,7 +109,7 @@ def test_merge_keeps_each_row_in_its_queue_and_date(tmp_path):
 def test_backfill_keeps_the_files_and_values_that_it_cannot_improve(tmp_path):
     table = Destination.open(Location.of(tmp_path), None)
     without_body = row(0, body=None, at=START.date())
-    create_with_rows(table, [without_body], columns=OPTIONS.columns)
+    create_with_rows(table, [without_body], columns=OPTIONS.schema.columns)
     before = committed_files(tmp_path)
     assert backfill(table).values["filesUnchanged"] == 1
     assert committed_files(tmp_path) == before

@@ -1,0 +1,173 @@
+"""The versions of a table's schema, which its properties hold.
+
+A version is complete, and names the queues that it applies to, so jobs with different schemas can share a table.
+"""
+
+import base64
+import hashlib
+import json
+import zlib
+from collections import defaultdict
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from functools import lru_cache
+from itertools import count, takewhile
+from typing import NamedTuple, Self, TypeVar
+from zoneinfo import ZoneInfo
+
+from forebay.api.message_type import MessageType
+from forebay.api.table_schema import Column, format_schema, merge_schemas, parse_schema
+from forebay_spark.archive.table import SCHEMA_PROPERTY
+from forebay_spark.bodies.protobuf_columns import check_columns, follow_message
+from forebay_spark.errors import OptionError
+
+T = TypeVar("T")
+
+TIME_ZONE_PROPERTY = "forebay.sourceTimeZone"
+_DESCRIPTORS_PROPERTY = "forebay.descriptorSet"
+
+
+@dataclass(frozen=True)
+class BodySchema:
+    """How bodies become columns. In the options of a run, what is empty keeps the table's value."""
+
+    columns: tuple[Column, ...] = ()
+    time_zone: str = ""
+    message: MessageType | None = None
+    """The type of protobuf bodies. None for JSON."""
+
+
+class Version(NamedTuple):
+    """One state of the schema."""
+
+    schema: BodySchema
+    queues: frozenset[str] = frozenset()
+    created: str = ""
+    """Empty for the schema that a release without versions has left."""
+
+
+@dataclass(frozen=True)
+class SchemaHistory:
+    """All versions, the oldest first. They are numbered from 1."""
+
+    versions: tuple[Version, ...] = ()
+
+    @classmethod
+    def from_properties(cls, properties: Mapping[str, str]) -> Self:
+        """Read the history of a table. Raises `OptionError`."""
+        names = list(takewhile(properties.__contains__, (f"{SCHEMA_PROPERTY}.{number}" for number in count(1))))
+        if not names and properties.get(SCHEMA_PROPERTY):
+            fields = {"columns": properties[SCHEMA_PROPERTY], "timeZone": properties.get(TIME_ZONE_PROPERTY, "")}
+            return cls((_decode(SCHEMA_PROPERTY, json.dumps(fields), properties),))
+        return cls(tuple(_decode(name, properties[name], properties) for name in names))
+
+    def properties(self) -> dict[str, str]:
+        """Return the table's properties for this history. Earlier releases find the latest version where it was."""
+        latest = self.current("")
+        properties = {SCHEMA_PROPERTY: format_schema(latest.columns), TIME_ZONE_PROPERTY: latest.time_zone}
+        for number, (schema, queues, created) in enumerate(self.versions, 1):
+            fields = {"created": created, "queues": sorted(queues), "columns": format_schema(schema.columns)}
+            fields["timeZone"] = schema.time_zone
+            if message := schema.message:
+                name = f"{_DESCRIPTORS_PROPERTY}.{hashlib.sha256(message.files).hexdigest()[:16]}"
+                properties[name] = base64.b64encode(zlib.compress(message.files)).decode()
+                fields |= {"message": message.name, "descriptorSet": name}
+            properties[f"{SCHEMA_PROPERTY}.{number}"] = json.dumps(fields)
+        return properties
+
+    def number(self, queue: str) -> int:
+        """Return the version that applies to a queue: the latest of all if none names it, and 0 if there is none."""
+        return max((index + 1 for index in self._indexes(queue)), default=len(self.versions))
+
+    def current(self, queue: str) -> BodySchema:
+        """Return the schema that applies to a queue."""
+        return self.versions[self.number(queue) - 1].schema if self.versions else BodySchema()
+
+    def revised(self, given: BodySchema, queues: Sequence[str], known: Collection[str], *, may_revert: bool) -> Self:
+        """Return the history after a run's options. Raises `OptionError`.
+
+        Args:
+            given: What the run adds or corrects. What it omits stays.
+            queues: The queues of the run.
+            known: All queues of the table.
+            may_revert: Whether a definition that was replaced applies again. For an archive job it is a leftover.
+        """
+        named = tuple(each if each.queues else each._replace(queues=frozenset(known)) for each in self.versions)
+        history = replace(self, versions=named)._with_queues(given, queues, may_revert=may_revert)
+        changes = defaultdict(set)
+        for queue in queues:
+            own = [history.versions[index] for index in history._indexes(queue)]
+            current = own[-1].schema if own else BodySchema()
+            # Without versions, a shared table has kept the schema of whichever job started last.
+            is_foreign = own and not own[-1].created and not own[-1].queues <= {*queues}
+            base = replace(current, columns=()) if is_foreign and given.columns and not may_revert else current
+            if (schema := _revise(base, given, [] if may_revert else [each.schema for each in own[:-1]])) != current:
+                changes[schema].add(queue)
+        now = datetime.now(UTC).isoformat(timespec="seconds")
+        added = (Version(schema, frozenset(names), now) for schema, names in changes.items())
+        return replace(self, versions=(*history.versions, *added))
+
+    def _with_queues(self, given: BodySchema, queues: Sequence[str], *, may_revert: bool) -> Self:
+        """Give new queues the versions of another queue of their job, or else the latest if they bring no schema."""
+        if not self.versions:
+            return self
+        new = {queue for queue in queues if not self._indexes(queue)}
+        models = [] if may_revert else [queue for queue in queues if queue not in new]
+        if may_revert or not (given.columns or given.message):
+            models += sorted(self.versions[-1].queues)
+        shared = self._indexes(models[0]) if models else []
+        versions = (
+            each._replace(queues=each.queues | new) if index in shared else each
+            for index, each in enumerate(self.versions)
+        )
+        return replace(self, versions=tuple(versions))
+
+    def _indexes(self, queue: str) -> list[int]:
+        return [index for index, version in enumerate(self.versions) if queue in version.queues]
+
+
+def _revise(current: BodySchema, given: BodySchema, former: Sequence[BodySchema]) -> BodySchema:
+    time_zone = _newer(current.time_zone, given.time_zone, [each.time_zone for each in former])
+    message = _newer(current.message, given.message, [each.message for each in former])
+    defined = {column.name.lower(): column for column in current.columns}
+    replaced = {column for schema in former for column in schema.columns}
+    try:
+        wanted = [defined.get(each.name.lower(), each) if each in replaced else each for each in given.columns]
+        if message and message != current.message and not wanted:
+            wanted = follow_message(current.columns, current.message, message)
+        columns = merge_schemas(current.columns, wanted)
+        if message:
+            check_columns(columns, message)
+    except ValueError as error:
+        raise OptionError(str(error)) from None
+    if time_zone and not columns:
+        raise OptionError("--source-time-zone applies to typed columns: add --schema")
+    return BodySchema(current.columns if set(columns) == set(current.columns) else columns, time_zone, message)
+
+
+def _newer(current: T, given: T, former: Sequence[T]) -> T:
+    return given if given and given not in former else current
+
+
+def _decode(name: str, text: str, properties: Mapping[str, str]) -> Version:
+    try:
+        fields = json.loads(text)
+        time_zone = fields["timeZone"] and ZoneInfo(fields["timeZone"]).key
+        message = _message(fields["message"], properties[fields["descriptorSet"]]) if "message" in fields else None
+        schema = BodySchema(_columns(fields["columns"]), time_zone, message)
+        return Version(schema, frozenset(fields.get("queues", ())), fields.get("created", ""))
+    except (ValueError, KeyError, TypeError, OSError, zlib.error) as error:
+        raise OptionError(
+            f"the table's property {name} is invalid ({error}): restore it from an earlier version of the table"
+        ) from None
+
+
+@lru_cache(maxsize=256)
+def _columns(text: str) -> tuple[Column, ...]:
+    return parse_schema(text, max_length=len(text))  # the canonical form can be longer than what was given
+
+
+@lru_cache(maxsize=64)
+def _message(name: str, files: str) -> MessageType:
+    return MessageType(name, zlib.decompress(base64.b64decode(files)))

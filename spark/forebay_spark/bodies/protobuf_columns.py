@@ -1,0 +1,126 @@
+"""Derives the columns of a protobuf message, and checks a schema against it."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from itertools import islice
+
+from google.protobuf.descriptor import Descriptor, FieldDescriptor
+
+from forebay.api.message_type import MessageType, is_repeated
+from forebay.api.table_schema import MAX_DEPTH, MESSAGE_COLUMNS, Column, ColumnType, JsonPath
+from forebay_spark.bodies.proposal import MAX_COLUMNS, name_columns, within_limits
+from forebay_spark.bodies.protobuf import DURATION, FREE_FORM, TIMESTAMP, choices, map_value, wrapped
+
+MAX_LEVELS = MAX_DEPTH // 2
+"""Deeper messages are stored as JSON text. A repeated message takes two levels of a type."""
+MAX_FIELDS = 2000
+"""Likewise those after this many fields, since types that share their parts can have millions of paths."""
+
+_STRING = ColumnType("STRING")
+_SCALARS = {
+    FieldDescriptor.CPPTYPE_BOOL: ColumnType("BOOLEAN"),
+    FieldDescriptor.CPPTYPE_INT32: ColumnType("INT"),
+    FieldDescriptor.CPPTYPE_UINT32: ColumnType("BIGINT"),
+    FieldDescriptor.CPPTYPE_INT64: ColumnType("BIGINT"),
+    FieldDescriptor.CPPTYPE_UINT64: ColumnType("DECIMAL", 20),
+    FieldDescriptor.CPPTYPE_FLOAT: ColumnType("FLOAT"),
+    FieldDescriptor.CPPTYPE_DOUBLE: ColumnType("DOUBLE"),
+}
+_WELL_KNOWN = {
+    TIMESTAMP: ColumnType("TIMESTAMP"),
+    DURATION: ColumnType("DECIMAL", 21, 9),
+    **dict.fromkeys(FREE_FORM, _STRING),
+}
+_PREFIX = "message_"
+
+
+def propose_columns(message: MessageType) -> tuple[Column, ...]:
+    """Return a column for each field, with nested messages flattened, as far as the limits of a schema allow."""
+    return within_limits(name_columns(_fields(message), MESSAGE_COLUMNS, _PREFIX))
+
+
+def follow_message(columns: Sequence[Column], before: MessageType | None, after: MessageType) -> list[Column]:
+    """Return the columns that a message adds or widens. Raises `ValueError` if they are too many.
+
+    There are none if the user has chosen some of the fields, since the others may be left out for privacy.
+    """
+    read = {column.path: column for column in columns if not column.expression}
+    former = {column.path: column.type for column in _fields(before)} if before else {}
+    if columns and not (former and former.keys() <= read.keys()):
+        return []
+    fields = _fields(after)
+    if len(propose_columns(after)) < len(fields):
+        raise ValueError(f"{after.name} has too many fields for a column each: choose some with --schema")
+    retyped = [
+        replace(read[each.path], type=each.type)
+        for each in fields
+        if each.path in former and read[each.path].type == former[each.path] != each.type
+    ]
+    taken = (*MESSAGE_COLUMNS, *(column.name.lower() for column in columns))
+    return [*retyped, *name_columns([each for each in fields if each.path not in read], taken, _PREFIX)]
+
+
+def check_columns(columns: Sequence[Column], message: MessageType) -> None:
+    """Raise `ValueError` if a column reads a field that the message lacks, and would always be null."""
+    for column in columns:
+        if not column.expression:
+            _check(column.name, column.path, column.type, message.descriptor)
+
+
+def _check(name: str, path: JsonPath, kind: ColumnType, message: Descriptor | None) -> None:
+    steps = list(path)
+    while steps and (message is None or message.full_name not in FREE_FORM):
+        step = str(steps.pop(0))
+        if message is None or message.full_name in _WELL_KNOWN or wrapped(message):
+            raise ValueError(f"column {name} reads {step} of a single value: shorten its path")
+        fields = {field.name.lower(): field for field in message.fields}
+        if step in message.oneofs_by_name:
+            message = None
+        elif field := message.fields_by_name.get(step) or fields.get(step.lower()):
+            del steps[: is_repeated(field)]  # an index or a key
+            message = (map_value(field) or field).message_type
+            if map_value(field) and not steps and kind.name == "STRUCT":  # its members may be keys
+                return
+        else:
+            raise ValueError(
+                f"column {name} reads {step}, which {message.full_name} lacks: "
+                f"use FROM with one of {', '.join(islice(message.fields_by_name, 20))}, or end the column with AS NULL"
+            )
+    for member in kind.members:
+        _check(name, member.path, member.type, message)
+
+
+def _fields(message: MessageType) -> list[Column]:
+    """Return the columns without their names, and one more if they are too many."""
+    return list(islice(_Walk().message(message.descriptor, (), ()), MAX_COLUMNS + 1))
+
+
+class _Walk:
+    def __init__(self) -> None:
+        self._count = 0
+
+    def message(self, message: Descriptor, path: JsonPath, outer: tuple[str, ...]) -> Iterator[Column]:
+        is_too_deep = message.full_name in outer or len(outer) > MAX_LEVELS or self._count > MAX_FIELDS
+        if only := wrapped(message):
+            yield from self._value(only, path, outer)
+        elif message.full_name in _WELL_KNOWN or is_too_deep or not message.fields:
+            yield Column("", _WELL_KNOWN.get(message.full_name, _STRING), path)
+        else:
+            outer = (*outer, message.full_name)
+            for field in message.fields:
+                self._count += 1
+                yield from (self._collection if is_repeated(field) else self._value)(field, (*path, field.name), outer)
+            yield from (Column("", _STRING, (*path, group.name)) for group in choices(message))
+
+    def _value(self, field: FieldDescriptor, path: JsonPath, outer: tuple[str, ...]) -> Iterator[Column]:
+        if field.message_type:
+            yield from self.message(field.message_type, path, outer)
+        else:
+            yield Column("", _SCALARS.get(field.cpp_type, _STRING), path)
+
+    def _collection(self, field: FieldDescriptor, path: JsonPath, outer: tuple[str, ...]) -> Iterator[Column]:
+        value = map_value(field)
+        members = list(self._value(value or field, (), outer))
+        element = ColumnType("STRUCT", members=name_columns(members, ())) if members[0].path else members[0].type
+        kind = ColumnType.collection("MAP" if value else "ARRAY", _STRING if len(members) > MAX_COLUMNS else element)
+        yield Column("", kind if len(outer) <= MAX_LEVELS else _STRING, path)
