@@ -6,7 +6,7 @@ from collections.abc import Collection, Sequence
 
 from forebay.api.store_names import NAME_FIELDS
 from forebay.api.v1alpha1.store_grant import Grant
-from forebay.api.v1alpha1.storeuser import MAX_REVOKED
+from forebay.api.v1alpha1.storeuser import MAX_REVOKED, STORE_WIDE_TAGS
 from forebay.util.qualified_names import DEFAULT_HOST
 from forebay_operator.body import Body, Identity, identity_of, is_terminating, name_of
 from forebay_operator.conditions import ResourceIssue, is_paused
@@ -160,6 +160,9 @@ def _with_restrictions(stored: Body, current: Body, hosts: Collection[str]) -> B
         spec["permissions"] = [each for each in permissions if each.get("virtualHost", DEFAULT_HOST) in hosts]
     if "tags" in stored:
         spec["tags"] = [each for each in stored["tags"] if each in current.get("tags", ())]
+    if stored.get("rabbitmqTags", False) != current.get("rabbitmqTags", False):
+        # It widens the tags that can cover the whole Store, and restricts a user without those.
+        spec["rabbitmqTags"] = not any(each in STORE_WIDE_TAGS for each in spec.get("tags", ()))
     if current.get("loopbackOnly"):
         spec["loopbackOnly"] = True
     if "devices" in stored and (revoked := current.get("devices", {}).get("revoked")):

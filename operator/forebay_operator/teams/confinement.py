@@ -9,7 +9,7 @@ from forebay.api.rules import Immutable
 from forebay.api.v1alpha1 import DeadLetterAddress, StoreExchange, StorePolicy, StoreQueue, StoreQueueSpec, StoreUser
 from forebay.api.v1alpha1.store_grant import Grant
 from forebay.api.v1alpha1.storepolicy import MIN_PRIORITY
-from forebay.api.v1alpha1.storeuser import Permission, TopicPermission
+from forebay.api.v1alpha1.storeuser import STORE_WIDE_TAGS, Permission, TopicPermission
 from forebay_operator.body import Body, name_of
 from forebay_operator.conditions.common import violations_text
 from forebay_operator.errors import NotGrantedError, ReconcileError
@@ -154,6 +154,8 @@ def _user(user: StoreUser, grant: Grant) -> Body:
             raise NotGrantedError(f"spec.{field}: is reserved for the Store's namespace; remove it")
     if user.spec.tags and ALL not in grant.names:
         raise NotGrantedError("spec.tags: apply to a whole virtual host, which is not granted; remove them")
+    if user.spec.rabbitmq_tags and any(each in STORE_WIDE_TAGS for each in user.spec.tags):
+        raise NotGrantedError("spec.rabbitmqTags: extends these tags to all virtual hosts; remove it")
     return {
         "username": f"{user.metadata.namespace}.{user.username}",
         "permissions": [_permission(each, grant) for each in user.spec.permissions],

@@ -52,6 +52,7 @@ from forebay.store.listeners.grpc_connections import GrpcConnections
 from forebay.store.listeners.relay import Relay
 from forebay.store.listeners.server import Listeners
 from forebay.store.losses import loss_subject, report_vanished_queues
+from forebay.store.management.node import Node
 from forebay.store.queueing.delivery.stall import SAMPLE_SECONDS
 from forebay.store.queueing.hub import QueueHub, open_hub
 from forebay.store.queueing.spec import QueueSpec
@@ -310,6 +311,9 @@ class StoreService(BaseService[Store, Selection]):
     def _members(self) -> Sequence[str]:
         return self._replica.members() if self._replica else ()
 
+    def _is_last_replica(self) -> bool:
+        return self._replica is not None and len(self._members()) <= self._backend.store.spec.min_in_sync_replicas
+
     def _require_serving(self) -> ServingStore:
         if self._serving and self._serving.started:
             return self._serving
@@ -336,8 +340,9 @@ class StoreService(BaseService[Store, Selection]):
         )
         hub.minimum_changed()
         self._servicer.block(hub.blocked)
+        node = Node(self._listeners.open_listeners, self._is_last_replica)
         self._serving = ServingStore(
-            self._identity[1], hub, self._lifecycle, self._connections, self._tasks, self._clock
+            self._identity[1], hub, self._lifecycle, self._connections, node, self._tasks, self._clock
         )
         await self._serving.broker.set_policies(self._backend.policies)
         await self._serving.load()

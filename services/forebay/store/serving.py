@@ -19,6 +19,7 @@ from forebay.store.broker.imports import Imports
 from forebay.store.listeners.client import Client, ClientProtocol
 from forebay.store.listeners.connections import Connections
 from forebay.store.management.api import management_api
+from forebay.store.management.node import Node
 from forebay.store.mqtt import administration
 from forebay.store.mqtt.connection import MqttConnection
 from forebay.store.mqtt.gateway import Gateway
@@ -40,6 +41,7 @@ class ServingStore:
         hub: QueueHub,
         lifecycle: LifecycleManager,
         connections: Connections,
+        node: Node,
         tasks: Supervisor,
         clock: Clock,
     ) -> None:
@@ -52,7 +54,7 @@ class ServingStore:
         self.claims = RevokedClaims(hub, connections.authenticator)
         self.started = False
         """Whether clients may use it."""
-        self._management = management_api(name, self.broker, connections)
+        self._management = management_api(name, self.broker, connections, node)
         self._amqp_routes = Routes(self.broker.topology)
         self._lifecycle = lifecycle
         self._tasks = tasks

@@ -6,7 +6,7 @@ import re
 import aiohttp
 import pytest
 
-from integration.store_access.clients import assert_ended, connect
+from integration.store_access.clients import assert_ended, connect, secure
 from support.common.eventually import eventually
 
 
@@ -34,6 +34,40 @@ async def test_queue_has_its_counts_and_rates(store):
         _, queue = await get(store, "queues/%2F/a%2Fb%20c")
     assert (queue["messages"], queue["messages_ready"], queue["messages_unacknowledged"]) == (3, 2, 1)
     assert queue["message_stats"]["publish_details"] == {"rate": 0}
+
+
+async def test_consumer_names_its_channel_and_whether_it_acknowledges(store):
+    with connect(store) as connection:
+        connection.channel(5).basic_consume("orders", print, auto_ack=True)
+        _, [consumer] = await get(store, "consumers")
+        _, [channel] = await get(store, "channels")
+    assert (consumer["ack_required"], consumer["channel_details"]["name"]) == (False, channel["name"])
+    assert (channel["number"], channel["consumer_count"], channel["user"]) == (5, 1, "guest")
+
+
+async def test_root_points_to_the_console_without_a_login(store):
+    async with aiohttp.request("GET", f"http://127.0.0.1:{store.listen('management')}/") as response:
+        assert (response.status, response.content_type) == (200, "text/html")
+        assert "kubectl forebay console" in await response.text()
+
+
+async def test_listener_checks_report_ports_protocols_and_certificates(server, authority):
+    secure(server, authority)
+    server.listen("amqps")
+    port = server.listen("management")
+    await server.start()
+    expected = {
+        f"port-listener/{port}": 200,
+        "port-listener/1": 503,
+        "port-listener/x": 400,
+        "protocol-listener/amqps,http": 200,
+        "protocol-listener/http,mqtt": 503,
+        "certificate-expiration/0/days": 200,
+        "certificate-expiration/99/years": 503,
+        "certificate-expiration/1/hours": 400,
+        "node-is-quorum-critical": 200,
+    }
+    assert {path: (await get(server, f"health/checks/{path}"))[0] for path in expected} == expected
 
 
 async def test_list_is_filtered_by_permissions_and_by_pattern(store):

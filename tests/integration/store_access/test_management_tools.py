@@ -1,4 +1,4 @@
-"""RabbitMQ's own command-line tool, and Flower, against the management API."""
+"""RabbitMQ's own command-line tools, Telegraf's input and Flower, against the management API."""
 
 import asyncio
 import json
@@ -11,6 +11,7 @@ import aiohttp
 import pytest
 
 from integration.store_access.clients import assert_ended, connect, secure
+from support.common.environment import CACHE
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.common.prerequisites import missing
@@ -70,6 +71,93 @@ async def test_rabbitmqadmin_connects_with_tls(server, admin, authority):
     server.spec["listeners"] = {"management": {"tls": {}}}
     await server.start()
     assert "orders 0" in admin("--ssl", f"--ssl-ca-cert-file={server.server_tls / 'ca.crt'}", "list", "queues")
+
+
+def installed(name):
+    program = CACHE / "monitors" / "bin" / name
+    return program if program.exists() else missing(f"{name} is not installed in {program.parent}")
+
+
+@pytest.fixture
+async def busy(server):
+    """A Store with a monitor, an administrator, and a consumer that holds one of two messages."""
+    server.listen("management")
+    server.user("monitor", "monitor", permissions=[{}], tags=["monitoring"], rabbitmqTags=True)
+    server.users["guest"] |= {"tags": ["administrator"], "rabbitmqTags": True, "limits": {"maxChannels": 77}}
+    server.policy("cap", "^orders$", maxLength=9)
+    await server.start()
+    with connect(server) as connection:
+        channel = connection.channel(7)
+        channel.confirm_delivery()
+        channel.basic_qos(prefetch_count=1)
+        for _ in range(2):
+            channel.basic_publish("", "orders", b"x")
+        next(channel.consume("orders"))
+        yield server
+
+
+@pytest.mark.external
+def test_rabbitmqadmin_2_lists_checks_declares_and_deletes(busy, tmp_path):
+    port = busy.listen("management")
+    command = [installed("rabbitmqadmin"), "--host=127.0.0.1", f"--port={port}", "--non-interactive"]
+
+    def run(words, fails=False):
+        options = {"capture_output": True, "text": True, "timeout": 120, "env": {"HOME": str(tmp_path)}}
+        result = subprocess.run([*command, *words.split()], check=False, **options)
+        assert bool(result.returncode) == fails, (words, result.stderr)
+        return " ".join((result.stdout + result.stderr).split())
+
+    shown = {
+        "show overview": "Forebay",
+        "list nodes": "forebay@",
+        "list users": "monitor",
+        "list vhosts": "/",
+        "list permissions": "guest",
+        "list connections": "AMQP 0-9-1",
+        "list user_connections --username guest": "guest",
+        "list channels": "(7)",
+        "list queues": "orders",
+        "list exchanges": "amq.topic",
+        "list bindings": "orders",
+        "list consumers": "ctag",
+        "list policies": "cap",
+        "list user_limits": "77",
+        "list feature_flags": "quorum_queue",
+        "definitions export --stdout": "orders",
+    }
+    for words, text in shown.items():
+        assert text in run(words), words
+    for listing in ("parameters", "operator_policies", "vhost_limits", "deprecated_features_in_use"):
+        run(f"list {listing}")
+    for check in ("local_alarms", "cluster_wide_alarms", "node_is_quorum_critical"):
+        run(f"health_check {check}")
+    run(f"health_check port_listener --port {port}")
+    run("health_check protocol_listener --protocol amqp")
+    assert "no listener" in run("health_check port_listener --port 1", fails=True)
+    assert "no listener" in run("health_check protocol_listener --protocol stomp", fails=True)
+
+    ends = "--source events --destination-type queue --destination jobs --routing-key a.#"
+    run("declare queue --name jobs --type quorum --durable true")
+    run("declare exchange --name events --type topic")
+    run(f"declare binding {ends}")
+    assert "a.#" in run("list bindings")
+    for words in (f"delete binding {ends}", "purge queue --name jobs", "delete exchange --name events"):
+        run(words)
+    run("delete queue --name jobs")
+    assert "jobs" not in run("list queues")
+
+
+@pytest.mark.external
+def test_telegraf_gathers_its_default_metrics_without_an_error(busy):
+    command = installed("telegraf-input"), f"http://127.0.0.1:{busy.listen('management')}", "monitor", "monitor"
+    report = json.loads(subprocess.run(command, capture_output=True, timeout=120, check=True).stdout)
+    assert report["errors"] == []
+    found = {each["name"].removeprefix("rabbitmq_"): each["fields"] | each["tags"] for each in report["metrics"]}
+    assert found.keys() == {"overview", "node", "queue", "exchange"}
+    assert [found["overview"][key] for key in ("messages", "connections", "amqp_listeners")] == [2, 1, 1]
+    assert [found["queue"][key] for key in ("messages_ready", "messages_unack", "consumers")] == [1, 1, 1]
+    assert found["queue"]["node"] == found["node"]["node"]
+    assert all(found["node"][key] > 0 for key in ("running", "mem_total", "fd_used", "disk_free"))
 
 
 async def test_flower_shows_the_length_of_a_queue(server, tmp_path):

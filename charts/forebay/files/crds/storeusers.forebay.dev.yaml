@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:138eb2bee9950950f811adb3d8509178a9e6d5c0d47acee3561225435be2f5ca
+    forebay.dev/checksum: sha256:46a7c8127e61d43b6b0afc40030578cc795e9dd2f77cd9f6f23948f0b8fb5e0f
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -396,9 +396,9 @@ spec:
                 x-kubernetes-list-map-keys:
                 - virtualHost
               tags:
-                description: '`monitoring` lists all objects and connections of the user''s virtual hosts. `administrator`
-                  can also close those connections. Neither gives access to messages. `impersonator` may state another sender
-                  in the messages that it publishes, as a Shovel or a replay does.'
+                description: '`management` and `policymaker` list all objects of the user''s virtual hosts, and `monitoring`
+                  also their connections. `administrator` can also close those. None gives access to messages. `impersonator`
+                  may state another sender in the messages that it publishes, as a Shovel or a replay does.'
                 type: array
                 items:
                   type: string
@@ -406,8 +406,15 @@ spec:
                   - monitoring
                   - administrator
                   - impersonator
-                maxItems: 3
+                  - management
+                  - policymaker
+                maxItems: 5
                 x-kubernetes-list-type: atomic
+              rabbitmqTags:
+                description: 'Whether tags apply as in RabbitMQ: the management API requires one, and `monitoring` and `administrator`
+                  cover all virtual hosts.'
+                type: boolean
+                default: false
               limits:
                 description: Limits on connections and channels. A change ends none of them.
                 type: object

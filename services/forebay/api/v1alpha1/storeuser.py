@@ -111,11 +111,22 @@ class UserLimits(Model):
 
 
 class UserTag(StrEnum):
-    """Further rights of a user within its virtual hosts."""
+    """Further rights of a user."""
 
     MONITORING = "monitoring"
     ADMINISTRATOR = "administrator"
     IMPERSONATOR = "impersonator"
+    MANAGEMENT = "management"
+    POLICYMAKER = "policymaker"
+
+
+IMPLIED_TAGS = {
+    UserTag.ADMINISTRATOR: (UserTag.MONITORING, UserTag.POLICYMAKER, UserTag.MANAGEMENT),
+    UserTag.MONITORING: (UserTag.MANAGEMENT,),
+    UserTag.POLICYMAKER: (UserTag.MANAGEMENT,),
+}
+STORE_WIDE_TAGS = UserTag.MONITORING, UserTag.ADMINISTRATOR
+"""With `rabbitmqTags`, these reach beyond the user's virtual hosts."""
 
 
 class StoreUserSpec(Model):
@@ -146,9 +157,12 @@ class StoreUserSpec(Model):
     permissions: Annotated[Items[Permission], Field(max_length=MAX_PERMISSIONS)] = ()
     """Permissions by virtual host. The user has no access to other virtual hosts."""
     tags: Annotated[Items[UserTag], Field(max_length=len(UserTag))] = ()
-    """`monitoring` lists all objects and connections of the user's virtual hosts. `administrator` can also close those
-    connections. Neither gives access to messages. `impersonator` may state another sender in the messages that it
-    publishes, as a Shovel or a replay does."""
+    """`management` and `policymaker` list all objects of the user's virtual hosts, and `monitoring` also their
+    connections. `administrator` can also close those. None gives access to messages. `impersonator` may state another
+    sender in the messages that it publishes, as a Shovel or a replay does."""
+    rabbitmq_tags: Flag = False
+    """Whether tags apply as in RabbitMQ: the management API requires one, and `monitoring` and `administrator` cover
+    all virtual hosts."""
     limits: UserLimits = UserLimits()
     """Limits on connections and channels. A change ends none of them."""
 

@@ -42,7 +42,7 @@ def load(directory: Path) -> Certificates:
     files = chain, key, authorities = _read(directory)
     try:
         _validate(directory, authorities)
-        expires = _expiry(chain)
+        expires = expiry_of(chain)
     except (ValueError, IndexError, OSError) as error:
         if getattr(error, "reason", "") in KEY_MISMATCH:
             problem = f"{KEY} does not match {CHAIN}; both must come from the same Secret"
@@ -70,7 +70,7 @@ def _validate(directory: Path, authorities: bytes) -> None:
     context.load_verify_locations(cadata=authorities.decode("ascii", "ignore"))
 
 
-def _expiry(chain: bytes) -> datetime:
+def expiry_of(chain: bytes) -> datetime:
     """Return `notAfter` of the first certificate (RFC 5280, section 4.1)."""
     encoded = chain.partition(b"-----BEGIN CERTIFICATE-----")[2].partition(b"-----END")[0]
     fields = _der_values(_der_values(_der_values(b64decode(encoded))[0][1])[0][1])

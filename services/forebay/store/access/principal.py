@@ -2,6 +2,7 @@
 
 from enum import StrEnum
 
+from forebay.api.v1alpha1.storeuser import UserTag
 from forebay.store.access.scope import Scope
 from forebay.util.qualified_names import DEFAULT_HOST, split
 
@@ -40,12 +41,25 @@ class Principal:
         """Return whether it has access to a virtual host."""
         return not self.restricted
 
+    def may_manage(self, tag: UserTag) -> bool:
+        """Return whether it may use the routes of the management API for which RabbitMQ requires a tag."""
+        return not self.restricted
+
+    def may_list(self, host: str) -> bool:
+        """Return whether it may list all queues, exchanges, consumers and policies of a virtual host."""
+        return not self.restricted
+
     def may_monitor(self, host: str) -> bool:
-        """Return whether it may list all objects and connections of a virtual host."""
+        """Return whether it may see the totals and all connections of a virtual host."""
         return not self.restricted
 
     def may_administer(self, host: str) -> bool:
         """Return whether it may close the connections of other users in a virtual host."""
+        return not self.restricted
+
+    @property
+    def administers_store(self) -> bool:
+        """Whether it administers all virtual hosts and users."""
         return not self.restricted
 
     @property
@@ -55,7 +69,7 @@ class Principal:
 
     def may_see(self, resource: str) -> bool:
         """Return whether listings show it the queue or exchange with this qualified name."""
-        return self.may_monitor(split(resource)[0]) or any(self.may(each, resource) for each in Permission)
+        return self.may_list(split(resource)[0]) or any(self.may(each, resource) for each in Permission)
 
     def may_use_topic(self, permission: Permission, exchange: str, routing_key: str) -> bool:
         """Return whether it may publish (write) or bind (read) with a routing key on a topic exchange."""

@@ -10,8 +10,8 @@ from weakref import WeakSet
 import re2
 
 from forebay.api.queue_settings import TOPIC_EXCHANGE
+from forebay.api.v1alpha1.storeuser import IMPLIED_TAGS, STORE_WIDE_TAGS, StoreUserSpec, UserLimits, UserTag
 from forebay.api.v1alpha1.storeuser import Permission as HostPermission
-from forebay.api.v1alpha1.storeuser import StoreUserSpec, UserLimits, UserTag
 from forebay.runtime.errors import UnauthenticatedError
 from forebay.store.access.filters import Rules, TopicFilters
 from forebay.store.access.fleet import Fleet
@@ -24,7 +24,6 @@ from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
 SALT_BYTES = 4
 ALGORITHMS = {16: "md5", 32: "sha256", 64: "sha512"}
 """RabbitMQ's hash functions, by the size of their digest."""
-IMPLIED_TAGS = {UserTag.ADMINISTRATOR: (UserTag.MONITORING,)}
 
 
 @dataclass(frozen=True)
@@ -91,6 +90,8 @@ class User(TopicAccess):
         self.authorities = authorities
         """The CA certificates of its fleet, in DER."""
         self.revoked = False
+        self._tags = {implied for each in spec.tags for implied in (each, *IMPLIED_TAGS.get(each, ()))}
+        self._store_wide_tags = self._tags.intersection(STORE_WIDE_TAGS if spec.rabbitmq_tags else ())
         self.hosts = {each.virtual_host: each for each in spec.permissions}
         self.topics: dict[tuple[str, Permission], str] = {}
         for host, granted in self.hosts.items():
@@ -122,6 +123,7 @@ class User(TopicAccess):
             and old.certificate_name in (None, new.certificate_name)
             and new.loopback_only <= old.loopback_only
             and self._tags >= previous._tags
+            and self._store_wide_tags >= previous._store_wide_tags
             and self.login.fleet.entry(self.name).includes(previous.login.fleet.entry(self.name))
             and all(self._includes_host(previous, each) for each in old.permissions)
         )
@@ -152,17 +154,14 @@ class User(TopicAccess):
         name = self.topic_name if split(exchange)[1] == TOPIC_EXCHANGE else self.name
         return self.topics.get((exchange, permission), ".*").replace("{username}", with_names("{username}", name, ""))
 
-    @property
-    def _tags(self) -> set[UserTag]:
-        """Its tags, with those that they imply."""
-        return {implied for each in self.spec.tags for implied in (each, *IMPLIED_TAGS.get(each, ()))}
-
     def update(self, login: LoginSettings, hosts: set[str], wider: "User | None" = None) -> None:
         """Apply a configuration that takes no access away, or only that to virtual hosts which no longer exist."""
         has_changed = wider is not None or login.fleet.rules != self.login.fleet.rules
         self.login = login
         if wider:
             self.spec = wider.spec
+            self._tags = wider._tags
+            self._store_wide_tags = wider._store_wide_tags
             self.topics = wider.topics
             self.topic_name = wider.topic_name
             self._common_rules = wider._common_rules
@@ -209,7 +208,9 @@ class User(TopicAccess):
 
     def revoke(self) -> None:
         """Deny everything from now on, also to operations that have already started."""
-        self.revoked, self.hosts = True, {}
+        self.revoked = True
+        self.hosts = {}
+        self._store_wide_tags = set()
 
     def may(self, permission: Permission, resource: str) -> bool:
         """See `Principal`."""
@@ -222,15 +223,31 @@ class User(TopicAccess):
     def only_watches(self, host: str) -> bool:
         """Return whether it monitors a virtual host without any permission in it, and so needs no reserve."""
         granted = self.hosts[host]
-        return self.may_monitor(host) and {granted.configure, granted.write, granted.read} <= {"", "^$"}
+        return self.may_list(host) and {granted.configure, granted.write, granted.read} <= {"", "^$"}
 
     def may_enter(self, host: str) -> bool:
         """See `Principal`."""
         return host in self.hosts
 
+    def may_manage(self, tag: UserTag) -> bool:
+        """See `Principal`. Without `rabbitmqTags`, every route shows what the permissions and tags allow."""
+        return tag in self._tags or not self.spec.rabbitmq_tags
+
+    def may_list(self, host: str) -> bool:
+        """See `Principal`."""
+        return self._has_tag(UserTag.MANAGEMENT, host) or self.administers_store
+
     def may_monitor(self, host: str) -> bool:
         """See `Principal`."""
-        return bool({UserTag.MONITORING, UserTag.ADMINISTRATOR} & {*self.spec.tags}) and host in self.hosts
+        return self._has_tag(UserTag.MONITORING, host)
+
+    def _has_tag(self, tag: UserTag, host: str) -> bool:
+        return tag in (self._tags if host in self.hosts else self._store_wide_tags)
+
+    @property
+    def administers_store(self) -> bool:
+        """See `Principal`."""
+        return UserTag.ADMINISTRATOR in self._store_wide_tags
 
     @property
     def may_impersonate(self) -> bool:
@@ -239,7 +256,7 @@ class User(TopicAccess):
 
     def may_administer(self, host: str) -> bool:
         """See `Principal`."""
-        return UserTag.ADMINISTRATOR in self.spec.tags and host in self.hosts
+        return self._has_tag(UserTag.ADMINISTRATOR, host)
 
 
 class MqttClient(TopicAccess):

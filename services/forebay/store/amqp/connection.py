@@ -19,7 +19,7 @@ from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.fields import LONG
 from forebay.store.amqp_codec.frames import FRAME, METHOD, Method
 from forebay.store.broker.broker import Broker
-from forebay.store.listeners.client import Client, ClientProtocol
+from forebay.store.listeners.client import ChannelStatus, Client, ClientProtocol
 from forebay.util.qualified_names import DEFAULT_HOST
 
 log = structlog.stdlib.get_logger(__name__)
@@ -366,6 +366,21 @@ class AmqpConnection(ClientProtocol):
         status.channels = len(self._channels)
         status.consumers = sum(len(each.consuming.consumers) for each in self._channels.values())
         status.unacked = sum(len(each.consuming.unacked) for each in self._channels.values())
+
+    def channels(self) -> list[ChannelStatus]:
+        """See `ClientProtocol`."""
+        return [
+            ChannelStatus(
+                number,
+                [(each.queue.spec.name, tag) for tag, each in channel.consuming.consumers.items()],
+                channel.consuming.prefetch,
+                channel.publishing.confirming,
+                channel.transaction is not None,
+                len(channel.consuming.unacked),
+                channel.publishing.unconfirmed,
+            )
+            for number, channel in self._channels.items()
+        ]
 
     @property
     def buffered_bytes(self) -> int:

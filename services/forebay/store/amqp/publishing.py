@@ -70,6 +70,11 @@ class Publishing:
         """The reason for the latest refusal."""
         self._drained: asyncio.Event | None = None
 
+    @property
+    def unconfirmed(self) -> int:
+        """The number of messages whose confirm the client is waiting for."""
+        return self._unconfirmed if self.confirming else 0
+
     def publish_complete(self, data: bytes, at: int, method_end: int) -> int:
         """Publish the message whose method frame starts at an offset, if its header and one body frame follow.
 

@@ -2,7 +2,7 @@
 
 import asyncio
 from abc import ABC, abstractmethod
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError
@@ -63,6 +63,19 @@ class Client(Protocol):
         ...
 
 
+class ChannelStatus(NamedTuple):
+    """An open AMQP channel."""
+
+    number: int
+    consumers: list[tuple[str, str]]
+    """The queue and tag of each."""
+    prefetch: int
+    confirm: bool
+    transactional: bool
+    unacked: int
+    unconfirmed: int
+
+
 class ClientProtocol(asyncio.Protocol, ABC):
     """The protocol's side of a connection."""
 
@@ -77,6 +90,10 @@ class ClientProtocol(asyncio.Protocol, ABC):
     @abstractmethod
     def describe(self, status: pb.ConnectionStatus) -> None:
         """Set the fields other than `peer`, `user`, `virtual_host`, `tls` and `since`."""
+
+    def channels(self) -> list[ChannelStatus]:
+        """Describe its channels, if the protocol has any."""
+        return []
 
     @property
     @abstractmethod

@@ -36,13 +36,13 @@ from forebay.store.access.fleet import NO_ENTRY
 from forebay.store.access.principal import Principal
 from forebay.store.access.user import MqttClient, PasswordHash, User
 from forebay.store.budgets.quotas import Quota, Quotas
+from forebay.store.listeners.client import ChannelStatus, ClientProtocol
 from forebay.store.listeners.events import MAX_MESSAGE_LENGTH, ClientEvents
 from forebay.store.listeners.tls import ListenerTls, subject_and_expiry, trust_anchor
 from forebay.store.listeners.usage import ConnectionUsage
 
 if TYPE_CHECKING:
     from forebay.runtime.grpc.handlers import Context
-    from forebay.store.listeners.client import ClientProtocol
     from forebay.store.listeners.relay_probe import Relaying
 
 HANDSHAKE_SECONDS = 10.0
@@ -230,6 +230,10 @@ class Connection(asyncio.Protocol):
         self.protocol.describe(status)
         return status
 
+    def channels(self) -> list[ChannelStatus]:
+        """Describe its AMQP channels."""
+        return self.protocol.channels() if self.transport else []
+
     def _common_status(self) -> pb.ConnectionStatus:
         status = pb.ConnectionStatus(id=self.id, peer=self.peer, virtual_host=self.virtual_host, tls=bool(self.tls))
         if self.user:
@@ -369,6 +373,11 @@ class Connections:
 
     def __iter__(self) -> Iterator[Connection]:
         return iter([*self._open, *self.pending])
+
+    @property
+    def is_full(self) -> bool:
+        """Whether another connection would be refused, unless its virtual host has a reserve left."""
+        return self._files + 1 > connection_limit() * OPEN_FILES or self.reserved_bytes + PLAIN_BYTES > self._budget()
 
     def make_room(self) -> bool:
         """Return whether a handshake may start. At the limit, drop a slow one of the address that has the most."""

@@ -5,8 +5,9 @@ import socket
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from datetime import datetime
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import structlog
 
@@ -39,6 +40,15 @@ FAREWELL_SECONDS = 1.0
 """Time that clients have at shutdown to receive the reason."""
 
 log = structlog.stdlib.get_logger(__name__)
+
+
+class OpenListener(NamedTuple):
+    """A listener that accepts connections."""
+
+    name: str
+    address: Address
+    expires: datetime | None
+    """When its certificate does; None without TLS."""
 
 
 class Listeners:
@@ -113,6 +123,13 @@ class Listeners:
                 self._violations.append(FieldViolation(f"spec.listeners.{name}", problem))
         if self._relay:
             self._relay.port = wanted[RELAY].port if RELAY in self._acceptors else 0
+
+    def open_listeners(self) -> list[OpenListener]:
+        """Return the listeners that accept connections."""
+        return [
+            OpenListener(name, address, self._tls[name].expires if name in self._tls else None)
+            for name, (address, _) in self._acceptors.items()
+        ]
 
     def degradations(self) -> list[Degradation]:
         """Return the listeners that do not work as configured, and the limits that were reached."""

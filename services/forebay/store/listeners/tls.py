@@ -4,13 +4,17 @@ import asyncio
 import ssl
 from contextlib import suppress
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import CertificateError, FieldError
 from forebay.runtime.grpc.socket_context import certificate_chain
-from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, CertificateDirectory
+from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, CertificateDirectory, expiry_of
 from forebay.runtime.security.peer_certificates import CertificateChecker, der_certificates
 from forebay.runtime.security.tls import listener_context, verify_clients
+
+if TYPE_CHECKING:
+    from datetime import datetime
 
 
 class ListenerTls:
@@ -19,6 +23,7 @@ class ListenerTls:
     def __init__(self, path: str) -> None:
         """`path` is the listener's `tls` field."""
         self.context: ssl.SSLContext | None = None
+        self.expires: datetime | None = None
         self.checker = CertificateChecker(None)
         self.authorities: frozenset[bytes] = frozenset()
         """The listener's own CAs for client certificates, in DER."""
@@ -58,6 +63,8 @@ class ListenerTls:
             self.checker.trust(authorities or None)  # First, so that a CA is revoked even if the key is invalid.
             self.authorities = der_certificates(authorities) if authorities else frozenset()
             self.context = listener_context(chain + b"\n" + key, authorities)
+            with suppress(ValueError, IndexError):  # OpenSSL also accepts other PEM labels.
+                self.expires = expiry_of(chain)
             if self.fleets or self.requires_certificate:
                 verify_clients(self.context, required=self.requires_certificate)
             for authority in self.fleets:

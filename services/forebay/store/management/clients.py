@@ -4,10 +4,12 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from http import HTTPStatus
 
+from forebay.api.v1alpha1.storeuser import UserTag
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import NotFoundError
 from forebay.store.access.user import User
 from forebay.store.listeners.connections import Connection, Connections
+from forebay.store.management.node import NODE
 from forebay.store.management.routes import Json, Reply, Request, Route
 from forebay.store.tenancy import repairs
 
@@ -20,6 +22,15 @@ class ClientReports:
 
     def routes(self) -> list[Route]:
         """Return the routes."""
+        of_users: dict[str, Callable[[Request], Awaitable[object]]] = {
+            "users": self.users,
+            "users/{user}": partial(_single, self.users),
+            "users/{user}/permissions": self.permissions,
+            "permissions": self.permissions,
+            "permissions/{host}/{user}": partial(_single, self.permissions),
+            "vhosts/{host}/permissions": self.permissions,
+            "topic-permissions": self.topic_permissions,
+        }
         return [
             Route("GET", "connections", self.connections),
             Route("GET", "vhosts/{host}/connections", self.connections),
@@ -28,12 +39,9 @@ class ClientReports:
             Route("DELETE", "connections/username/{user}", self._close),
             Route("DELETE", "connections/{name}", self._close),
             Route("GET", "whoami", self._whoami),
-            Route("GET", "users", self.users),
-            Route("GET", "permissions", self.permissions),
-            Route("GET", "users/{user}", partial(_single, self.users)),
-            Route("GET", "users/{user}/permissions", self.permissions),
-            Route("GET", "vhosts/{host}/permissions", self.permissions),
-            Route("GET", "permissions/{host}/{user}", partial(_single, self.permissions)),
+            Route("GET", "user-limits", self._limits),
+            Route("GET", "user-limits/{user}", self._limits),
+            *(Route("GET", path, answer, UserTag.ADMINISTRATOR) for path, answer in of_users.items()),
         ]
 
     async def connections(self, request: Request) -> list[Json]:
@@ -47,7 +55,7 @@ class ClientReports:
 
     async def users(self, request: Request) -> list[Json]:
         """Describe the caller, and the users of the virtual hosts that it administers, without any credentials."""
-        return [_describe_user(user) for user in self._users() if _shown_hosts(request, user)]
+        return [_describe_user(user) for user in self._users() if _is_shown(request, user)]
 
     async def permissions(self, request: Request) -> list[Json]:
         """Describe the permissions of those users."""
@@ -65,6 +73,9 @@ class ClientReports:
             for host in _shown_hosts(request, user)
             for each in user.hosts[host].topics
         ]
+
+    async def _limits(self, request: Request) -> list[Json]:
+        return [{"user": each["name"], "value": each["limits"]} for each in await self.users(request) if each["limits"]]
 
     async def _whoami(self, request: Request) -> Json:
         return _describe_user(self._connections.authenticator.without_credentials(request.session.principal.name))
@@ -87,6 +98,11 @@ async def _single(listing: Callable[[Request], Awaitable[list[Json]]], request: 
     raise NotFoundError(f"{request.path.get('name') or request.path['user']!r} does not exist, or is not visible")
 
 
+def _is_shown(request: Request, user: User) -> bool:
+    is_named = request.path.get("user") in (None, user.name)
+    return (is_named and request.session.principal.administers_store) or bool(_shown_hosts(request, user))
+
+
 def _shown_hosts(request: Request, user: User) -> list[str]:
     caller = request.session.principal
     hosts = filter(request.covers, user.hosts) if request.path.get("user") in (None, user.name) else ()
@@ -105,6 +121,7 @@ def _describe(connection: Connection) -> Json:
         "name": status.peer,
         "vhost": status.virtual_host,
         "user": status.user,
+        "node": NODE,
         "type": "network",
         "protocol": status.protocol,
         "state": "blocked" if status.blocked else "running",

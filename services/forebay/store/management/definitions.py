@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 
+from forebay.api.v1alpha1.storeuser import UserTag
 from forebay.store.management.clients import ClientReports
 from forebay.store.management.exchanges import list_bindings, list_exchanges
 from forebay.store.management.overview import Overview, covered_hosts, describe_host
@@ -25,7 +26,11 @@ class Definitions:
 
     def routes(self) -> list[Route]:
         """Return the routes."""
-        return [Route("GET", "definitions", self._of_store), Route("GET", "definitions/{host}", self._of_host)]
+        return [
+            Route("GET", "definitions", self._of_store, UserTag.ADMINISTRATOR),
+            Route("GET", "definitions/{host}", self._of_host, UserTag.ADMINISTRATOR),
+            Route("GET", "parameters", self._parameters, UserTag.POLICYMAKER),
+        ]
 
     async def _of_store(self, request: Request) -> Json:
         return {
@@ -44,6 +49,14 @@ class Definitions:
                 del item["vhost"]
         return {**self._overview.product, **objects}
 
+    async def _parameters(self, request: Request) -> list[Json]:
+        limits = await self._overview.limits(request)
+        parameters = [each | {"component": "vhost-limits", "name": "limits"} for each in limits]
+        for policy in await list_policies(request, operator=True):
+            identity = {"vhost": policy.pop("vhost"), "name": policy.pop("name")}
+            parameters.append(identity | {"component": "operator_policy", "value": policy})
+        return parameters
+
     async def _objects(self, request: Request) -> dict[str, list[Json]]:
         queues = [each for each in await self._queues.queues(request) if not each["exclusive"]]
         exported = {(each["vhost"], each["name"]) for each in queues}
@@ -54,13 +67,8 @@ class Definitions:
             if each["source"] and "suspended" not in each
             if each["destination_type"] == "exchange" or (each["vhost"], each["destination"]) in exported
         ]
-        limits = await self._overview.limits(request)
-        parameters = [each | {"component": "vhost-limits", "name": "limits"} for each in limits]
-        for policy in await list_policies(request, operator=True):
-            identity = {"vhost": policy.pop("vhost"), "name": policy.pop("name")}
-            parameters.append(identity | {"component": "operator_policy", "value": policy})
         return {
-            "parameters": parameters,
+            "parameters": await self._parameters(request),
             "policies": await list_policies(request, operator=False),
             "queues": _only(queues, QUEUE_KEYS),
             "exchanges": _only(exchanges, EXCHANGE_KEYS),

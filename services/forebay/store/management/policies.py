@@ -24,7 +24,7 @@ async def list_policies(request: Request, *, operator: bool) -> list[Json]:
         }
         for each in request.session.broker.policies.policies
         if each.spec.operator == operator and request.covers(each.spec.virtual_host)
-        if request.session.principal.may_monitor(each.spec.virtual_host)
+        if request.session.principal.may_list(each.spec.virtual_host)
     ]
 
 

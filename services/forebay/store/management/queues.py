@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 from typing import TypeVar
 
 from forebay.api.queue_settings import BY_ARGUMENT
@@ -12,6 +13,8 @@ from forebay.store.broker import arguments
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.queue import Queue
 from forebay.store.broker.subscription import UNLIMITED
+from forebay.store.management.channels import ChannelReports, ConsumerKey, without_channel
+from forebay.store.management.node import NODE
 from forebay.store.management.rates import Rates
 from forebay.store.management.routes import Json, Request, Route
 from forebay.store.queueing.spec import QueueSpec
@@ -25,8 +28,9 @@ STATES = {pb.QUEUE_STATE_RUNNING: "running", pb.QUEUE_STATE_CRASHED: "crashed"}
 class QueueReports:
     """Describes queues as RabbitMQ does."""
 
-    def __init__(self, broker: Broker) -> None:
+    def __init__(self, broker: Broker, channels: ChannelReports) -> None:
         self._broker = broker
+        self._channels = channels
         self._rates = Rates()
         self._listing = asyncio.Lock()
         """One long listing at a time bounds their memory."""
@@ -43,20 +47,26 @@ class QueueReports:
 
     async def queues(self, request: Request) -> list[Json]:
         """Describe the queues that a request covers."""
-        return await self._each(request, self._describe)
+        return await self._each(request.shows, self._describe)
+
+    async def counted(self, request: Request) -> list[Json]:
+        """Describe those that its totals cover."""
+        return await self._each(request.counts, self._describe)
 
     async def _queue(self, request: Request) -> Json:
+        channels = await self._channels.of_consumers(request) if visible_queue(request).status().consumers else {}
         queue = visible_queue(request)
-        return self._describe(queue) | {"consumer_details": _consumers(request, queue)}
+        return self._describe(queue) | {"consumer_details": _consumers(request, channels, queue)}
 
     async def _consumers(self, request: Request) -> list[Json]:
-        return [one for each in await self._each(request, lambda queue: _consumers(request, queue)) for one in each]
+        describe = partial(_consumers, request, await self._channels.of_consumers(request))
+        return [one for each in await self._each(request.shows, describe) for one in each]
 
-    async def _each(self, request: Request, describe: Callable[[Queue], T]) -> list[T]:
+    async def _each(self, includes: Callable[[str], bool], describe: Callable[[Queue], T]) -> list[T]:
         found = []
         async with self._listing:
             for number, name in enumerate(self._broker.queue_names(), 1):
-                if request.shows(name) and self._broker.has_queue(name):
+                if includes(name) and self._broker.has_queue(name):
                     found.append(describe(self._broker.queue(name)))
                 if not number % QUEUES_PER_TURN:
                     await asyncio.sleep(0)
@@ -70,6 +80,7 @@ class QueueReports:
         return {
             "name": name,
             "vhost": host,
+            "node": NODE,
             "type": "quorum" if status.always_persistent else "classic",
             "state": STATES.get(status.state, "down"),
             "durable": status.durable,
@@ -83,6 +94,7 @@ class QueueReports:
             else {},
             "consumers": status.consumers,
             "consumer_capacity": status.consumer_capacity,
+            "consumer_utilisation": status.consumer_capacity,
             "messages": status.ready + status.unacked,
             "messages_ready": status.ready,
             "messages_unacknowledged": status.unacked,
@@ -112,17 +124,21 @@ def _equivalent_arguments(spec: QueueSpec) -> Json:
     }
 
 
-def _consumers(request: Request, queue: Queue) -> list[Json]:
+def _consumers(request: Request, channels: dict[ConsumerKey, list[Json]], queue: Queue) -> list[Json]:
     host, name = split(queue.spec.name)
     principal = request.session.principal
-    if not (principal.may_monitor(host) or principal.may(Permission.READ, queue.spec.name)):
+    if not (principal.may_list(host) or principal.may(Permission.READ, queue.spec.name)):
         return []
     active = "single_active" if queue.spec.single_active_consumer else "up"
     return [
         {
             "consumer_tag": each.name,
             "queue": {"name": name, "vhost": host},
-            "channel_details": {"connection_name": each.peer},
+            "channel_details": found.pop()
+            if (found := channels.get((each.peer, queue.spec.name, each.name)))
+            else without_channel(each.peer),
+            "ack_required": not each.no_ack,
+            "consumer_timeout": queue.spec.ack_timeout_ms,
             "prefetch_count": 0 if each.prefetch == UNLIMITED else each.prefetch,
             "exclusive": each.exclusive,
             "active": each.active,

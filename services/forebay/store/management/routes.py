@@ -4,6 +4,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from http import HTTPStatus
 from typing import Any, NamedTuple
 
+from forebay.api.v1alpha1.storeuser import UserTag
 from forebay.runtime.errors import invalid_field
 from forebay.store.broker.session import Session
 from forebay.util.qualified_names import qualify, split
@@ -30,11 +31,17 @@ class Request(NamedTuple):
 
     def covers(self, host: str) -> bool:
         """Return whether a listing includes a virtual host."""
-        return self.path.get("host", host) == host and self.session.principal.may_enter(host)
+        principal = self.session.principal
+        return self.path.get("host", host) == host and (principal.may_enter(host) or principal.may_monitor(host))
 
     def shows(self, name: str) -> bool:
         """Return whether a listing includes a queue or exchange."""
         return self.covers(split(name)[0]) and self.session.principal.may_see(name)
+
+    def counts(self, name: str) -> bool:
+        """Return whether totals include a queue or exchange."""
+        host = split(name)[0]
+        return self.shows(name) or (self.covers(host) and self.session.principal.may_monitor(host))
 
 
 class Reply(NamedTuple):
@@ -46,13 +53,15 @@ class Reply(NamedTuple):
 
 
 class Route(NamedTuple):
-    """An operation. The variable `{host}` of its path is a virtual host to which the user must have access."""
+    """An operation. `{host}` in its path is a virtual host that the user must be able to enter or monitor."""
 
     method: str
     path: str
     """Below `/api/`."""
     answer: Callable[[Request], Awaitable[object]]
     """Returns a `Reply` or the JSON value of the response, or raises `ServiceError`."""
+    tag: UserTag = UserTag.MANAGEMENT
+    """The one that RabbitMQ requires."""
 
 
 def flag(values: Mapping[str, object], name: str, *, default: bool = False) -> bool:

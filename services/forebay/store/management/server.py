@@ -16,6 +16,7 @@ from aiohttp.typedefs import Handler
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import errors
 from forebay.runtime.grpc.interceptor import to_service_error
+from forebay.store.access.principal import Principal
 from forebay.store.broker.arguments import MAX_BRACKETS
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
@@ -26,6 +27,17 @@ from forebay.store.management.routes import Json, Reply, Request, Route
 MAX_LINE_BYTES = 8192
 MAX_REQUEST_BYTES = 32 << 10
 CLOSE_SECONDS = 1.0
+START_PAGE = """<!DOCTYPE html>
+<html lang="en">
+<title>Forebay</title>
+<h1>Forebay</h1>
+<p>This port serves RabbitMQ's HTTP API, for example <a href="api/overview">/api/overview</a>.
+The web interface is the <strong>console</strong>:</p>
+<ul>
+<li><code>forebay up</code> prints its URL, or writes it to <code>console-url</code> in the data directory.</li>
+<li>On Kubernetes, run <code>kubectl forebay console -n NAMESPACE</code>.</li>
+</ul>
+"""
 STATUSES: dict[type[Exception], HTTPStatus] = {
     errors.InvalidArgumentError: HTTPStatus.BAD_REQUEST,
     errors.UnauthenticatedError: HTTPStatus.UNAUTHORIZED,
@@ -45,6 +57,7 @@ class ManagementServer:
             path = "/api/" + route.path.replace("}", ":[^/]+}")
             for form in (path, f"{path}/", f"/{path}"):  # The last results from a base URL that ends with a slash.
                 application.router.add_route(route.method, form, partial(_answer, broker, route))
+        application.router.add_get("/", _start_page)
         application.on_response_prepare.append(_close_after)
         self._runner = web.AppRunner(application, shutdown_timeout=CLOSE_SECONDS)
 
@@ -141,6 +154,20 @@ def parse_credentials(authorization: str) -> tuple[str, bytes]:
         raise errors.UnauthenticatedError("send a StoreUser's name and password with Basic authentication") from None
 
 
+async def _start_page(request: web.Request) -> web.Response:
+    """Tell those who expect RabbitMQ's web interface where the console is. Its URL has a token, and so is not shown."""
+    return web.Response(text=START_PAGE, content_type="text/html")
+
+
+def _host_to_enter(broker: Broker, principal: Principal, request: web.Request) -> str:
+    """Return the virtual host to which a request needs access; empty for none."""
+    host = request.match_info.get("host")
+    if host is None:
+        return principal.default_host if principal.may_enter(principal.default_host) else ""
+    only_monitors = host in broker.hosts and principal.may_monitor(host) and not principal.may_enter(host)
+    return "" if only_monitors and request.method == "GET" else host
+
+
 async def _answer(broker: Broker, route: Route, request: web.Request) -> web.Response:
     client = _client_of(request)
     credentials = parse_credentials(request.headers.get(hdrs.AUTHORIZATION, ""))
@@ -148,9 +175,11 @@ async def _answer(broker: Broker, route: Route, request: web.Request) -> web.Res
     principal = await client.login(*credentials)
     if principal.device:
         raise errors.PermissionDeniedError("a device may use only MQTT: log in as another StoreUser")
-    client.opened(
-        request.match_info.get("host", principal.default_host if principal.may_enter(principal.default_host) else "")
-    )
+    if not principal.may_manage(route.tag):
+        raise errors.UnauthenticatedError(
+            f"this route requires the tag {route.tag}: add it to the StoreUser's spec.tags"
+        )
+    client.opened(_host_to_enter(broker, principal, request))
     # A form on another site can send a POST with the browser's login, but not with this type.
     if route.method == "POST" and request.content_type != "application/json":
         raise errors.InvalidArgumentError("expected the header Content-Type: application/json")

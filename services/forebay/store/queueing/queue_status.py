@@ -78,4 +78,5 @@ def consumer_to_proto(consumer: Consumer) -> pb.ConsumerStatus:
         active=consumer.active,
         exclusive=consumer.exclusive,
         priority=consumer.priority,
+        no_ack=consumer.no_ack,
     )

@@ -16,3 +16,4 @@ support/peers/scripts/install-redis.sh
 support/peers/scripts/install-seaweedfs.sh
 support/peers/scripts/install-actionlint.sh
 support/peers/scripts/install-clients.sh
+support/peers/scripts/install-monitors.sh

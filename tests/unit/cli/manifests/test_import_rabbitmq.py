@@ -83,13 +83,14 @@ def test_limits_tags_and_the_default_queue_type_carry_over():
     specs, _ = convert(
         vhosts=[{"name": "/", "metadata": {"default_queue_type": "quorum"}}],
         parameters=[{"component": "vhost-limits", "name": "limits", "value": {"max-queues": 0, "max-connections": -1}}],
-        users=[{"name": "u", "password": "p", "tags": "monitoring, other", "limits": {"max-channels": 3}}],
+        users=[{"name": "u", "password": "p", "tags": "monitoring, management, other", "limits": {"max-channels": 3}}],
         queues=[{"name": "old", "type": "classic"}],
     )
     assert specs["store main"]["virtualHosts"] == [
         {"name": "/", "defaultQueueType": "quorum", "limits": {"maxQueues": 0}}
     ]
-    assert (specs["user u"]["tags"], specs["user u"]["limits"]) == (["monitoring"], {"maxChannels": 3})
+    assert (specs["user u"]["tags"], specs["user u"]["limits"]) == (["monitoring", "management"], {"maxChannels": 3})
+    assert (specs["user u"]["rabbitmqTags"], specs["user u"].get("permissions", [])) == (True, [])
     assert "classic" in specs["imported queue queues-1"]["queues"][0]["arguments"]
 
 

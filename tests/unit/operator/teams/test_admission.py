@@ -35,11 +35,18 @@ def test_user_that_is_being_deleted_leaves_a_stored_configuration():
     assert admit(user(metadata=DELETED)).restricted([user()]) == []
 
 
+MONITOR = {"tags": ["monitoring"]}
+
+
 @pytest.mark.parametrize(
     ("stored", "current", "expected"),
     [
         ({"tags": ["administrator", "monitoring"]}, {"tags": ["monitoring", "impersonator"]}, {"tags": ["monitoring"]}),
         ({}, {"tags": ["administrator"]}, {}),
+        ({}, {"rabbitmqTags": True}, {"rabbitmqTags": True}),
+        ({"rabbitmqTags": True}, {}, {"rabbitmqTags": True}),
+        (MONITOR, MONITOR | {"rabbitmqTags": True}, MONITOR | {"rabbitmqTags": False}),
+        (MONITOR | {"rabbitmqTags": True}, MONITOR, MONITOR | {"rabbitmqTags": False}),
         ({}, {"loopbackOnly": True}, {"loopbackOnly": True}),
         ({"loopbackOnly": True}, {}, {"loopbackOnly": True}),
         ({"devices": {"revoked": ["a"]}}, {"devices": {"revoked": ["b"]}}, {"devices": {"revoked": ["a", "b"]}}),

@@ -56,6 +56,14 @@ def test_field_beyond_the_grant_is_refused(kind, field, value):
         confine(kind, {field: value})
 
 
+@pytest.mark.parametrize("tag", ["monitoring", "administrator"])
+def test_grant_of_a_whole_virtual_host_allows_no_tag_that_reaches_the_others(tag):
+    grant = Grant(namespace="red", names=("*",))
+    assert confine("StoreUser", {"tags": [tag]}, grant)["tags"] == [tag]
+    with pytest.raises(NotGrantedError, match=r"^spec\.rabbitmqTags"):
+        confine("StoreUser", {"tags": [tag], "rabbitmqTags": True}, grant)
+
+
 @pytest.mark.parametrize(
     ("permission", "resources", "addresses"),
     [

@@ -52,6 +52,8 @@ def configure(authenticator, spec):
         ),
         ({}, {"tags": ["impersonator"]}),
         ({"tags": ["monitoring"]}, {"tags": ["administrator"]}),
+        ({"tags": ["management"]}, {"tags": ["policymaker"]}),
+        ({"tags": ["monitoring"]}, {"tags": ["monitoring"], "rabbitmqTags": True}),
         ({"loopbackOnly": True}, {}),
         ({}, {"certificateName": "app"}),
     ],

@@ -5,6 +5,7 @@ from unittest.mock import Mock, patch
 import pytest
 from pika.spec import Basic
 
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.management import api
 from support.store.socketless import EVERYTHING, SocketlessStore
 from unit.store.permissions import table
@@ -63,13 +64,18 @@ READS = [
     ("reader", "audit", "events", ["exchanges/{host}/{name}/bindings/source"]),
     ("reader", "events", "audit", ["exchanges/{host}/{name}/bindings/destination"]),
     ("monitor", "neighbor", PEER, ["connections", "connections/{name}", "connections/username/{user}"]),
-    ("monitor", "neighbor", "", ["vhosts/{host}/connections"]),
+    ("monitor", "neighbor", PEER, ["channels", "vhosts/{host}/channels", "connections/{name}/channels"]),
+    ("monitor", "neighbor", "", ["vhosts/{host}/connections", "consumers"]),
+    ("monitor", "cap", "", ["parameters"]),
     ("monitor", "short", "short", ["policies", "policies/{host}", "policies/{host}/{name}", "definitions"]),
     ("monitor", "cap", "cap", ["operator-policies", "operator-policies/{host}", "operator-policies/{host}/{name}"]),
     ("admin", "neighbor", "", ["users", "users/{user}", "users/{user}/permissions", "definitions"]),
     ("admin", "neighbor", "", ["permissions", "permissions/{host}/{user}", "vhosts/{host}/permissions"]),
+    ("admin", "neighbor", "", ["topic-permissions", "user-limits", "user-limits/{user}"]),
+    ("powerless", '"ok"', "", ["aliveness-test/{host}"]),
 ]
-FOR_ALL_USERS = "whoami", "nodes", "nodes/{name}", "feature-flags", "health/checks/alarms", "health/checks/local-alarms"
+FOR_ALL_USERS = "whoami", "nodes", "health", "cluster-name", "feature-flags", "federation-links", "deprecated-features"
+"""The beginnings of paths."""
 
 
 @table.each_row(ROWS)
@@ -85,7 +91,7 @@ async def test_reads_show_an_object_only_to_users_with_access_to_it(store):
 
     store.spec = {"virtualHosts": [{"name": "/", "limits": {"maxQueues": 9}}, {"name": "shop"}]}
     store.user("foreign", EVERYTHING | {"virtualHost": "shop"}, tags=["administrator"])
-    store.user("neighbor", EVERYTHING)
+    store.user("neighbor", EVERYTHING | {"topics": [{"exchange": "other"}]}, limits={"maxChannels": 9})
     store.user("powerless", {})
     store.user("writer", {"write": ".*"})
     store.user("reader", {"read": ".*"})
@@ -107,6 +113,72 @@ async def test_reads_show_an_object_only_to_users_with_access_to_it(store):
 
 def test_every_route_has_a_row():
     with patch.object(api, "ManagementServer", lambda broker, routes: routes):
-        routes = {f"{each.method} {each.path}" for each in api.management_api("main", Mock(), Mock())}
-    reads = {path for *_, paths in READS for path in paths}.union(FOR_ALL_USERS)
-    assert routes == table.operations(ROWS) | {f"GET {path}" for path in reads}
+        routes = {f"{each.method} {each.path}" for each in api.management_api("main", Mock(), Mock(), Mock())}
+    reads = {path for *_, paths in READS for path in paths}
+    checked = {each for each in routes if not each.removeprefix("GET ").startswith(FOR_ALL_USERS)}
+    assert checked == table.operations(ROWS) | {f"GET {path}" for path in reads}
+
+
+TAGS = "none", "management", "policymaker", "monitoring", "administrator"
+AS_IN_RABBITMQ = [
+    # A path, a text in its response, and the tags with which RabbitMQ 4.2 shows it
+    ("whoami", "name", TAGS[1:]),
+    ("health/checks/alarms", "ok", TAGS[1:]),
+    ("queues", "own-queue", TAGS[1:]),
+    ("policies", "own-policy", TAGS[1:]),
+    ("parameters", "max-queues", ("policymaker", "administrator")),
+    ("nodes", "mem_used", TAGS[3:]),
+    ("vhosts", '"other"', TAGS[3:]),
+    ("overview", '"queues": 2', TAGS[3:]),
+    ("connections", "neighbor", TAGS[3:]),
+    ("queues", "other-queue", TAGS[4:]),
+    ("queues/other/other-queue", "messages", TAGS[4:]),
+    ("users", "nowhere", TAGS[4:]),
+    ("permissions", "configure", TAGS[4:]),
+    ("definitions", "own-queue", TAGS[4:]),
+]
+
+
+async def test_rabbitmq_tags_show_what_they_do_in_rabbitmq(store):
+    store.spec = {"virtualHosts": [{"name": "/", "limits": {"maxQueues": 9}}, {"name": "other"}]}
+    for tag in TAGS:
+        store.user(tag, {}, tags=[] if tag == "none" else [tag], rabbitmqTags=True)
+    store.user("neighbor", {"virtualHost": "other"})
+    store.user("nowhere")
+    store.add("StoreQueue", "own-queue")
+    store.add("StoreQueue", "other-queue", virtualHost="other")
+    store.add("StorePolicy", "own-policy", pattern="^unused$", maxLength=5)
+    async with store.running():
+        await Amqp(store).login("neighbor", "other")
+        for path, text, expected in AS_IN_RABBITMQ:
+            answers = {tag: await http(store, tag, "GET", path) for tag in TAGS}
+            assert (
+                tuple(tag for tag, (status, body) in answers.items() if status == 200 and text in body) == expected
+            ), path
+            assert answers["none"][0] == 401
+        assert (await http(store, "administrator", "DELETE", "queues/other/other-queue/contents"))[0] == 403
+        assert (await http(store, "monitoring", "DELETE", "connections/username/neighbor"))[0] == 401
+        assert (await http(store, "administrator", "DELETE", "connections/username/neighbor"))[0] == 204
+
+
+async def test_health_checks_fail_when_the_store_has_their_problem(store):
+    async def failing():
+        paths = ["aliveness-test/%2F", "healthchecks/node"]
+        paths += (f"health/checks/{each}" for each in ("virtual-hosts", "below-node-connection-limit", "is-in-service"))
+        answers = {path: await http(store, "app", "GET", path) for path in paths}
+        assert {status for status, _ in answers.values()} <= {200, 503}
+        return {path.rpartition("/")[2] for path, (status, _) in answers.items() if status == 503}
+
+    store.user("app", EVERYTHING)
+    store.add("StoreQueue", "jobs")
+    async with store.running():
+        broker = store.session().broker
+        assert await failing() == set()
+        with patch.object(broker.gates["/"], "full", "it is full"):
+            assert await failing() == {"%2F"}
+        with patch.object(broker.queues, "stopping", new=True):
+            assert await failing() == {"is-in-service"}
+        with patch.object(broker, "queue", return_value=Mock(state=pb.QUEUE_STATE_CRASHED)):
+            assert await failing() == {"virtual-hosts"}
+        with patch("forebay.store.listeners.connections.PLAIN_BYTES", 1 << 50):
+            assert await failing() == {"below-node-connection-limit"}

@@ -3,7 +3,7 @@
 import base64
 from collections import defaultdict
 
-from forebay.api.v1alpha1.storeuser import MAX_PERMISSIONS, UserTag
+from forebay.api.v1alpha1.storeuser import UserTag
 from forebay.cli.manifests.rabbitmq.definitions import Definitions, Permission, User
 from forebay.cli.manifests.rabbitmq.patterns import without_lookahead
 from forebay.cli.manifests.rabbitmq.resources import Manifest, Resources, Subject
@@ -27,17 +27,13 @@ def convert_users(definitions: Definitions, resources: Resources) -> None:
             continue
         key, value = ("passwordHash", user.password_hash) if _has_usable_hash(user) else ("password", user.password)
         secret = f"{resources.store}-user-{subject.resource_name()}"
-        tags = _tags(user, resources)
-        granted = permissions.pop(user.name, [])
-        if not granted and {UserTag.MONITORING, UserTag.ADMINISTRATOR} & set(tags):  # It sees all virtual hosts.
-            granted = _empty_permissions(definitions, resources)
-            resources.note(subject, "permissions", "added with empty patterns, so that it can monitor")
         spec = {
             "username": user.name,
             f"{key}From": {"secretRef": {"name": secret, "key": key}},
             "loopbackOnly": user.name == "guest" or None,
-            "permissions": granted,
-            "tags": tags,
+            "permissions": permissions.pop(user.name, []),
+            "tags": _tags(user, resources),
+            "rabbitmqTags": True,
             "limits": resources.limits(subject, user.limits, LIMITS) or None,
         }
         if not resources.add(subject, "StoreUser", spec):
@@ -51,19 +47,9 @@ def convert_users(definitions: Definitions, resources: Resources) -> None:
         resources.skip(f"permissions of {name}", "the user was not imported")
 
 
-def _empty_permissions(definitions: Definitions, resources: Resources) -> list[Manifest]:
-    entries = [{"virtualHost": name} for name in dict.fromkeys(each.name for each in definitions.vhosts)]
-    valid = [
-        each
-        for each in entries
-        if not resources.problem("StoreUser", {"certificateName": "any", "permissions": [each]})
-    ]
-    return valid[:MAX_PERMISSIONS]
-
-
 def _tags(user: User, resources: Resources) -> list[str]:
     stated = user.tags if isinstance(user.tags, list) else str(user.tags or "").split(",")
-    tags = {str(each).strip() for each in stated} - {"", "management"}  # Every user may use the management API.
+    tags = {str(each).strip() for each in stated} - {""}
     for tag in sorted(tags - set(UserTag)):
         resources.note(Subject("user", user.name), "tags", f"dropped: a StoreUser has no tag {tag}")
     return [each.value for each in UserTag if each in tags]

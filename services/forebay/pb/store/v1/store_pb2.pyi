@@ -736,7 +736,7 @@ class QueueInsides(_message.Message):
     def __init__(self, priority: _Optional[int] = ..., q1: _Optional[int] = ..., q2: _Optional[int] = ..., delta: _Optional[int] = ..., q3: _Optional[int] = ..., q4: _Optional[int] = ..., next_seq: _Optional[int] = ..., target_ram_count: _Optional[int] = ..., ram_count: _Optional[int] = ..., ram_bytes: _Optional[int] = ..., ingress_rate: _Optional[float] = ..., egress_rate: _Optional[float] = ..., ack_ingress_rate: _Optional[float] = ..., ack_egress_rate: _Optional[float] = ...) -> None: ...
 
 class ConsumerStatus(_message.Message):
-    __slots__ = ("name", "peer", "unacked", "prefetch", "credit", "active", "exclusive", "priority")
+    __slots__ = ("name", "peer", "unacked", "prefetch", "credit", "active", "exclusive", "priority", "no_ack")
     NAME_FIELD_NUMBER: _ClassVar[int]
     PEER_FIELD_NUMBER: _ClassVar[int]
     UNACKED_FIELD_NUMBER: _ClassVar[int]
@@ -745,6 +745,7 @@ class ConsumerStatus(_message.Message):
     ACTIVE_FIELD_NUMBER: _ClassVar[int]
     EXCLUSIVE_FIELD_NUMBER: _ClassVar[int]
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
+    NO_ACK_FIELD_NUMBER: _ClassVar[int]
     name: str
     peer: str
     unacked: int
@@ -753,7 +754,8 @@ class ConsumerStatus(_message.Message):
     active: bool
     exclusive: bool
     priority: int
-    def __init__(self, name: _Optional[str] = ..., peer: _Optional[str] = ..., unacked: _Optional[int] = ..., prefetch: _Optional[int] = ..., credit: _Optional[int] = ..., active: _Optional[bool] = ..., exclusive: _Optional[bool] = ..., priority: _Optional[int] = ...) -> None: ...
+    no_ack: bool
+    def __init__(self, name: _Optional[str] = ..., peer: _Optional[str] = ..., unacked: _Optional[int] = ..., prefetch: _Optional[int] = ..., credit: _Optional[int] = ..., active: _Optional[bool] = ..., exclusive: _Optional[bool] = ..., priority: _Optional[int] = ..., no_ack: _Optional[bool] = ...) -> None: ...
 
 class GetStoreRequest(_message.Message):
     __slots__ = ()
