@@ -161,6 +161,7 @@ async def test_rabbitmq_tags_show_what_they_do_in_rabbitmq(store):
         assert (await http(store, "administrator", "DELETE", "connections/username/neighbor"))[0] == 204
 
 
+@pytest.mark.slow
 async def test_health_checks_fail_when_the_store_has_their_problem(store):
     async def failing():
         paths = ["aliveness-test/%2F", "healthchecks/node"]
