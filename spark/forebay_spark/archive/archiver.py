@@ -28,6 +28,7 @@ from forebay_spark.connector.cursor import QueueCursor, ends_of
 from forebay_spark.connector.missing import missing_between
 from forebay_spark.connector.partitions import plan_partitions
 from forebay_spark.connector.ranges import QueueRanges
+from forebay_spark.connector.task_sizes import rows_per_task
 
 log = logging.getLogger(__name__)
 
@@ -167,10 +168,10 @@ class QueueArchiver:
         if batch.is_empty:
             return [], []
         run, target = self._run, session.ledger.target()
-        rows_per_task = -(-run.max_rows // max(run.cores, TASKS_PER_BATCH))
+        task_rows = rows_per_task(batch.rows, run.cores, -(-run.max_rows // max(run.cores, TASKS_PER_BATCH)))
         rules = session.ledger.rules()
         shared = rules, target, run.destination.file_bytes, self._rejected, run.include_replays
-        partitions = plan_partitions({self.source.queue: batch}, rows_per_task)
+        partitions = plan_partitions({self.source.queue: batch}, task_rows)
         try:
             results = run.destination.run_rows(
                 rules, [WriteTask(self.source, batch.incarnation, partition, *shared) for partition in partitions]

@@ -437,3 +437,10 @@ def test_a_continuous_job_archives_two_stores_through_an_outage_while_others_rea
 
     assert all(each.last_commit for each in status.queues[:2])
     assert table_rows(lake, "body", "store") == list(zip(numbered(8), ["eu", "eu", "us", "us"] * 2, strict=True))
+
+
+def test_backlog_below_the_batch_size_is_divided_among_the_cores(table, monkeypatch):
+    monkeypatch.setattr("forebay_spark.connector.task_sizes.MIN_TASK_ROWS", 10)
+    monkeypatch.setattr("forebay_spark.archive.destination.Destination.cores", 8)
+    table.publish(*range(100))
+    assert table.archive()["filesWritten"] == 8
