@@ -196,6 +196,7 @@ class QueueArchiver:
             ranges=batch,
             largest_body=max(before.largest_body, largest_body),
             committed_at=datetime.now(UTC) if files else before.committed_at,
+            includes_replays=self._run.include_replays,
         )
         self._commit_with_gaps(ledger, progress, files, gaps)
         self.last_commit = progress.committed_at

@@ -185,9 +185,11 @@ def open_parquet(files: ArrowFiles, file_system: Any, location: Location) -> Ite
         raise ArchiveError(f"cannot read {location} ({error}): if it is damaged, restore it from a backup") from None
 
 
-def read_batches(file: pq.ParquetFile, columns: Sequence[str] | None = None) -> Iterator[pa.RecordBatch]:
-    """Yield the rows of a file in batches of a bounded size."""
-    for group in range(file.num_row_groups):
+def read_batches(
+    file: pq.ParquetFile, columns: Sequence[str] | None = None, groups: Sequence[int] | None = None
+) -> Iterator[pa.RecordBatch]:
+    """Yield the rows of a file, or of some of its row groups, in batches of a bounded size."""
+    for group in range(file.num_row_groups) if groups is None else groups:
         size = file.metadata.row_group(group)
         count = min(ROW_GROUP_BYTES * size.num_rows // (size.total_byte_size + 1) + 1, MAX_BATCH_ROWS)
         yield from file.iter_batches(count, [group], columns, use_threads=False)

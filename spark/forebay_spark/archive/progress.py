@@ -98,6 +98,8 @@ class Progress:
     converted: bool = False
     gaps: tuple[Gap, ...] = ()
     """Oldest first, including those that were cleared."""
+    includes_replays: bool = False
+    """Whether the last batch kept replayed messages, which a stream that reads ahead of the archive then does too."""
 
     @classmethod
     def initial(cls, root: Location) -> Self:
@@ -111,6 +113,7 @@ class Progress:
             "revision": self.revision,
             "moves": self.moves,
             "gaps": [gap.to_json() for gap in self.gaps],
+            "includesReplays": self.includes_replays,
             "pending": self.pending and self.pending.to_json(),
         }
         return {
@@ -142,6 +145,7 @@ class Progress:
                 cls.from_json(fields["pending"]) if moves else None,
                 fields["version"] == CONVERTED,
                 tuple(map(Gap.from_json, fields.get("gaps", ()))),
+                bool(fields.get("includesReplays")),
             )
         except (KeyError, TypeError, RecursionError, OverflowError):
             raise ValueError("it is not a progress record") from None

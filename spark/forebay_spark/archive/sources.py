@@ -28,9 +28,8 @@ class Source:
 
 def resolve_sources(stores: Sequence[str], tls: Sequence[str], queues: Sequence[str]) -> list[Source]:
     """Return the sources in the order of `queues`, without repetitions. Raises `OptionError`."""
-    addresses = _addresses(stores)
-    directories = _directories(tls, addresses)
-    sources = []
+    addresses = resolve_stores(stores, tls)
+    sources: list[Source] = []
     for text in queues:
         store, separator, queue = text.rpartition("/")
         # The name becomes that of a directory, in which readers would decode `%`.
@@ -40,12 +39,17 @@ def resolve_sources(stores: Sequence[str], tls: Sequence[str], queues: Sequence[
             raise OptionError(f"--queue {text!r} names no queue: specify QUEUE or STORE/QUEUE")
         if separator and store not in addresses:
             raise OptionError(f"--queue {text!r} names an unknown Store: use one of {', '.join(addresses)}")
-        for name in [store] if separator else addresses:
-            endpoint = StoreEndpoint(addresses[name], directories.get(name, directories.get("")))
-            sources.append(Source(name, queue, endpoint))
+        sources += (Source(name, queue, addresses[name]) for name in ([store] if separator else addresses))
     if unused := addresses.keys() - {source.store for source in sources}:
         raise OptionError(f"no --queue is read from the Store {min(unused)}: add one, or omit its --store")
     return list(dict.fromkeys(sources))
+
+
+def resolve_stores(stores: Sequence[str], tls: Sequence[str]) -> dict[str, StoreEndpoint]:
+    """Return the Stores by name. Raises `OptionError`."""
+    addresses = _addresses(stores)
+    directories = _directories(tls, addresses)
+    return {name: StoreEndpoint(each, directories.get(name, directories.get(""))) for name, each in addresses.items()}
 
 
 def _addresses(stores: Sequence[str]) -> dict[str, str]:

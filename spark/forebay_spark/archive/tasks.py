@@ -139,7 +139,7 @@ class WriteTask(RowTask[Written]):
         complete = pa.schema([*schema, *optional.values()])
         aside = Target(self.target.files, self.rejected, by_date=False)
         with FileWriter(self.target, self.file_bytes) as writer, FileWriter(aside) as rejected:
-            for rows in batches if self.include_replays else _without_replays(batches, columns, figures):
+            for rows in batches if self.include_replays else without_replays(batches, columns, figures):
                 sizes = pc.binary_length(rows["body"])
                 figures.update(rows=len(rows), bytes=pc.sum(sizes).as_py())
                 largest = max(largest, pc.max(sizes).as_py())
@@ -159,9 +159,10 @@ class WriteTask(RowTask[Written]):
         return Written(writer.written, figures, largest, rejected.written)
 
 
-def _without_replays(
+def without_replays(
     batches: Iterable[pa.RecordBatch], schema: pa.Schema, figures: Counter[str]
 ) -> Iterator[pa.RecordBatch]:
+    """Yield the rows that are no replay's copies, and count the others."""
     dead_letter_column = optional_fields(schema)[DEAD_LETTER].name
     for rows in batches:
         replayed = find_replayed(rows, dead_letter_column)

@@ -45,15 +45,23 @@ class SourceOptions:
     def endpoint(self) -> StoreEndpoint:
         """Return the connection settings."""
         tls: Path | None = self.get("tls", Path, None)
-        retry = self.get("retryTimeout", lambda text: parse_duration(text).total_seconds(), DEFAULT_RETRY_SECONDS)
-        return StoreEndpoint(self.require("store", "main-store:7672"), tls, retry)
+        return StoreEndpoint(self.require("store", "main-store:7672"), tls, self.retry_seconds())
+
+    def retry_seconds(self) -> float:
+        """Return the time for which a Store may be unavailable."""
+        return self.get("retryTimeout", lambda text: parse_duration(text).total_seconds(), DEFAULT_RETRY_SECONDS)
 
     def queues(self) -> list[str]:
         """Return the queue names, without repetitions."""
-        text = self.require("queues", "orders,returns")
-        if not (names := [name for part in text.split(",") if (name := part.strip())]):
-            raise OptionError(f"option queues has the invalid value {text!r}: name at least one queue")
-        return list(dict.fromkeys(names))
+        self.require("queues", "orders,returns")
+        return self.get("queues", lambda text: parse_names(text, "queue"), [])
+
+
+def parse_names(text: str, kind: str = "item") -> list[str]:
+    """Parse a list with commas, without repetitions. Raises `ValueError`."""
+    if not (names := [name for part in text.split(",") if (name := part.strip())]):
+        raise ValueError(f"name at least one {kind}")
+    return list(dict.fromkeys(names))
 
 
 def parse_count(text: str) -> int:

@@ -14,18 +14,19 @@ from forebay_spark.connector.pages import select_columns
 from forebay_spark.connector.partitions import RangePartition, plan_partitions, read_partition
 from forebay_spark.connector.ranges import LEVEL_POSITIONS, QueueRanges
 from forebay_spark.connector.schema import OPTIONAL_FIELDS, schema_with
+from forebay_spark.connector.task_sizes import rows_per_task
 from forebay_spark.errors import OptionError
 
 Batch = dict[str, QueueRanges]
 
-READ_OPTIONS = ("queues", "failOnDataLoss", "maxRowsPerPartition", *OPTIONAL_FIELDS)
+READ_OPTIONS = ("queues", "failOnDataLoss", "maxRowsPerPartition", "cores", *OPTIONAL_FIELDS)
 DEFAULT_PARTITION_ROWS = 250_000
 
 
 class RangeReader:
     """The settings and the executor's side of both readers."""
 
-    def __init__(self, options: SourceOptions, schema: StructType) -> None:
+    def __init__(self, options: SourceOptions, schema: StructType, cores: int) -> None:
         fixed = schema_with(lambda option: options.get(option, parse_flag, default=False))
         self._columns = fixed.fieldNames()
         if schema != fixed:
@@ -34,6 +35,7 @@ class RangeReader:
         self._queues = options.queues()
         self._fail_on_loss = options.get("failOnDataLoss", parse_flag, default=True)
         self._partition_rows = options.get("maxRowsPerPartition", parse_count, DEFAULT_PARTITION_ROWS)
+        self._cores = options.get("cores", parse_count, cores)
 
     def read(self, partition: InputPartition | None) -> Iterator[pa.RecordBatch]:
         """Yield the messages of a partition. Spark passes None if there are no partitions."""
@@ -41,13 +43,16 @@ class RangeReader:
             for page in read_partition(self._endpoint, partition, fail_on_loss=self._fail_on_loss):
                 yield select_columns(page, self._columns)
 
+    def _task_rows(self, batch: Batch) -> int:
+        return rows_per_task(sum(ranges.rows for ranges in batch.values()), self._cores, self._partition_rows)
+
 
 class BatchReader(RangeReader, DataSourceReader):
     """Reads what the queues hold when the query is planned, or the given ranges, and removes nothing."""
 
-    def __init__(self, options: Mapping[str, str], schema: StructType) -> None:
+    def __init__(self, options: Mapping[str, str], schema: StructType, cores: int = 1) -> None:
         parsed = SourceOptions(options, "read", (*READ_OPTIONS, "ranges"))
-        super().__init__(parsed, schema)
+        super().__init__(parsed, schema, cores)
         self._ranges: Batch = parsed.get("ranges", self._parse_ranges, {})
 
     def partitions(self) -> Sequence[InputPartition]:
@@ -63,7 +68,7 @@ class BatchReader(RangeReader, DataSourceReader):
                         _check_ranges(queue, batch[queue].levels, ends_of(positions))
                     else:
                         batch[queue] = QueueRanges.at_head(positions).following(positions)
-        return plan_partitions(batch, self._partition_rows)
+        return plan_partitions(batch, self._task_rows(batch))
 
     def _parse_ranges(self, text: str) -> Batch:
         try:

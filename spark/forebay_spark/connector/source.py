@@ -1,13 +1,14 @@
 """Entry points of the data source. Spark loads this module in every planning worker, so it imports little."""
 # ruff: noqa: N802 - Spark names the methods
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, ClassVar
 
 from pyspark.sql.datasource import DataSource, DataSourceArrowWriter, DataSourceReader, DataSourceStreamReader
 from pyspark.sql.types import StructType
 
 from forebay_spark.connector.schema import schema_with
 from forebay_spark.connector.versions import DataSourceStreamArrowWriter, check_stream_reading, check_stream_writing
+from forebay_spark.history.source import TableSource
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -16,12 +17,18 @@ FORMAT = "forebay.store"
 
 
 def register(spark: "SparkSession") -> None:
-    """Make the format `forebay.store` available in a session."""
-    spark.dataSource.register(StoreSource)
+    """Make the formats `forebay.store` and `forebay.table` available in a session."""
+    # Spark plans a source in a process that has no session, so the class must carry the number of cores there.
+    context = getattr(spark, "sparkContext", None)  # Spark Connect has none
+    cores = context.defaultParallelism if context else 1
+    for source in (StoreSource, TableSource):
+        spark.dataSource.register(type(source.__name__, (source,), {"cores": cores}))
 
 
 class StoreSource(DataSource):
     """Reads and writes the queues of a Store, in batches or as a stream."""
+
+    cores: ClassVar[int] = 1
 
     @classmethod
     def name(cls) -> str:
@@ -37,14 +44,14 @@ class StoreSource(DataSource):
         """Create the reader for `spark.read`."""
         from forebay_spark.connector.readers import BatchReader
 
-        return BatchReader(self.options, schema)
+        return BatchReader(self.options, schema, self.cores)
 
     def streamReader(self, schema: StructType) -> DataSourceStreamReader:
         """Create the reader for `spark.readStream`."""
         check_stream_reading()
         from forebay_spark.connector.stream_reader import StreamReader
 
-        return StreamReader(self.options, schema)
+        return StreamReader(self.options, schema, self.cores)
 
     def writer(self, schema: StructType, overwrite: bool) -> DataSourceArrowWriter:
         """Create the writer for `DataFrame.write`."""

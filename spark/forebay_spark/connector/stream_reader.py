@@ -1,6 +1,7 @@
 """The streaming reader, which needs Spark 4.2."""
 # ruff: noqa: N802 - Spark names the methods
 
+import logging
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
@@ -16,13 +17,18 @@ from forebay_spark.connector.cursor import QueueCursor, ends_of
 from forebay_spark.connector.missing import expired_between
 from forebay_spark.connector.options import SourceOptions, parse_count, parse_flag
 from forebay_spark.connector.partitions import plan_partitions
+from forebay_spark.connector.queue_lane import QueueLane
 from forebay_spark.connector.ranges import QueueRanges, share_rows
 from forebay_spark.connector.readers import READ_OPTIONS, Batch, RangeReader
+from forebay_spark.connector.time_order import cut_by_time
 from forebay_spark.errors import OptionError
+
+log = logging.getLogger(__name__)
 
 Offset = dict[str, Any]
 
 OFFSET_VERSION = 1
+_STREAM_OPTIONS = ("maxRowsPerTrigger", "advanceByTime", "claim", "readOnly")
 
 
 class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailableNow):
@@ -32,14 +38,18 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
     the name of the claim, so only a query with the same checkpoint can continue.
     """
 
-    def __init__(self, options: Mapping[str, str], schema: StructType) -> None:
-        parsed = SourceOptions(options, "readStream", (*READ_OPTIONS, "maxRowsPerTrigger", "claim", "readOnly"))
-        super().__init__(parsed, schema)
+    def __init__(self, options: Mapping[str, str], schema: StructType, cores: int = 1) -> None:
+        parsed = SourceOptions(options, "readStream", (*READ_OPTIONS, *_STREAM_OPTIONS))
+        super().__init__(parsed, schema, cores)
         self._max_rows: int | None = parsed.get("maxRowsPerTrigger", parse_count, None)
         self._read_only = parsed.get("readOnly", parse_flag, default=False)
         self._claim = parsed.get("claim", str, "")
         if self._read_only and self._claim:
             raise OptionError(f"option claim is {self._claim!r}, but a query with readOnly takes no claim: omit one")
+        self._by_time = parsed.get("advanceByTime", parse_flag, default=False)
+        # A query that sets these options has made its choice.
+        self._warns_of_order = not parsed.get("advanceByTime", str, "")
+        self._warns_of_removal = not (self._claim or parsed.get("readOnly", str, ""))
         self._has_claims = False
         self._connection: StoreConnection | None = None
         self._cursors: dict[str, QueueCursor] = {}
@@ -68,12 +78,16 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
         which would leave the last one in the queues.
         """
         last = self._attach(start)
+        if self._warns_of_removal and start == self.initialOffset():
+            self._warn_of_removal()
         with self._claimed(recorded=start != self.initialOffset()):
             batch = self._plan(last, limit.max_rows if isinstance(limit, ReadMaxRows) else None)
         if batch is None:
             return start
         queues = {queue: ranges.to_json() for queue, ranges in batch.items()}
         offset = {"version": OFFSET_VERSION, "claim": self._claim, "queues": queues}
+        if (task_rows := self._task_rows(batch)) != self._partition_rows:
+            offset["taskRows"] = task_rows  # a repeated batch has the same tasks, also with other executors
         return {**offset, "readOnly": True} if self._read_only else offset
 
     def reportLatestOffset(self) -> Offset | None:
@@ -88,7 +102,8 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
         batch = self._attach(end)
         with self._claimed(recorded=True):
             stale = self._stale_queues(batch)
-        return plan_partitions({queue: batch[queue] for queue in batch if queue not in stale}, self._partition_rows)
+        task_rows = end.get("taskRows", self._partition_rows)
+        return plan_partitions({queue: batch[queue] for queue in batch if queue not in stale}, task_rows)
 
     def stop(self) -> None:
         """Disconnect. The claims remain, and keep the messages for the next run."""
@@ -112,21 +127,58 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
                 self._ends[queue] = ends_of(positions)
             states[queue] = previous, positions
 
-        def plan(limits: Mapping[str, int]) -> Batch:
+        def plan(ends: Mapping[str, Sequence[int]], limits: Mapping[str, int]) -> Batch:
             return {
-                queue: previous.following(positions, self._ends.get(queue), limits.get(queue))
+                queue: previous.following(positions, ends.get(queue), limits.get(queue))
                 for queue, (previous, positions) in states.items()
             }
 
-        batch = plan({})
-        if max_rows:
-            batch = plan(share_rows({queue: sum(map(len, ranges.levels)) for queue, ranges in batch.items()}, max_rows))
+        batch = plan(self._ends, {})
+        backlogs = {queue: sum(map(len, ranges.levels)) for queue, ranges in batch.items()}
+        if max_rows and sum(backlogs.values()) > max_rows:
+            if self._by_time:
+                batch = plan(self._ends_by_time(batch, max_rows), {})
+            else:
+                self._warn_of_order(batch)
+                batch = plan(self._ends, share_rows(backlogs, max_rows))
         changed = bool(stale)
         for queue, (previous, positions) in states.items():
             self._lags[queue] = batch[queue].lag(positions)
             self._expired[queue] += expired_between(previous, batch[queue].ends, positions)
             changed |= previous is not last.get(queue) or batch[queue].ends != previous.ends
         return batch if changed else None
+
+    def _ends_by_time(self, backlog: Batch, max_rows: int) -> dict[str, list[int]]:
+        """Return the ends of the earliest messages of a backlog."""
+        assert self._connection is not None  # noqa: S101 - `_attach` has connected
+        lanes = {
+            (queue, level.start): QueueLane(self._connection, queue, ranges.incarnation, level)
+            for queue, ranges in backlog.items()
+            for level in ranges.levels
+        }
+        taken = cut_by_time(lanes, max_rows)
+        return {
+            queue: [level.start + taken[queue, level.start].rows for level in ranges.levels]
+            for queue, ranges in backlog.items()
+        }
+
+    def _warn_of_removal(self) -> None:
+        """Warn once. Spark does not tell a source whether its checkpoint is temporary."""
+        self._warns_of_removal = False
+        log.warning(
+            "this query REMOVES the messages that it reads from %s, and keeps consumers out until you run "
+            "`forebay store release QUEUE`. Without a checkpointLocation, it cannot be restarted until then. "
+            "To remove nothing, set the option readOnly to true; to silence this warning, set it to false",
+            ", ".join(self._queues),
+        )
+
+    def _warn_of_order(self, backlog: Batch) -> None:
+        if self._warns_of_order and sum(bool(level) for ranges in backlog.values() for level in ranges.levels) > 1:
+            self._warns_of_order = False
+            log.warning(
+                "maxRowsPerTrigger divides this backlog by queue and priority, so a watermark can drop rows as late: "
+                "set the option advanceByTime to true, or to false to silence this warning"
+            )
 
     def _stale_queues(self, batch: Batch) -> set[str]:
         """Return the queues that a batch of an earlier run no longer describes."""

@@ -15,19 +15,19 @@ else:  # a base class that lets the writers' module load; `check_stream_writing`
 __all__ = ["DataSourceStreamArrowWriter", "check_stream_reading", "check_stream_writing"]
 
 
-def check_stream_reading() -> None:
+def check_stream_reading(source: str = "forebay.store", alternative: str = "use spark.read or the job archive") -> None:
     """Raise `OptionError` if Spark does not tell a source which offset it has committed."""
-    _require((4, 2), "readStream", "use spark.read or the job archive")
+    _require((4, 2), f"readStream with {source}", alternative)
 
 
 def check_stream_writing() -> None:
     """Raise `OptionError` if Spark has no Arrow writer for streams."""
-    _require((4, 1), "writeStream", "call write inside foreachBatch")
+    _require((4, 1), "writeStream with forebay.store", "call write inside foreachBatch")
 
 
 def _require(version: tuple[int, int], operation: str, alternative: str) -> None:
     if tuple(map(int, pyspark.__version__.split(".")[:2])) < version:
         raise OptionError(
-            f"{operation} with forebay.store needs Spark {version[0]}.{version[1]} or later, "
+            f"{operation} needs Spark {version[0]}.{version[1]} or later, "
             f"and this is {pyspark.__version__}: upgrade Spark, or {alternative}"
         )

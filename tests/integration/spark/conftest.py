@@ -17,6 +17,7 @@ from support.peers.valkey import Valkey, run_valkey
 from support.spark.jvm import SPARK_PROPERTIES, write_python_wrapper
 from support.spark.queues import BlockingStore, blocking_store
 from support.spark.tables import QueueTable
+from support.store.pods import StorePods
 from support.store.server import StoreServer
 
 CORES = 2
@@ -47,6 +48,20 @@ def store(tmp_path_factory: pytest.TempPathFactory) -> Iterator[BlockingStore]:
 def table(store: BlockingStore, tmp_path) -> QueueTable:
     """A new queue, and the place for its Delta table."""
     return QueueTable(store, tmp_path / "lake")
+
+
+@pytest.fixture
+async def pods(tmp_path):
+    """A Store with mirrors, and the queue `orders`."""
+    (tmp_path / "pods").mkdir()
+    pods = StorePods(tmp_path / "pods")
+    pods.queue("orders")
+    try:
+        await pods.start()
+        await pods.wait_in_sync()
+        yield pods
+    finally:
+        await pods.close()
 
 
 @pytest.fixture(scope="package")

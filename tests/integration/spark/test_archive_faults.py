@@ -20,7 +20,6 @@ from support.spark.cluster import LocalCluster, executors_of, kill_tree
 from support.spark.delaying_proxy import delaying_proxy
 from support.spark.jobs import run_job
 from support.spark.queues import numbered
-from support.store.pods import StorePods
 
 BATCH = 100
 SECONDS = 600
@@ -105,19 +104,6 @@ def test_two_live_writers_archive_each_message_once_through_an_outage_and_a_kill
     assert one.stop(SECONDS) == 0, one.tail()
     assert json.loads(one.tail(1))["figures"]["messagesLost"] == 0
     assert committed_bodies(bucket) == published
-
-
-@pytest.fixture
-async def pods(tmp_path):
-    (tmp_path / "pods").mkdir()
-    pods = StorePods(tmp_path / "pods")
-    pods.queue("orders")
-    try:
-        await pods.start()
-        await pods.wait_in_sync()
-        yield pods
-    finally:
-        await pods.close()
 
 
 @pytest.mark.timeout(1500)

@@ -12,7 +12,7 @@ from pyspark.sql.streaming.datasource import ReadAllAvailable
 
 from forebay.client.errors import NotKeptError
 from forebay.runtime import FailedPreconditionError, NotFoundError, UnavailableError
-from forebay_spark.connector import connection, writers
+from forebay_spark.connector import connection, task_sizes, writers
 from forebay_spark.connector.cursor import QueueCursor
 from forebay_spark.connector.errors import DataLossError
 from forebay_spark.connector.missing import Missing
@@ -82,6 +82,39 @@ def test_the_row_limit_is_shared_among_queues_and_serves_higher_priorities_first
 
     assert query.batch() == [b"high", b"low 1", *numbered(2)]
     assert query.batch() == [b"low 2", *numbered(5, 2)]
+
+
+def test_bounded_batches_can_advance_by_time_through_queues_and_priorities(store, start, caplog):
+    ranked, plain = store.new_queue(maxPriority=1), store.new_queue()
+    for body, lane in zip(numbered(8), "00212201", strict=True):
+        time.sleep(0.002)  # times of receipt are whole milliseconds
+        store.publish(plain if lane == "2" else ranked, [body], priority=int(lane == "1"))
+    options = {"maxRowsPerTrigger": "3", "readOnly": "true"}
+    query = start(f"{ranked},{plain}", advanceByTime="true", **options)
+
+    assert [sorted(query.batch()) for _ in range(4)] == [numbered(3), numbered(6, 3), numbered(8, 6), []]
+    assert "advanceByTime" not in caplog.text
+    start(f"{ranked},{plain}", **options).batch()
+    assert "set the option advanceByTime" in caplog.text
+
+
+@pytest.mark.parametrize("options", [{}, {"readOnly": "true"}, {"readOnly": "false"}, {"claim": "totals"}])
+def test_new_query_warns_of_the_removal_unless_it_has_chosen(store, start, caplog, options):
+    query = start(store.new_queue(), **options)
+    query.batch()
+    query.batch()
+    assert caplog.text.count("REMOVES the messages") == (0 if options else 1)
+
+
+def test_backlog_is_divided_among_the_cores_and_a_repeated_batch_keeps_its_tasks(store, start, monkeypatch):
+    monkeypatch.setattr(task_sizes, "MIN_TASK_ROWS", 10)
+    queue = store.new_queue()
+    store.publish(queue, numbered(100))
+    assert len(BatchReader({**store.options, "queues": queue}, SCHEMA, cores=8).partitions()) == 8
+    query = start(queue, cores="8")
+    tasks = query.plan()
+    restarted = start(queue, query.offset, cores="2").reader
+    assert (len(tasks), restarted.partitions(restarted.initialOffset(), query.offset)) == (8, tasks)
 
 
 def test_available_now_leaves_later_messages_in_the_queue(store, start):

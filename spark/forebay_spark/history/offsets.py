@@ -1,0 +1,69 @@
+"""How far a query has read, in terms of the messages' own identity.
+
+Merges, backfills and deletions replace files, and a vacuum removes versions, so an offset names neither. The archive
+appends each series in the order of its positions, and nothing changes a row's series or position afterwards.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple, Self
+
+from forebay_spark.archive.columns import LEVEL_BITS
+from forebay_spark.errors import OptionError
+
+VERSION = 1
+
+
+class Series(NamedTuple):
+    """One priority level of one incarnation of a queue."""
+
+    queue: str
+    origin: str
+    """The incarnation, which unlike a Store's name never changes. For rows without one, `@` and the Store's name."""
+    level: int
+
+    @property
+    def first_position(self) -> int:
+        """The lowest position that a message can have."""
+        return self.level << LEVEL_BITS
+
+
+@dataclass(frozen=True)
+class Offset:
+    """The end of a batch."""
+
+    ends: Mapping[Series, int] = field(default_factory=dict)
+    """The position after the last one that was read, for each series that has been read."""
+    since: int | None = None
+    """The time at which the query began to read. A repeated batch must select the same rows."""
+
+    def end_of(self, series: Series) -> int:
+        """Return the position at which a series continues."""
+        return self.ends.get(series, series.first_position)
+
+    def spans_after(self, start: "Offset") -> dict[Series, range]:
+        """Return the positions between an earlier offset and this one."""
+        spans = {series: range(start.end_of(series), end) for series, end in sorted(self.ends.items())}
+        return {series: positions for series, positions in spans.items() if positions}
+
+    def to_json(self) -> dict[str, Any]:
+        """Return the form that is stored in checkpoints."""
+        ends: dict[str, dict[str, list[int]]] = {}
+        for series, end in sorted(self.ends.items()):
+            ends.setdefault(series.queue, {}).setdefault(series.origin, []).append(end)
+        return {"tableOffset": VERSION, "since": self.since, "ends": ends}
+
+    @classmethod
+    def from_json(cls, value: Mapping[str, Any]) -> Self:
+        """Parse the result of `to_json`. Raises `OptionError`."""
+        if "tableOffset" not in value:
+            raise OptionError("the checkpoint was not written by forebay.table: use a new checkpoint")
+        if value["tableOffset"] != VERSION:
+            raise OptionError(f"the checkpoint has offsets of version {value['tableOffset']}: upgrade Forebay")
+        ends = {
+            Series(queue, origin, (end - 1) >> LEVEL_BITS): end
+            for queue, origins in value["ends"].items()
+            for origin, levels in origins.items()
+            for end in levels
+        }
+        return cls(ends, value["since"])

@@ -1,0 +1,141 @@
+"""Finds and reads the rows that one series has in one file, whichever engine wrote it."""
+
+from collections.abc import Iterator, Sequence
+from contextlib import AbstractContextManager
+from typing import NamedTuple
+
+import pyarrow as pa  # type: ignore[import-untyped]
+import pyarrow.compute as pc  # type: ignore[import-untyped]
+import pyarrow.parquet as pq  # type: ignore[import-untyped]
+
+from forebay_spark.archive.columns import LEVEL_BITS, TABLE_SCHEMA, TIMESTAMP, conform
+from forebay_spark.archive.files import open_parquet, read_batches
+from forebay_spark.archive.reading import microseconds
+from forebay_spark.archive.table import TableFile
+from forebay_spark.connector.ranges import overlap
+from forebay_spark.history.offsets import Series
+from forebay_spark.storage import ArrowFiles
+
+ORDER_SCHEMA = pa.schema(map(TABLE_SCHEMA.field, ("position", "timestamp")))
+_IDENTITY_SCHEMA = pa.schema([*ORDER_SCHEMA, *map(TABLE_SCHEMA.field, ("store", "incarnation"))])
+_NAMED_ORIGIN = "@"
+_STATISTICS_PRECISION = 1000
+"""Delta truncates the bounds of times to milliseconds."""
+
+
+class Piece(NamedTuple):
+    """The rows of a series in a file. Other pieces can have positions between them."""
+
+    file: TableFile
+    series: Series
+    positions: range
+    rows: int
+    last_time: int
+    """No row was received later, in microseconds since the epoch."""
+    is_whole_file: bool
+
+
+class PieceReader:
+    """Reads files. Its methods raise `ArchiveError` and `OSError`, which is `FileNotFoundError` after a vacuum."""
+
+    def __init__(self, files: ArrowFiles) -> None:
+        self._files = files
+        self._file_system = files.open()
+
+    def pieces(self, file: TableFile) -> list[Piece]:
+        """Divide a file by series. It is opened only if its statistics leave a doubt."""
+        if file.rows and file.positions and file.times:
+            level = file.positions[0] >> LEVEL_BITS
+            has_one_level = level >= 0 and level == file.positions[-1] >> LEVEL_BITS
+            if has_one_level and (origin := file.incarnation or self._converted_origin(file)):
+                last_time = microseconds(file.times[1]) + _STATISTICS_PRECISION
+                series = Series(file.queue, origin, level)
+                return [Piece(file, series, file.positions, file.rows, last_time, is_whole_file=True)]
+        return self._scan(file)
+
+    def row_groups(self, piece: Piece, positions: range) -> list[tuple[int, int]]:
+        """Return the lowest position and the index of each row group that can have some of the positions."""
+        with self._open(piece.file) as parquet:
+            return list(_row_groups(parquet, overlap(piece.positions, positions)))
+
+    def read(
+        self, piece: Piece, positions: range, since: int | None, schema: pa.Schema, groups: Sequence[int] | None = None
+    ) -> Iterator[pa.RecordBatch]:
+        """Yield the rows in a range. They have the columns of `schema` and of `ORDER_SCHEMA`, and may have more."""
+        needed = ORDER_SCHEMA if piece.is_whole_file else _IDENTITY_SCHEMA
+        schema = pa.schema([*schema, *(field for field in needed if field.name not in schema.names)])
+        with self._open(piece.file) as parquet:
+            if groups is None:
+                groups = [group for _, group in _row_groups(parquet, positions)]
+            for rows in _batches(parquet, schema, groups):
+                wanted = pc.and_(
+                    pc.greater_equal(rows["position"], positions.start), pc.less(rows["position"], positions.stop)
+                )
+                if not piece.is_whole_file:
+                    wanted = pc.and_(wanted, pc.equal(_origins(rows), piece.series.origin))
+                if since is not None:
+                    wanted = pc.and_(wanted, received_since(rows, since))
+                if wanted.true_count:
+                    yield rows if wanted.true_count == len(rows) else rows.filter(wanted)
+
+    def _open(self, file: TableFile) -> AbstractContextManager[pq.ParquetFile]:
+        return open_parquet(self._files, self._file_system, file.location)
+
+    def _converted_origin(self, file: TableFile) -> str:
+        """Return the origin of a file that comes from a Parquet archive, and an empty string for any other."""
+        with self._open(file) as parquet:
+            return "" if {"store", "incarnation"} & set(parquet.schema_arrow.names) else _NAMED_ORIGIN
+
+    def _scan(self, file: TableFile) -> list[Piece]:
+        found: dict[Series, Piece] = {}
+        figures = [("position", "min"), ("position", "max"), ("position", "count"), ("time", "max")]
+        with self._open(file) as parquet:
+            for rows in _batches(parquet, _IDENTITY_SCHEMA, range(parquet.num_row_groups)):
+                columns = {
+                    "origin": _origins(rows),
+                    "level": pc.shift_right(rows["position"], LEVEL_BITS),
+                    "position": rows["position"],
+                    "time": rows["timestamp"].cast(pa.int64()).fill_null(0),
+                }
+                # A row that the table's owner has inserted without a position is no message.
+                messages = pa.table(columns).filter(pc.greater_equal(rows["position"], 0))
+                for each in messages.group_by(["origin", "level"], use_threads=False).aggregate(figures).to_pylist():
+                    series = Series(file.queue, each["origin"], each["level"])
+                    positions = range(each["position_min"], each["position_max"] + 1)
+                    piece = Piece(file, series, positions, each["position_count"], each["time_max"], False)
+                    found[series] = _combined(found[series], piece) if series in found else piece
+        return list(found.values())
+
+
+def received_since(rows: pa.RecordBatch, since: int) -> pa.Array:
+    """Return which rows were received at a time or later."""
+    return pc.greater_equal(rows["timestamp"], pa.scalar(since, TIMESTAMP))
+
+
+def _combined(one: Piece, other: Piece) -> Piece:
+    start = min(one.positions.start, other.positions.start)
+    stop = max(one.positions.stop, other.positions.stop)
+    last_time = max(one.last_time, other.last_time)
+    return one._replace(positions=range(start, stop), rows=one.rows + other.rows, last_time=last_time)
+
+
+def _origins(rows: pa.RecordBatch) -> pa.Array:
+    incarnations = rows["incarnation"].fill_null("")
+    stores = pc.binary_join_element_wise(_NAMED_ORIGIN, rows["store"].fill_null(""), "")
+    return pc.if_else(pc.equal(incarnations, ""), stores, incarnations)
+
+
+def _row_groups(parquet: pq.ParquetFile, positions: range) -> Iterator[tuple[int, int]]:
+    footer = parquet.metadata
+    paths = [footer.schema.column(index).path for index in range(footer.num_columns)]
+    for group in range(footer.num_row_groups):
+        bounds = footer.row_group(group).column(paths.index("position")).statistics if "position" in paths else None
+        possible = overlap(range(bounds.min, bounds.max + 1), positions) if bounds and bounds.has_min_max else positions
+        if possible:
+            yield possible.start, group
+
+
+def _batches(parquet: pq.ParquetFile, schema: pa.Schema, groups: Sequence[int]) -> Iterator[pa.RecordBatch]:
+    wanted = {name.lower() for name in schema.names}
+    stored = [name for name in parquet.schema_arrow.names if name.lower() in wanted]
+    return (conform(rows, schema) for rows in read_batches(parquet, stored, groups))

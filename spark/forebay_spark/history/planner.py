@@ -1,0 +1,193 @@
+"""Decides where a batch ends, and divides it among tasks."""
+
+from collections.abc import Callable, Mapping
+from typing import NamedTuple, TypeVar
+
+import pyarrow as pa  # type: ignore[import-untyped]
+
+from forebay_spark.archive.delta_settings import TableOptions
+from forebay_spark.archive.reading import check_queues
+from forebay_spark.archive.rows import TableRows
+from forebay_spark.archive.sources import Source
+from forebay_spark.connector.ranges import LEVEL_POSITIONS, QueueRanges, overlap
+from forebay_spark.connector.readers import DEFAULT_PARTITION_ROWS
+from forebay_spark.connector.task_sizes import rows_per_task
+from forebay_spark.connector.time_order import cut_by_time
+from forebay_spark.errors import OptionError
+from forebay_spark.history.lanes import TableLane
+from forebay_spark.history.offsets import Offset, Series
+from forebay_spark.history.pieces import Piece
+from forebay_spark.history.settings import Settings
+from forebay_spark.history.snapshot import Snapshot, TableAccess, select_pieces
+from forebay_spark.history.table_columns import check_columns, check_followable
+from forebay_spark.history.tails import Archived, Tail, Tails, archived_series
+from forebay_spark.history.tasks import QueueTask, TableTask, divide, estimate_rows
+
+T = TypeVar("T")
+
+
+class _Unread(NamedTuple):
+    """What follows an offset in one series."""
+
+    stored: range
+    """The positions to look for in `pieces`."""
+    pieces: list[Piece]
+    tail: Tail | None
+    end: int
+
+    def rows_from(self, start: int) -> int:
+        """Return about how many rows follow a position."""
+        positions = range(start, self.end)
+        queued = len(overlap(self.tail.positions, positions)) if self.tail else 0
+        return queued + sum(estimate_rows(piece, positions) for piece in self.pieces)
+
+    @property
+    def most_rows(self) -> int:
+        """A number of rows that is not exceeded."""
+        return (len(self.tail.positions) if self.tail else 0) + sum(piece.rows for piece in self.pieces)
+
+
+class _MovedError(Exception):
+    """The archive has committed messages while their times were looked up in the queue."""
+
+
+class Planner:
+    """The driver's side of a query. The constructor and the methods raise `ForebayError` and `OSError`."""
+
+    def __init__(self, settings: Settings, schema: pa.Schema, tails: Tails) -> None:
+        self._settings = settings
+        self._schema = schema
+        self._tails = tails
+        self._snapshot = Snapshot(TableAccess.of(settings.root))
+        self._known_queues = self._snapshot.archived_queues()
+        self.lag = 0
+        """About how many messages follow the last batch."""
+        check_queues(settings.root, settings.queues, self._known_queues)
+        self._check_table()
+        if settings.stores:
+            tails.check_names(self._snapshot, self._queues())
+
+    def available(self, start: Offset) -> Mapping[Series, int]:
+        """Return the present end of each series that has unread messages."""
+        return {series: each.end for series, each in self._latest(lambda: self._unread(start, None)).items()}
+
+    def next_offset(self, start: Offset, max_rows: int | None, limits: Mapping[Series, int] | None) -> Offset:
+        """Return the end of the batch that follows `start`. With `limits`, it stays within these ends."""
+
+        def plan() -> Offset:
+            unread = self._unread(start, limits)
+            ends = {series: each.end for series, each in unread.items()}
+            if max_rows and sum(each.most_rows for each in unread.values()) > max_rows:
+                ends = self._bounded_ends(unread, start.since, max_rows)
+            end = Offset({**start.ends, **ends}, start.since)
+            self.lag = sum(each.rows_from(end.end_of(series)) for series, each in unread.items())
+            return end
+
+        return self._latest(plan)
+
+    def tasks(self, start: Offset, end: Offset) -> list[TableTask]:
+        """Return the tasks of a batch. They read the latest version, so a repeated batch has no deleted row."""
+        return self._latest(lambda: self._tasks(end.spans_after(start), end.since))
+
+    def _latest(self, plan: Callable[[], T]) -> T:
+        """Plan with the latest version, and again if what that relies on has moved meanwhile."""
+        self._refresh()
+        while True:
+            try:
+                return plan()
+            except _MovedError:
+                continue
+            except FileNotFoundError:
+                if not self._refresh():
+                    raise
+
+    def _refresh(self) -> bool:
+        if has_changed := self._snapshot.refresh(TableAccess.of(self._settings.root)):
+            self._known_queues = self._snapshot.archived_queues()
+            self._check_table()
+        return has_changed
+
+    def _check_table(self) -> None:
+        check_columns(self._snapshot.schema, self._schema)
+        if self._settings.stores:
+            check_followable(self._rules(), self._schema)
+
+    def _rules(self) -> TableRows:
+        return TableOptions().rows(self._snapshot.table)
+
+    def _queues(self) -> list[str]:
+        return self._settings.queues or sorted(self._known_queues)
+
+    def _unread(self, start: Offset, limits: Mapping[Series, int] | None) -> dict[Series, _Unread]:
+        tails: dict[Series, Tail] = {}
+        if self._settings.stores:
+            tails = self._tails.observe(self._snapshot, self._queues(), start)
+            self._refresh()  # whatever had left a queue by then is in this version
+        unread = {}
+        for queue in self._queues():
+            archived = archived_series(self._snapshot, queue)
+            for series in sorted({*self._snapshot.series(queue), *archived}):
+                limit = series.first_position + LEVEL_POSITIONS if limits is None else limits.get(series, 0)
+                allowed = range(start.end_of(series), limit)
+                # A row that the table's owner inserts at a later position must not move the query past messages.
+                committed = min(limit, archived[series].end) if series in archived else limit
+                pieces = self._snapshot.pieces(series, range(allowed.start, committed), start.since)
+                stops = [min(piece.positions.stop, committed) for piece in pieces]
+                tail = None
+                if series in tails and series in archived:
+                    unarchived = range(max(allowed.start, archived[series].end), limit)
+                    if positions := overlap(tails[series].positions, unarchived):
+                        tail = Tail(tails[series].store, positions)
+                        stops.append(positions.stop)
+                if stops:
+                    unread[series] = _Unread(range(allowed.start, committed), pieces, tail, max(stops))
+        return unread
+
+    def _bounded_ends(self, unread: Mapping[Series, _Unread], since: int | None, max_rows: int) -> dict[Series, int]:
+        tails = {series: self._tails.lane(series, each.tail) for series, each in unread.items() if each.tail}
+        lanes = {
+            series: TableLane(self._snapshot.reader, each.pieces, each.stored, since, tails.get(series))
+            for series, each in unread.items()
+        }
+        taken = cut_by_time(lanes, max_rows)
+        if any(lane.met_empty_position for lane in tails.values()) and self._refresh():
+            raise _MovedError
+        return {series: prefix.end for series, prefix in taken.items() if prefix.rows}
+
+    def _tasks(self, spans: Mapping[Series, range], since: int | None) -> list[TableTask]:
+        settings, access = self._settings, self._snapshot.access
+        archived: dict[Series, Archived] = {}
+        for queue in {series.queue for series in spans}:
+            archived |= archived_series(self._snapshot, queue)
+        stored, queued = {}, {}
+        for series, span in spans.items():
+            border = min(max(archived[series].end, span.start), span.stop) if series in archived else span.stop
+            stored[series] = range(span.start, border)
+            if border < span.stop:
+                queued[series] = range(border, span.stop)
+
+        pieces = {series: self._snapshot.pieces(series, span, since) for series, span in stored.items()}
+        rows = sum(estimate_rows(piece, span) for series, span in stored.items() for piece in pieces[series])
+        size = rows_per_task(rows, settings.cores, settings.partition_rows)
+        tasks = [
+            TableTask(access, series, part, since, select_pieces(pieces[series], part, since))
+            for series, span in stored.items()
+            for part in divide(pieces[series], span, size)
+        ]
+
+        rows = sum(map(len, queued.values()))
+        size = rows_per_task(rows, settings.cores, min(settings.partition_rows, DEFAULT_PARTITION_ROWS))
+        for series, span in queued.items():
+            source, rules = self._source(series.queue, archived[series].store), self._rules()
+            replays = archived[series].includes_replays
+            parts = QueueRanges("", (span,)).split(size)
+            tasks += (QueueTask(access, series, part, since, (), source, rules, replays) for part in parts)
+        return tasks
+
+    def _source(self, queue: str, store: str) -> Source:
+        if store not in self._settings.stores:
+            raise OptionError(
+                f"the checkpoint's last batch has messages of queue {queue} that are not archived yet: "
+                f"add the Store {store} to the option store, or restart the query after the archive's next commit"
+            )
+        return Source(store, queue, self._settings.stores[store])

@@ -1,0 +1,86 @@
+"""The streaming reader of a table, which needs Spark 4.2."""
+# ruff: noqa: N802 - Spark names the methods
+
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+import pyarrow as pa  # type: ignore[import-untyped]
+from pyspark.sql.datasource import DataSourceStreamReader, InputPartition
+from pyspark.sql.pandas.types import to_arrow_schema
+from pyspark.sql.streaming.datasource import ReadAllAvailable, ReadLimit, ReadMaxRows, SupportsTriggerAvailableNow
+from pyspark.sql.types import StructType
+
+from forebay_spark.history.offsets import Offset, Series
+from forebay_spark.history.planner import Planner
+from forebay_spark.history.settings import Settings
+from forebay_spark.history.tails import Tails
+from forebay_spark.history.tasks import TableTask
+
+Json = dict[str, Any]
+
+IDLE_SECONDS = 0.2
+"""Time between two looks that find nothing. By default, Spark would list the table's log every 10 ms."""
+
+
+class TableReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
+    """Reads a table's messages in micro-batches. It changes nothing, so all of its state is in the offsets."""
+
+    def __init__(self, options: Mapping[str, str], schema: StructType, cores: int = 1) -> None:
+        self._settings = Settings.parse(options, cores)
+        self._schema = to_arrow_schema(schema, timezone="UTC")
+        self._tails = Tails(self._settings.stores)
+        self._opened: Planner | None = None
+        self._available_now = False
+        self._limits: Mapping[Series, int] | None = None
+        self._next_look = 0.0
+
+    def initialOffset(self) -> Json:
+        """Return a constant: Spark asks again if it has to repeat the first batch."""
+        return Offset().to_json()
+
+    def getDefaultReadLimit(self) -> ReadLimit:
+        """Return the row limit of a trigger."""
+        return ReadMaxRows(self._settings.max_rows) if self._settings.max_rows else ReadAllAvailable()
+
+    def prepareForTriggerAvailableNow(self) -> None:
+        """Read no further than the messages that exist at the start."""
+        self._available_now = True
+
+    def latestOffset(self, start: Json, limit: ReadLimit) -> Json:
+        """Return the end of the next batch."""
+        time.sleep(max(self._next_look - time.monotonic(), 0))
+        last = Offset.from_json(start)
+        if not last.ends:
+            last = replace(last, since=self._settings.since)
+        if self._available_now and self._limits is None:
+            self._limits = self._planner().available(last)
+        max_rows = limit.max_rows if isinstance(limit, ReadMaxRows) else None
+        end = self._planner().next_offset(last, max_rows, self._limits)
+        if end == last:
+            self._next_look = time.monotonic() + IDLE_SECONDS
+            return start
+        return end.to_json()
+
+    def reportLatestOffset(self) -> Json | None:
+        """Return the figure that the query's progress shows as the source's `latestOffset`."""
+        return {"lag": self._opened.lag} if self._opened else None
+
+    def partitions(self, start: Json, end: Json) -> Sequence[InputPartition]:
+        """Plan the tasks of a batch. Spark also runs batches without data, for its state."""
+        return [] if start == end else self._planner().tasks(Offset.from_json(start), Offset.from_json(end))
+
+    def read(self, partition: InputPartition | None) -> Iterator[pa.RecordBatch]:
+        """Yield the rows of a task."""
+        if isinstance(partition, TableTask):
+            yield from partition.read(self._schema)
+
+    def stop(self) -> None:
+        """Disconnect."""
+        self._tails.close()
+
+    def _planner(self) -> Planner:
+        """Open the table on first use, because Spark also creates readers only to send them to the executors."""
+        self._opened = self._opened or Planner(self._settings, self._schema, self._tails)
+        return self._opened

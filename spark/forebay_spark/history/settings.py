@@ -1,0 +1,76 @@
+"""The options of the source `forebay.table`."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from datetime import datetime
+from typing import Self
+
+from forebay_spark.archive.reading import microseconds
+from forebay_spark.archive.sources import resolve_stores
+from forebay_spark.connector.connection import StoreEndpoint
+from forebay_spark.connector.options import SourceOptions, parse_count, parse_flag, parse_names
+from forebay_spark.connector.schema import OPTIONAL_FIELDS
+from forebay_spark.errors import OptionError
+from forebay_spark.runtime.locations import Location
+
+DEFAULT_PARTITION_ROWS = 2_000_000
+_NAMES = (
+    *("path", "queues", "columns", "startingTimestamp", "maxRowsPerTrigger", "maxRowsPerPartition", "cores"),
+    *OPTIONAL_FIELDS,
+)
+
+
+@dataclass(frozen=True)
+class Settings:
+    """What a query reads, and in which portions."""
+
+    root: Location
+    queues: list[str]
+    """Empty for all, also those that are added later."""
+    columns: list[str]
+    """Empty for all but the optional ones."""
+    optional_columns: list[str]
+    since: int | None
+    """The first time of receipt, in microseconds since the epoch."""
+    stores: dict[str, StoreEndpoint]
+    """The Stores whose queues are read ahead of the archive, by name."""
+    max_rows: int | None
+    partition_rows: int
+    cores: int
+
+    @classmethod
+    def parse(cls, values: Mapping[str, str], cores: int = 1) -> Self:
+        """Validate the options. Raises `OptionError`."""
+        options = SourceOptions(values, "forebay.table", _NAMES)
+        return cls(
+            Location.parse(options.require("path", "s3://lake/shop")),
+            options.get("queues", parse_names, []),
+            options.get("columns", parse_names, []),
+            [field.name for name, field in OPTIONAL_FIELDS.items() if options.get(name, parse_flag, default=False)],
+            options.get("startingTimestamp", _parse_time, None),
+            _stores(options),
+            options.get("maxRowsPerTrigger", parse_count, None),
+            options.get("maxRowsPerPartition", parse_count, DEFAULT_PARTITION_ROWS),
+            options.get("cores", parse_count, cores),
+        )
+
+
+def _parse_time(text: str) -> int:
+    try:
+        return microseconds(datetime.fromisoformat(text))
+    except (ValueError, OverflowError):
+        raise ValueError("use a date or a time such as 2026-03-01T12:00:00Z") from None
+
+
+def _stores(options: SourceOptions) -> dict[str, StoreEndpoint]:
+    stores: list[str] = options.get("store", parse_names, [])
+    if not stores:
+        for name in ("tls", "retryTimeout"):
+            if options.get(name, str, ""):
+                raise OptionError(f"option {name} applies to a Store: set the option store too, or omit it")
+        return {}
+    try:
+        endpoints = resolve_stores(stores, options.get("tls", parse_names, []))
+    except OptionError as error:
+        raise OptionError(f"the options store and tls list values as archive takes them: {error}") from None
+    return {name: replace(each, retry_seconds=options.retry_seconds()) for name, each in endpoints.items()}

@@ -1,0 +1,134 @@
+"""The latest version of a table, arranged by series."""
+
+from collections import defaultdict
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from typing import Self
+
+import pyarrow as pa  # type: ignore[import-untyped]
+from deltalake import DeltaTable
+
+from forebay_spark.archive.delta_records import Record, read_record, record_number
+from forebay_spark.archive.progress import WORK, QueueLayout
+from forebay_spark.archive.table import TableFile, check_table, delta_errors, table_files, table_schema
+from forebay_spark.connector.ranges import overlap
+from forebay_spark.errors import OptionError
+from forebay_spark.history.offsets import Series
+from forebay_spark.history.pieces import Piece, PieceReader
+from forebay_spark.runtime.locations import Location
+from forebay_spark.storage import ArrowFiles, arrow_files, delta_location, open_storage
+
+
+@dataclass(frozen=True)
+class TableAccess:
+    """How to reach a table. Tasks get it from the driver, whose environment has the credentials."""
+
+    root: Location
+    uri: str
+    options: dict[str, str] = field(repr=False)
+    files: ArrowFiles = field(repr=False)
+
+    @classmethod
+    def of(cls, root: Location) -> Self:
+        """Return the access with current credentials. Raises `OptionError` or `StorageError`."""
+        return cls(root, *delta_location(root), arrow_files(root))
+
+
+class Snapshot:
+    """One version at a time. Methods raise `ForebayError` and `OSError`."""
+
+    def __init__(self, access: TableAccess) -> None:
+        self._files: dict[str, list[TableFile]] | None = None
+        self._series: dict[str, dict[Series, list[Piece]]] = {}
+        self._records: dict[str, Record] = {}
+        self._pieces: dict[str, dict[Location, list[Piece]]] = {}
+        """By queue. They outlast a version, since a file never changes."""
+        self._open(access)
+
+    @property
+    def schema(self) -> pa.Schema:
+        """All columns."""
+        return table_schema(self.table)
+
+    def refresh(self, access: TableAccess) -> bool:
+        """Load the latest version, and return whether it is another."""
+        before = self.table.version()
+        if access == self.access:
+            with delta_errors(f"read the table {access.root}"):
+                self.table.update_incremental()
+        else:  # credentials may be temporary
+            self._open(access)
+        if self.table.version() == before:
+            return False
+        check_table(self.table, access.root)
+        self._files, self._series, self._records = None, {}, {}
+        return True
+
+    def series(self, queue: str) -> dict[Series, list[Piece]]:
+        """Return the pieces of a queue."""
+        if queue not in self._series:
+            known = self._pieces.get(queue, {})
+            self._pieces[queue] = {
+                file.location: known.get(file.location) or self.reader.pieces(file)
+                for file in self._files_by_queue().get(queue, ())
+            }
+            series = defaultdict(list)
+            for pieces in self._pieces[queue].values():
+                for piece in pieces:
+                    series[piece.series].append(piece)
+            self._series[queue] = dict(series)
+        return self._series[queue]
+
+    def pieces(self, series: Series, positions: range, since: int | None) -> list[Piece]:
+        """Return the pieces that can have rows in a range, in the order of their first positions."""
+        return select_pieces(self.series(series.queue).get(series, ()), positions, since)
+
+    def search(self, series: Series, positions: range, since: int | None) -> list[Piece]:
+        """Like `pieces`, for a single look: it examines only the files that can have the positions."""
+        files = self._files_by_queue().get(series.queue, ())
+        near = (file for file in files if file.positions is None or overlap(file.positions, positions))
+        pieces = (piece for file in near for piece in self.reader.pieces(file) if piece.series == series)
+        return select_pieces(pieces, positions, since)
+
+    def archived_queues(self) -> set[str]:
+        """Return the queues that the archive has opened, also those without rows. This needs the driver."""
+        root = self.access.root
+        return {*self._files_by_queue(), *open_storage(None, root).directories(root / WORK)}
+
+    def record(self, queue: str) -> Record:
+        """Return how far the archive has read a queue in each Store. This needs the driver."""
+        if queue not in self._records:
+            root = self.access.root
+            with delta_errors(f"read the table {root}"):
+                number = record_number(self.table, queue)
+            self._records[queue] = read_record(open_storage(None, root), QueueLayout(root, queue), number)
+        return self._records[queue]
+
+    def _open(self, access: TableAccess) -> None:
+        with delta_errors(f"read the table {access.root}"):
+            if not DeltaTable.is_deltatable(access.uri, access.options):
+                raise OptionError(
+                    f"there is no Delta table at {access.root}: specify the --output of an archive job that has "
+                    "started, or run convert-archive if its format is parquet"
+                )
+            self.table = DeltaTable(access.uri, storage_options=access.options)
+        check_table(self.table, access.root)
+        self.access = access
+        self.reader = PieceReader(access.files)
+
+    def _files_by_queue(self) -> dict[str, list[TableFile]]:
+        if self._files is None:
+            files: dict[str, list[TableFile]] = {}
+            for file in table_files(self.table, self.access.root):
+                if file.queue:
+                    files.setdefault(file.queue, []).append(file)
+            self._files = files
+        return self._files
+
+
+def select_pieces(pieces: Iterable[Piece], positions: range, since: int | None) -> list[Piece]:
+    """Return the pieces that can have rows in a range, in the order of their first positions."""
+    found = (
+        each for each in pieces if overlap(each.positions, positions) and (since is None or each.last_time >= since)
+    )
+    return sorted(found, key=lambda piece: (piece.positions.start, piece.file.location))

@@ -1,0 +1,106 @@
+"""Finds the messages that Stores hold and the archive has not committed yet."""
+
+from collections.abc import Collection, Mapping
+from typing import NamedTuple
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import FailedPreconditionError
+from forebay_spark.archive.columns import LEVEL_BITS
+from forebay_spark.archive.progress import ArchiveError
+from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
+from forebay_spark.connector.cursor import REPLACED
+from forebay_spark.connector.queue_lane import QueueLane
+from forebay_spark.errors import OptionError
+from forebay_spark.history.offsets import Offset, Series
+from forebay_spark.history.snapshot import Snapshot
+
+
+class Archived(NamedTuple):
+    """How far the archive has read a series. What the table lacks before that was deleted, or never admitted."""
+
+    store: str
+    end: int
+    includes_replays: bool
+
+
+class Tail(NamedTuple):
+    """The positions of a series that a Store holds."""
+
+    store: str
+    positions: range
+
+
+def archived_series(snapshot: Snapshot, queue: str) -> dict[Series, Archived]:
+    """Return the series of a queue that the archive is reading. Raises `ArchiveError`."""
+    found: dict[Series, Archived] = {}
+    for store, progress in snapshot.record(queue).items():
+        if not (progress.ranges and progress.ranges.incarnation):
+            continue
+        for end in progress.ranges.ends:
+            series = Series(queue, progress.ranges.incarnation, end >> LEVEL_BITS)
+            if series in found:
+                raise ArchiveError(
+                    f"the Stores {found[series].store} and {store} are copies of one volume, so the messages of "
+                    f"their queue {queue} cannot be told apart: archive them to separate tables"
+                )
+            found[series] = Archived(store, end, progress.includes_replays)
+    return found
+
+
+class Tails:
+    """The Stores that a query follows. Methods raise `ForebayError`."""
+
+    def __init__(self, endpoints: Mapping[str, StoreEndpoint]) -> None:
+        self._endpoints = endpoints
+        self._connections: dict[str, StoreConnection] = {}
+
+    def check_names(self, snapshot: Snapshot, queues: Collection[str]) -> None:
+        """Raise `OptionError` unless the archive reads one of the queues from each Store."""
+        names = {store for queue in queues for store in snapshot.record(queue)}
+        if unknown := self._endpoints.keys() - names:
+            raise OptionError(
+                f"option store names the Store {min(unknown)}, but these queues are archived from "
+                f"{', '.join(sorted(names)) or 'none'}: specify NAME=HOST:PORT with the archive's name for the Store"
+            )
+
+    def observe(self, snapshot: Snapshot, queues: Collection[str], reached: Offset) -> dict[Series, Tail]:
+        """Return what the queues hold. After a failover, none of these positions is given to another message."""
+        tails = {}
+        for queue in queues:
+            archived = archived_series(snapshot, queue)
+            for store in sorted(self._endpoints.keys() & {each.store for each in archived.values()}):
+                ends = {series: each.end for series, each in archived.items() if each.store == store}
+                origin = next(iter(ends)).origin
+                # The Store knows only of those positions that a query has not taken from the table.
+                observed = [reached.end_of(series) for series, end in ends.items() if reached.end_of(series) > end]
+                for level in self._positions(store, queue, origin, observed).levels:
+                    tails[Series(queue, origin, level.next >> LEVEL_BITS)] = Tail(store, range(level.first, level.next))
+        return tails
+
+    def lane(self, series: Series, tail: Tail) -> QueueLane:
+        """Return the means to look up the times of a tail."""
+        return QueueLane(self._connection(tail.store), series.queue, series.origin, tail.positions)
+
+    def close(self) -> None:
+        """Disconnect."""
+        while self._connections:
+            self._connections.popitem()[1].close()
+
+    def _positions(self, store: str, queue: str, incarnation: str, reached: list[int]) -> pb.GetPositionsResponse:
+        try:
+            return self._connection(store).call(
+                lambda client: client.positions(queue, incarnation=incarnation, reached=reached, observe=True)
+            )
+        except FailedPreconditionError as error:
+            if error.reason != REPLACED:
+                raise
+            raise ArchiveError(
+                f"queue {queue} at {self._endpoints[store].address} is not the one that the table continues: check "
+                "the option store; after a restore, restart the query once the archive has accepted the new queue"
+            ) from None
+
+    def _connection(self, store: str) -> StoreConnection:
+        if store not in self._connections:
+            self._connections[store] = StoreConnection(self._endpoints[store])
+            self._connections[store].check()
+        return self._connections[store]

@@ -1,0 +1,116 @@
+"""The tasks of a batch. Each owns a range of positions, and finds its rows again if they move while it runs."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+
+import pyarrow as pa  # type: ignore[import-untyped]
+import pyarrow.compute as pc  # type: ignore[import-untyped]
+from pyspark.sql.datasource import InputPartition
+
+from forebay_spark.archive.columns import conform, with_columns
+from forebay_spark.archive.rows import TableRows
+from forebay_spark.archive.sources import Source
+from forebay_spark.archive.tasks import message_rows, without_replays
+from forebay_spark.connector.partitions import RangePartition, read_partition
+from forebay_spark.connector.ranges import overlap
+from forebay_spark.errors import StorageError
+from forebay_spark.history.offsets import Series
+from forebay_spark.history.pieces import Piece, PieceReader, received_since
+from forebay_spark.history.snapshot import Snapshot, TableAccess
+from forebay_spark.runtime.locations import missing_file_problem
+
+
+@dataclass
+class TableTask(InputPartition):
+    """Reads positions that the archive has committed."""
+
+    access: TableAccess
+    series: Series
+    positions: range
+    since: int | None
+    pieces: Sequence[Piece]
+
+    def read(self, schema: pa.Schema) -> Iterator[pa.RecordBatch]:
+        """Yield the rows. Raises `ForebayError` or `OSError`."""
+        return self._read_files(self.pieces, schema, [])
+
+    def _read_files(self, pieces: Sequence[Piece], schema: pa.Schema, done: list[pa.Array]) -> Iterator[pa.RecordBatch]:
+        """Yield the rows whose positions are not among those that are `done`."""
+        reader = PieceReader(self.access.files)
+        skipped = pa.concat_arrays(done) if done else None
+        for piece in pieces:
+            try:
+                for stored in reader.read(piece, self.positions, self.since, schema):
+                    rows = stored.filter(pc.invert(pc.is_in(stored["position"], skipped))) if skipped else stored
+                    done.append(rows["position"])
+                    yield conform(_with_partition(rows, piece, schema), schema)
+            except FileNotFoundError:
+                # After a privacy deletion, a vacuum does not wait for the retention.
+                latest = self._latest_pieces()
+                if any(each.file.location == piece.file.location for each in latest):
+                    raise StorageError(missing_file_problem(str(piece.file.location), on_driver=True)) from None
+                yield from self._read_files(latest, schema, done)
+                return
+
+    def _latest_pieces(self) -> list[Piece]:
+        return Snapshot(self.access).search(self.series, self.positions, self.since)
+
+
+@dataclass
+class QueueTask(TableTask):
+    """Reads positions that were still in a queue when the batch was planned."""
+
+    source: Source
+    rules: TableRows
+    includes_replays: bool
+
+    def read(self, schema: pa.Schema) -> Iterator[pa.RecordBatch]:
+        """Yield the rows that the archive will make of the messages. Raises `ForebayError` or `OSError`."""
+        done: list[pa.Array] = []
+        batches = self._read_queue(done)
+        for rows in batches if self.includes_replays else without_replays(batches, self.rules.schema, Counter()):
+            yield conform(rows, schema)
+        if sum(map(len, done)) < len(self.positions):
+            # The archive commits a message before it removes it. Reporting the ones that it missed is its job.
+            yield from self._read_files(self._latest_pieces(), schema, done)
+
+    def _read_queue(self, done: list[pa.Array]) -> Iterator[pa.RecordBatch]:
+        incarnation = self.series.origin
+        # Any position may be empty by now, which is not a loss.
+        partition = RangePartition(self.series.queue, "", self.positions, [self.positions], incarnation)
+        for page in read_partition(self.source.endpoint, partition, fail_on_loss=False):
+            done.append(page["position"])
+            wanted = page if self.since is None else page.filter(received_since(page, self.since))
+            if len(wanted):
+                yield from message_rows(wanted, self.rules, self.source.store, incarnation)
+
+
+def _with_partition(rows: pa.RecordBatch, piece: Piece, schema: pa.Schema) -> pa.RecordBatch:
+    values = {"queue": piece.file.queue, "date": piece.file.date}
+    return with_columns(
+        rows, {name: pa.repeat(each, len(rows)) for name, each in values.items() if name in schema.names}
+    )
+
+
+def estimate_rows(piece: Piece, positions: range) -> int:
+    """Return about how many rows a piece has in a range."""
+    return -(-piece.rows * len(overlap(piece.positions, positions)) // len(piece.positions))
+
+
+def divide(pieces: Sequence[Piece], positions: range, task_rows: int) -> list[range]:
+    """Divide a range into parts of about `task_rows` rows, if possible between files, which are then read only once."""
+    slices = []
+    for piece in pieces:
+        span, rows = overlap(piece.positions, positions), estimate_rows(piece, positions)
+        count = -(-rows // task_rows)
+        slices += [(span[part * len(span) // count], rows / count) for part in range(count)]
+    starts: list[int] = []
+    size = 0.0
+    for start, share in sorted(slices):
+        if not starts or (size + share / 2 > task_rows and start > starts[-1]):
+            starts.append(start)
+            size = 0
+        size += share
+    return [range(start, stop) for start, stop in pairwise([*starts, positions.stop])]
