@@ -1,4 +1,4 @@
-"""The tour of `make run`: orders from three protocols to a worker and a table, then a news feed and its backlog.
+"""The tour of `make run`: orders from three protocols to a worker, a table and a query, then a news feed.
 
 Usage: python demo.py. It keeps its data in a temporary directory, and needs the spark extra, kombu and paho-mqtt.
 """
@@ -20,12 +20,13 @@ import kombu
 import paho.mqtt.publish
 import pyarrow as pa
 from deltalake import DeltaTable, QueryBuilder
-from pyspark.sql import SparkSession
+from pyspark.sql import DataFrame, SparkSession
 from redis import Redis
 
 from forebay.cli.spill.location import location_from_manifests
 from forebay.client import Delivery, OutfeedClient, Store, make_message
 from forebay_spark.__main__ import build_parser, load_job
+from forebay_spark.connector import register
 from forebay_spark.runtime.session import spark_session
 
 HERE = Path(__file__).parent
@@ -34,7 +35,8 @@ AMQP_URL, MQTT_PORT = "amqp://guest:guest@127.0.0.1:7152", 7153
 STORE, OUTFEED = "127.0.0.1:7149", "127.0.0.1:7159"
 ORDERS, ARTICLES = 50_000, 20_000
 EXPRESS = 100  # orders over AMQP, and as many over MQTT
-CENTS = [100 + number % 900 for number in range(ORDERS)]
+NEW_ORDERS = 1000  # they follow the archive's run
+CENTS = [100 + number % 900 for number in range(ORDERS + NEW_ORDERS)]
 REGIONS = ("eu", "us", "asia")
 TIMEOUT = 120
 SCHEMA = """
@@ -63,9 +65,11 @@ def main() -> None:
         with stderr_only_on_failure(), spark_session("demo") as spark:
             spark.conf.set("spark.sql.shuffle.partitions", 2)
             archive_orders(spark, data / "lake")
-            print("\n4. An Outfeed sends articles to two peers. West is down at first, so its backlog waits in Redis")
+            print("\n4. A new streaming query reads the table from its beginning, and then follows the queue")
+            count_orders(spark, data)
+            print("\n5. An Outfeed sends articles to two peers. West is down at first, so its backlog waits in Redis")
             feed_peers(data / "feed")
-            print(f"\n5. Spark compacts a paused peer's backlog of {ARTICLES:,} articles to 100 KB")
+            print(f"\n6. Spark compacts a paused peer's backlog of {ARTICLES:,} articles to 100 KB")
             compact_backlog(spark, data)
     print("\nNext: docs/getting-started.md")
 
@@ -173,12 +177,32 @@ def archive_orders(spark: SparkSession, lake: Path) -> None:
     print(f"{QUERY}\n{regions.to_string(index=False)}\n")
     found = {"in the table": regions["orders"].sum(), "distinct": regions["distinct_ids"].sum()}
     reconcile("Orders", {"published": ORDERS, **found})
-    reconcile("Cents", {"published": sum(CENTS), "in the table": int(regions["revenue"].sum() * 100)})
+    reconcile("Cents", {"published": sum(CENTS[:ORDERS]), "in the table": int(regions["revenue"].sum() * 100)})
     reconcile("Malformed", {"published": 1, "kept with its error": len(errors), "counted": job["bodyErrors"]})
     reconcile("Messages", {"published": ORDERS + 1, "archived": job["rows"], "removed": job["messagesFreed"]})
     express = pa.table(sql.execute(EXPRESS_QUERY).read_all())["orders"][0].as_py()
     print(f"\n    {EXPRESS_QUERY}\n")
     reconcile("Express orders", {"published": 2 * EXPRESS, "in the table": express})
+
+
+def count_orders(spark: SparkSession, data: Path) -> None:
+    register(spark)
+    orders = spark.readStream.format("forebay.table").options(store=STORE, columns="order_id").load(str(data / "lake"))
+    seen = []
+
+    def note(batch: DataFrame, number: int) -> None:
+        ids = batch.dropna().toArrow()["order_id"].to_pylist()
+        print(f"Batch {number}: {len(ids):,} orders")
+        seen.extend(ids)
+
+    query = orders.writeStream.foreachBatch(note).start(checkpointLocation=str(data / "checkpoint"))
+    query.processAllAvailable()
+    asyncio.run(publish_grpc([order(number) for number in range(ORDERS, ORDERS + NEW_ORDERS)]))
+    query.processAllAvailable()
+    query.stop()
+    reconcile(
+        "Old and new orders", {"published": ORDERS + NEW_ORDERS, "counted": len(seen), "distinct": len(set(seen))}
+    )
 
 
 def feed_peers(data: Path) -> None:

@@ -87,8 +87,9 @@ bench-pipeline: venv ## Measure archive and replay against version 0.2.0 (SCALE=
 	$(BENCH) bench.pipeline_bench $(ARGS)
 
 .PHONY: bench-tables
-bench-tables: venv ## Measure typed archives and backfills against version 0.3.0 and a pika script
+bench-tables: venv ## Measure typed archives and backfills against version 0.3.0 and a pika script, and rereading against Parquet
 	$(BENCH) bench.table_bench $(ARGS)
+	$(BENCH) bench.reread_bench $(ARGS)
 
 .PHONY: bench-links
 bench-links: venv ## Measure router and conduit through emulated slow and lossy links
