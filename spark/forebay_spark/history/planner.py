@@ -109,11 +109,12 @@ class Planner:
 
     def _check_table(self) -> None:
         check_columns(self._snapshot.schema, self._schema)
-        if self._settings.stores:
-            check_followable(self._rules(), self._schema)
+        for queue in self._queues() if self._settings.stores else ():
+            if self._settings.stores.keys() & self._snapshot.record(queue).keys():
+                check_followable(self._rules(queue), self._schema)
 
-    def _rules(self) -> TableRows:
-        return TableOptions().rows(self._snapshot.table)
+    def _rules(self, queue: str) -> TableRows:
+        return TableOptions().rows(self._snapshot.table, queue)
 
     def _queues(self) -> list[str]:
         return self._settings.queues or sorted(self._known_queues)
@@ -178,7 +179,7 @@ class Planner:
         rows = sum(map(len, queued.values()))
         size = rows_per_task(rows, settings.cores, min(settings.partition_rows, DEFAULT_PARTITION_ROWS))
         for series, span in queued.items():
-            source, rules = self._source(series.queue, archived[series].store), self._rules()
+            source, rules = self._source(series.queue, archived[series].store), self._rules(series.queue)
             replays = archived[series].includes_replays
             parts = QueueRanges("", (span,)).split(size)
             tasks += (QueueTask(access, series, part, since, (), source, rules, replays) for part in parts)

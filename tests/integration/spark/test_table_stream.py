@@ -197,6 +197,30 @@ def test_files_that_interleave_or_mix_priorities_are_read_in_order(store, tmp_pa
     assert start(tmp_path, maxRowsPerTrigger=3, maxRowsPerPartition=1).batches() == expected
 
 
+def test_widened_column_stops_the_query_until_it_is_loaded_again(table, start):
+    publish(table.store, table.queue, 0)
+    table.archive("--schema", "id INT")
+    query = start(table.path, **table.store.options)
+    assert query.batch() == [0]
+    assert not table.backfill(*SCHEMA).failures
+    publish(table.store, table.queue, 1 << 40)
+    with pytest.raises(OptionError, match="load the stream again"):
+        query.batch()
+    query.restart()
+    assert query.batches() == [[1 << 40]]
+
+
+def test_queued_messages_are_parsed_with_the_schema_of_their_own_queue(table, start):
+    other = table.store.new_queue()
+    add(table, 0)
+    job = "--store", table.store.server.address, "--queue", other, "--output", table.path
+    assert not run_archive(*job, "--schema", "id BIGINT FROM $.number").failures
+    publish(table.store, table.queue, 1)
+    table.store.publish(other, [b'{"number": 2}'])
+    assert start(table.path, **table.store.options).batches() == [[0, 1, 2]]
+    assert start(table.path, queues=other, **table.store.options).batches() == [[2]]
+
+
 def test_starting_time_is_kept_by_the_checkpoint(table, start):
     add(table, 0)
     add(table, 1)
