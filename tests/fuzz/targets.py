@@ -51,6 +51,7 @@ from forebay.store.amqp_codec import fields as amqp_fields
 from forebay.store.amqp_codec.errors import AmqpError
 from forebay.store.amqp_codec.frames import Method, decode_method, method_frame
 from forebay.store.amqp_codec.properties import Properties, for_delivery
+from forebay.store.grpc.migrated_messages import prepare_migrated
 from forebay.store.listeners.origins import trust_of
 from forebay.store.management.server import parse_body, parse_credentials
 from forebay.store.mqtt.errors import MqttError
@@ -335,6 +336,11 @@ def management_logins(data):
 def rabbitmq_definitions(data):
     with suppress(InputError):
         convert_definitions(text(data), "main")
+
+
+@target(b"\x0a\x01k\x12\x01b\x5a\x01e\x92\x01\x13\x20\x00\x00\x00\x00\x0d\x07x-deathA\x00\x00\x00\x00")
+def migrated_message(data):
+    prepare_migrated([data], "orders")
 
 
 @target(b"user a\ntopic deny a/#\npattern %u/+", b"a:$7$101$" + b"A" * 16 + b"$" + b"A" * 86 + b"==")

@@ -370,7 +370,40 @@ class Store(TopologyCalls, Closing):
         """
         contents = [each if isinstance(each, bytes) else each.SerializeToString() for each in messages]
         request = pb.PublishRequest(origin=origin).SerializeToString() + proto_wire.repeated(MESSAGES, contents)
+        return await self._publish_request(request, len(messages), on_blocked)
 
+    async def migrate_batch(
+        self,
+        queue: str,
+        messages: Sequence[pb.Message | bytes],
+        origin: pb.Origin | None = None,
+        on_blocked: Callable[[str], None] | None = None,
+    ) -> list[pb.Confirm]:
+        """Like `publish_batch`, for an administrator who moves AMQP messages from another broker into one queue.
+
+        Args:
+            queue: The only queue that gets the messages.
+            messages: Each keeps its `exchange`, `address`, `body` and `amqp_properties`, and is stored durably.
+            origin: As for `publish_batch`.
+            on_blocked: As for `publish_batch`.
+
+        Returns:
+            The outcomes, as ranges of indexes into `messages`.
+
+        Raises:
+            ServiceError: The call failed. The messages may or may not be stored.
+            ProtocolError: The store left messages without an outcome, as one before 0.5.0 does with all.
+        """
+        contents = [each if isinstance(each, bytes) else each.SerializeToString() for each in messages]
+        migration = pb.Migration(queue=as_name("queue", queue)).SerializeToString()
+        migration += proto_wire.repeated(pb.Migration.MESSAGES_FIELD_NUMBER, contents)
+        request = pb.PublishRequest(origin=origin).SerializeToString()
+        request += proto_wire.repeated(pb.PublishRequest.MIGRATION_FIELD_NUMBER, [migration])
+        return await self._publish_request(request, len(messages), on_blocked)
+
+    async def _publish_request(
+        self, request: bytes, count: int, on_blocked: Callable[[str], None] | None
+    ) -> list[pb.Confirm]:
         async def publish(stub: Any) -> list[pb.Confirm]:
             confirms: list[pb.Confirm] = []
             call = stub.PublishOnce(request)
@@ -385,7 +418,7 @@ class Store(TopologyCalls, Closing):
 
         try:
             confirms = await self._call(publish)
-            if missing := len(messages) - sum(confirm.count for confirm in confirms):
+            if missing := count - sum(confirm.count for confirm in confirms):
                 raise ProtocolError(f"the store ended the stream and left {missing} messages without an outcome")
         except ForebayError as error:
             error.may_arrive = True

@@ -106,7 +106,8 @@ def for_delivery(message: pb.Message, delivery_count: int, max_bytes: int) -> by
     if SENDER_PREFIX in found.get("headers", b""):
         found.change_headers({}, _SENDER_HEADERS)
     if message.deaths:
-        found.pop("expiration", None)
+        if not message.HasField("ttl_ms"):  # A migrated message can have both a history and a TTL.
+            found.pop("expiration", None)
         added |= _death_headers(message, found.headers().get("CC"))
     if added:
         readdressed = any(death.address != message.address for death in message.deaths)

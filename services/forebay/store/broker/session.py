@@ -82,6 +82,14 @@ class Session:
         if user_id not in (None, self.principal.name) and not self.principal.may_impersonate:
             raise PermissionDeniedError(f"user_id is '{user_id}', but the login is '{self.principal.name}': omit it")
 
+    def check_migration(self, queue: str) -> None:
+        """Raise `ServiceError` unless the client may fill a queue with messages of any sender, route and history."""
+        if not self.principal.may_administer(split(queue)[0]):
+            problem = f"user '{self.principal.name}' may not move messages into {describe('queue', queue)}"
+            remedy = "give the StoreUser the tag administrator, and permissions in that vhost"
+            raise PermissionDeniedError(f"{problem}: {remedy}", reason="ACCESS_DENIED")
+        self.queue(queue, WRITE)
+
     @property
     def can_delay(self) -> bool:
         """Whether a delayed message may be published without `prepare_delay`."""

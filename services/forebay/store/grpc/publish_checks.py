@@ -6,7 +6,8 @@ from google.protobuf.message import DecodeError
 
 from forebay.api.queue_settings import MAX_DELAY_MS
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import InvalidArgumentError, NotFoundError, PermissionDeniedError
+from forebay.pb.store.v1.octets_pb2 import MigrationOctets
+from forebay.runtime.errors import InvalidArgumentError, NotFoundError, PermissionDeniedError, invalid_field
 from forebay.store.amqp_codec.copy_keys import copies_of
 from forebay.store.amqp_codec.edited_fields import apply_edits
 from forebay.store.amqp_codec.errors import AmqpError
@@ -14,6 +15,7 @@ from forebay.store.amqp_codec.frames import CONTENT, FRAME_MAX
 from forebay.store.amqp_codec.properties import Properties
 from forebay.store.broker.arguments import invalid
 from forebay.store.broker.session import Session
+from forebay.store.grpc.migrated_messages import prepare_migrated
 from forebay.store.queueing.publishing.messages import Messages, PublishBatch, malformed_messages
 from forebay.store.queueing.publishing.pending_confirm import Fault
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
@@ -55,9 +57,21 @@ class CheckedBatches:
             must_prepare = True
         if must_prepare:
             await self._prepare(batch.messages)
+        if batch.migration is not None:
+            batch = batch._replace(messages=self._migrated(batch.migration, batch.messages), migration=None)
         if origin := batch.messages.origin:
             origin.publisher = self._session.publisher_name(origin.publisher)
         return batch._replace(publisher=self._session.publisher_name(batch.publisher)) if batch.publisher else batch
+
+    def _migrated(self, migration: MigrationOctets, others: Messages) -> Messages:
+        if others.contents:
+            raise invalid_field("migration", "is set together with messages: send them in separate requests")
+        self._session.check_migration(migration.queue)
+        messages = prepare_migrated(migration.messages, migration.queue)
+        messages.origin = others.origin
+        for fault in messages.faults.values():
+            self._refused(fault)
+        return messages
 
     def _without_faults(self, messages: Messages) -> Messages:
         """Check the messages one by one. An empty message stands in for each faulty one, to keep the numbering."""

@@ -1,13 +1,13 @@
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from collections.abc import Iterable as _Iterable
-from typing import ClassVar as _ClassVar, Optional as _Optional
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class PublishOctets(_message.Message):
-    __slots__ = ("publisher", "first", "messages", "origin", "owner", "acquire", "isolate_faults")
+    __slots__ = ("publisher", "first", "messages", "origin", "owner", "acquire", "isolate_faults", "migration")
     PUBLISHER_FIELD_NUMBER: _ClassVar[int]
     FIRST_FIELD_NUMBER: _ClassVar[int]
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
@@ -15,6 +15,7 @@ class PublishOctets(_message.Message):
     OWNER_FIELD_NUMBER: _ClassVar[int]
     ACQUIRE_FIELD_NUMBER: _ClassVar[int]
     ISOLATE_FAULTS_FIELD_NUMBER: _ClassVar[int]
+    MIGRATION_FIELD_NUMBER: _ClassVar[int]
     publisher: str
     first: int
     messages: _containers.RepeatedScalarFieldContainer[bytes]
@@ -22,7 +23,16 @@ class PublishOctets(_message.Message):
     owner: str
     acquire: bool
     isolate_faults: bool
-    def __init__(self, publisher: _Optional[str] = ..., first: _Optional[int] = ..., messages: _Optional[_Iterable[bytes]] = ..., origin: _Optional[bytes] = ..., owner: _Optional[str] = ..., acquire: _Optional[bool] = ..., isolate_faults: _Optional[bool] = ...) -> None: ...
+    migration: MigrationOctets
+    def __init__(self, publisher: _Optional[str] = ..., first: _Optional[int] = ..., messages: _Optional[_Iterable[bytes]] = ..., origin: _Optional[bytes] = ..., owner: _Optional[str] = ..., acquire: _Optional[bool] = ..., isolate_faults: _Optional[bool] = ..., migration: _Optional[_Union[MigrationOctets, _Mapping]] = ...) -> None: ...
+
+class MigrationOctets(_message.Message):
+    __slots__ = ("queue", "messages")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    MESSAGES_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    messages: _containers.RepeatedScalarFieldContainer[bytes]
+    def __init__(self, queue: _Optional[str] = ..., messages: _Optional[_Iterable[bytes]] = ...) -> None: ...
 
 class AmqpOctets(_message.Message):
     __slots__ = ("address", "body", "death", "exchange", "amqp_properties")

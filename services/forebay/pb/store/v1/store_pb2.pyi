@@ -174,7 +174,7 @@ class Death(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., reason: _Optional[_Union[DeathReason, str]] = ..., count: _Optional[int] = ..., first_ms: _Optional[int] = ..., last_ms: _Optional[int] = ..., address: _Optional[str] = ..., original_ttl_ms: _Optional[int] = ..., exchange: _Optional[str] = ..., refused_by: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class PublishRequest(_message.Message):
-    __slots__ = ("publisher", "first", "messages", "origin", "owner", "acquire", "isolate_faults")
+    __slots__ = ("publisher", "first", "messages", "origin", "owner", "acquire", "isolate_faults", "migration")
     PUBLISHER_FIELD_NUMBER: _ClassVar[int]
     FIRST_FIELD_NUMBER: _ClassVar[int]
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
@@ -182,6 +182,7 @@ class PublishRequest(_message.Message):
     OWNER_FIELD_NUMBER: _ClassVar[int]
     ACQUIRE_FIELD_NUMBER: _ClassVar[int]
     ISOLATE_FAULTS_FIELD_NUMBER: _ClassVar[int]
+    MIGRATION_FIELD_NUMBER: _ClassVar[int]
     publisher: str
     first: int
     messages: _containers.RepeatedCompositeFieldContainer[Message]
@@ -189,7 +190,16 @@ class PublishRequest(_message.Message):
     owner: str
     acquire: bool
     isolate_faults: bool
-    def __init__(self, publisher: _Optional[str] = ..., first: _Optional[int] = ..., messages: _Optional[_Iterable[_Union[Message, _Mapping]]] = ..., origin: _Optional[_Union[Origin, _Mapping]] = ..., owner: _Optional[str] = ..., acquire: _Optional[bool] = ..., isolate_faults: _Optional[bool] = ...) -> None: ...
+    migration: Migration
+    def __init__(self, publisher: _Optional[str] = ..., first: _Optional[int] = ..., messages: _Optional[_Iterable[_Union[Message, _Mapping]]] = ..., origin: _Optional[_Union[Origin, _Mapping]] = ..., owner: _Optional[str] = ..., acquire: _Optional[bool] = ..., isolate_faults: _Optional[bool] = ..., migration: _Optional[_Union[Migration, _Mapping]] = ...) -> None: ...
+
+class Migration(_message.Message):
+    __slots__ = ("queue", "messages")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    MESSAGES_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    messages: _containers.RepeatedCompositeFieldContainer[Message]
+    def __init__(self, queue: _Optional[str] = ..., messages: _Optional[_Iterable[_Union[Message, _Mapping]]] = ...) -> None: ...
 
 class SendRequest(_message.Message):
     __slots__ = ("publisher", "first", "messages")

@@ -6,7 +6,7 @@ from itertools import repeat
 from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.pb.store.v1.octets_pb2 import PublishOctets
+from forebay.pb.store.v1.octets_pb2 import MigrationOctets, PublishOctets
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError
 
 if TYPE_CHECKING:
@@ -91,6 +91,7 @@ class PublishBatch(NamedTuple):
     owner: str = ""
     acquire: bool = False
     isolate_faults: bool = False
+    migration: MigrationOctets | None = None
 
 
 def read_batch(request: bytes) -> PublishBatch:
@@ -98,7 +99,10 @@ def read_batch(request: bytes) -> PublishBatch:
     raw = PublishOctets.FromString(request)
     origin = pb.Origin.FromString(raw.origin) if raw.HasField("origin") else None
     messages = Messages(list(raw.messages), lambda: pb.PublishRequest.FromString(request).messages, origin)
-    return PublishBatch(raw.publisher, raw.first, messages, len(request), raw.owner, raw.acquire, raw.isolate_faults)
+    migration = raw.migration if raw.HasField("migration") else None
+    return PublishBatch(
+        raw.publisher, raw.first, messages, len(request), raw.owner, raw.acquire, raw.isolate_faults, migration
+    )
 
 
 def malformed_messages() -> InvalidArgumentError:

@@ -1,0 +1,96 @@
+"""Prepares the messages that an administrator moves from another broker into one queue."""
+
+from collections.abc import Iterable
+from functools import lru_cache
+
+from google.protobuf.message import DecodeError
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.pb.store.v1.octets_pb2 import AmqpOctets
+from forebay.runtime.errors import InvalidArgumentError
+from forebay.runtime.grpc.proto_wire import VARINT, field_header, tag
+from forebay.store.amqp_codec.copy_keys import MAX_COPIES, record_copies
+from forebay.store.amqp_codec.death_history import DEATH_HEADER, HISTORY_HEADERS, read_deaths
+from forebay.store.amqp_codec.errors import AmqpError
+from forebay.store.amqp_codec.frames import CONTENT, FRAME_MAX
+from forebay.store.amqp_codec.properties import Properties
+from forebay.store.amqp_codec.stored_fields import translate
+from forebay.store.broker.arguments import invalid, short_text
+from forebay.store.queueing.publishing.messages import Messages, malformed_messages
+from forebay.store.queueing.publishing.pending_confirm import Fault
+from forebay.util.qualified_names import qualify, split
+
+_NO_PROPERTIES = Properties().encode()
+_BODY = pb.Message.BODY_FIELD_NUMBER
+_DURABLE = tag(pb.Message.TRANSIENT_FIELD_NUMBER, VARINT) + b"\0"
+"""Overrides `transient`. The other broker deletes its copy after the confirm, so a restart must not lose this one."""
+_DEATH_HEADER = DEATH_HEADER.encode()
+
+
+def prepare_migrated(messages: Iterable[bytes], queue: str) -> Messages:
+    """Return a batch that only the queue gets. An invalid message fails no other."""
+    virtual_host = split(queue)[0]
+    contents = []
+    attributes = []
+    faults = {}
+    for position, content in enumerate(messages):
+        try:
+            prepared, fields = _prepare(content, virtual_host)
+        except InvalidArgumentError as error:
+            prepared, fields = b"", pb.Message()
+            faults[position] = Fault(error.message)
+            faults[position].code = error.code.value[0]
+        contents.append(prepared)
+        attributes.append(fields)
+    batch = Messages.routed(contents, attributes, [(queue,)] * len(contents))
+    batch.faults = faults
+    return batch
+
+
+def _prepare(content: bytes, virtual_host: str) -> tuple[bytes, pb.Message]:
+    """Return the bytes to store, and a message with the fields that a queue looks at."""
+    try:
+        message = AmqpOctets.FromString(content)
+    except DecodeError:
+        raise malformed_messages() from None
+    route = _route(virtual_host, message.exchange, message.address)
+    properties = message.amqp_properties or _NO_PROPERTIES
+    if len(properties) > FRAME_MAX - CONTENT.size:
+        raise invalid("messages.amqp_properties", properties[:20], f"at most {FRAME_MAX - CONTENT.size} bytes")
+    try:
+        fields, attributes, _, has_routing_headers = translate(properties)
+        if has_routing_headers or _DEATH_HEADER in properties:
+            head = _with_history(route, Properties.decode(properties), virtual_host)
+        else:
+            head = route + fields
+    except AmqpError as error:
+        raise invalid("messages.amqp_properties", properties[:20], f"valid properties ({error})") from None
+    body = message.body
+    ttl_ms = attributes.ttl_ms if attributes.HasField("ttl_ms") else None
+    return b"".join((head, _DURABLE, field_header(_BODY, len(body)), body)), _attributes(attributes.priority, ttl_ms)
+
+
+@lru_cache(maxsize=256)
+def _route(virtual_host: str, exchange: str, address: str) -> bytes:
+    """The exchange is only a name, so it may be internal or deleted."""
+    name = short_text("messages.exchange", split(exchange)[1])
+    if exchange != qualify(virtual_host, name):
+        raise invalid("messages.exchange", exchange, f"an exchange of the queue's virtual host {virtual_host!r}")
+    return pb.Message(exchange=exchange, address=short_text("messages.address", address)).SerializeToString()
+
+
+@lru_cache(maxsize=256)
+def _attributes(priority: int, ttl_ms: int | None) -> pb.Message:
+    return pb.Message(priority=priority, ttl_ms=ttl_ms)
+
+
+def _with_history(route: bytes, properties: Properties, virtual_host: str) -> bytes:
+    """Store `x-death` and `CC` as the Store itself does, so that later dead letters continue from them."""
+    headers = properties.headers()
+    if deaths := read_deaths(headers, virtual_host):
+        properties.change_headers({}, HISTORY_HEADERS)
+    message = pb.Message.FromString(route + translate(properties.encode())[0])
+    message.deaths.extend(deaths)
+    copies = headers.get("CC")
+    record_copies(message, [key for key in copies[:MAX_COPIES] if isinstance(key, str)] if type(copies) is list else ())
+    return message.SerializeToString()

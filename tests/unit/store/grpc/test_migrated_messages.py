@@ -1,0 +1,86 @@
+"""Messages that an administrator moves from another broker."""
+
+from unittest.mock import Mock
+
+import pytest
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import InvalidArgumentError, PermissionDeniedError
+from forebay.store.access.principal import UNRESTRICTED
+from forebay.store.amqp_codec import fields
+from forebay.store.amqp_codec.copy_keys import copies_of
+from forebay.store.amqp_codec.properties import Properties, for_delivery
+from forebay.store.broker.session import Session
+from forebay.store.grpc.publish_checks import CheckedBatches
+from forebay.store.queueing.publishing.messages import read_batch
+
+QUEUE = "shop::work"
+DEATH = {"count": 2, "reason": "rejected", "queue": "work", "time": fields.Timestamp(9), "exchange": "jobs"}
+DEATH["routing-keys"] = ["mail"]
+
+
+def message(headers=None, exchange="shop::gone", **texts):
+    properties = Properties({name: fields.short_string(text) for name, text in texts.items()})
+    if headers:
+        properties["headers"] = fields.table(headers)
+    return pb.Message(exchange=exchange, address="mail", body=b"job", amqp_properties=properties.encode())
+
+
+async def checked(*messages, principal=UNRESTRICTED):
+    async def batches():
+        migration = pb.Migration(queue=QUEUE, messages=messages)
+        yield read_batch(pb.PublishRequest(migration=migration).SerializeToString())
+
+    fake_broker = Mock(**{"queues.by_name": {}})
+    [batch] = [each async for each in CheckedBatches(batches(), Session(fake_broker, principal))]
+    return batch.messages
+
+
+async def stored(original):
+    return pb.Message.FromString((await checked(original)).contents[0])
+
+
+async def test_a_transient_message_of_another_user_is_stored_durably_and_only_in_its_queue():
+    original = message({"CC": ["copy"], "x-forebay-delay": 5}, user_id="clerk")
+    batch = await checked(original)
+    found = pb.Message.FromString(batch.contents[0])
+    assert (batch.targets, batch.read[0].transient, found.transient, found.delay_ms) == ([(QUEUE,)], False, False, 0)
+    assert (found.exchange, found.amqp_properties) == (original.exchange, original.amqp_properties)
+    assert copies_of(found) == ["copy"]
+
+
+@pytest.mark.parametrize(("may_administer", "may_write"), [(False, True), (True, False)])
+async def test_it_takes_an_administrator_with_write_access(may_administer, may_write):
+    fake_user = Mock(**{"may_administer.return_value": may_administer, "may.return_value": may_write})
+    with pytest.raises(PermissionDeniedError):
+        await checked(message(), principal=fake_user)
+
+
+async def test_a_history_is_delivered_as_it_was_beside_a_new_ttl():
+    expired = DEATH | {"reason": "expired", "queue": "later", "original-expiration": "5"}
+    headers = {"x-death": [DEATH, expired], "x-first-death-queue": "work", "x-first-death-reason": "rejected"}
+    found = await stored(message(headers, expiration="70"))
+    assert [(each.queue, each.count) for each in found.deaths] == [(QUEUE, 2), ("shop::later", 2)]
+    delivered = Properties.decode(for_delivery(found, 0, 10_000))
+    assert (headers.items() <= delivered.headers().items(), delivered.text("expiration")) == (True, "70")
+
+
+@pytest.mark.parametrize("value", [1, "text", [1], [{}], [DEATH | {"count": -1}], [DEATH | {"reason": "other"}]])
+async def test_an_applications_own_x_death_stays_a_header(value):
+    original = message({"x-death": value})
+    found = await stored(original)
+    assert (list(found.deaths), found.amqp_properties) == ([], original.amqp_properties)
+
+
+async def test_an_invalid_message_fails_no_other():
+    truncated = pb.Message(exchange="shop::", amqp_properties=b"\x80\0")
+    batch = await checked(message(exchange="other::jobs"), message(), truncated, message(expiration="soon"))
+    assert batch.faults.keys() == {0, 2, 3}
+
+
+async def test_ordinary_messages_beside_a_migration_are_refused():
+    async def batches():
+        yield read_batch(pb.PublishRequest(migration={"queue": QUEUE}, messages=[{}]).SerializeToString())
+
+    with pytest.raises(InvalidArgumentError, match="migration"):
+        await anext(CheckedBatches(batches(), Session(Mock(), UNRESTRICTED)))
