@@ -28,7 +28,9 @@ def run(tmp_path_factory, capsys):
         import_files([directory / "mosquitto.conf"], directory / "out", "", Output.JSON)
         printed = capsys.readouterr().out
         assert "hunter2" not in printed
-        manifests = [each for file in (directory / "out").iterdir() for each in yaml.safe_load_all(file.read_text())]
+        manifests = [
+            each for file in (directory / "out").glob("*.yaml") for each in yaml.safe_load_all(file.read_text())
+        ]
         found = {each["metadata"]["name"]: each.get("spec") or each["stringData"] for each in manifests}
         return found, {each["subject"]: each["reason"] for each in reversed(json.loads(printed)["notes"])}
 

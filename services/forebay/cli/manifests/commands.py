@@ -9,6 +9,15 @@ from forebay.cli.manifests.examples import next_steps, select, write_examples
 from forebay.cli.options import DataOption, FilesOption, Output, OutputOption, TlsOption
 from forebay.cli.terminal import echo
 
+ProtectOption = Annotated[
+    bool,
+    typer.Option(
+        "--protect",
+        help="Write RabbitMQ's durable queues and exchanges as StoreQueues and StoreExchanges, which "
+        "applications cannot delete or unbind.",
+    ),
+]
+
 
 def init(
     words: Annotated[
@@ -87,18 +96,12 @@ def import_(
         ),
     ] = "",
     output: OutputOption = Output.TABLE,
-    protect: Annotated[
-        bool,
-        typer.Option(
-            "--protect",
-            help="Write RabbitMQ's durable queues and exchanges as StoreQueues and StoreExchanges, which "
-            "applications cannot delete or unbind.",
-        ),
-    ] = False,
+    protect: ProtectOption = False,
 ) -> None:
     """Convert RabbitMQ, Mosquitto or INN configuration or tracker lists to manifests, and list what was skipped.
 
-    Existing files are never overwritten. Passwords are written to a separate file that only you can read.
+    A broker is added to the Store in the directory, or updated there, and your edits are kept. The other imports
+    overwrite no file. Passwords are written to a separate file that only you can read.
     """
     from forebay.cli.manifests.importers import import_files
 

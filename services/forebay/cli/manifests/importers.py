@@ -20,6 +20,8 @@ from forebay.api.serialization import dump_manifests
 from forebay.api.text_file import MAX_TEXT_BYTES, decode_text
 from forebay.api.v1alpha1 import API_VERSION
 from forebay.cli.errors import InputError
+from forebay.cli.manifests.directory import PRIVATE
+from forebay.cli.manifests.merging import Change, Merge
 from forebay.cli.manifests.mosquitto.convert import MosquittoImport
 from forebay.cli.manifests.mosquitto.files import is_mosquitto_file
 from forebay.cli.manifests.rabbitmq.convert import convert_definitions
@@ -33,7 +35,6 @@ from forebay.outfeed.migration.migration import kind_of, migrate
 
 Source = tuple[Path, str]
 """A file's path and content."""
-PRIVATE = 0o600
 MAX_FILE_BYTES = 16 << 20
 """Maximum size of an input file, in bytes."""
 WRONG_KINDS = {
@@ -58,6 +59,44 @@ class ImportResult:
     """Kind and name of each resource."""
     notes: list[tuple[str, str, str]]
     """Location, setting and reason of each setting that was not converted exactly."""
+    broker: str = ""
+    """The kind of broker, if the result is a Store. It can then be merged into a directory."""
+
+
+@dataclass(frozen=True)
+class ImportReport:
+    """What an import has done, or would do."""
+
+    imported: ImportResult
+    directory: Path | None
+    files: Sequence[object]
+    changes: Sequence[Change] | None = None
+    """None unless the directory had manifests already."""
+    dry_run: bool = False
+
+    def as_json(self) -> dict[str, Any]:
+        """Return the JSON output."""
+        return {
+            "files": list(map(str, self.files)),
+            "resources": [{"kind": kind, "name": name} for kind, name in self.imported.resources],
+            "notes": [dict(zip(("place", "subject", "reason"), note, strict=True)) for note in self.imported.notes],
+            "changes": [each._asdict() for each in self.changes or ()],
+        }
+
+    def print(self) -> None:
+        """Print the resources or what has changed, and the notes."""
+        resources = self.imported.resources
+        if self.changes is None:
+            place = "would be written" if self.dry_run else f"in {self.directory}"
+            print_table(f"{len(resources)} resources {place}", ("kind", "name"), resources)
+        elif self.changes:
+            title = f"{'Planned changes' if self.dry_run else 'Changes'} in {self.directory}:"
+            print_table(title, ("action", "subject", "detail"), self.changes)
+        else:
+            echo(f"Nothing has changed since the last import into {self.directory}.")
+        if notes := self.imported.notes:
+            echo()
+            print_table("Settings that were dropped or changed:", ("location", "setting", "reason"), notes)
 
 
 @dataclass(frozen=True)
@@ -77,25 +116,23 @@ class Importer:
 def import_files(paths: Sequence[Path], to: Path, name: str, output: Output, *, protect: bool = False) -> None:
     """Convert files to manifests in the directory `to`, and print the settings that were not converted.
 
-    Raises `InputError` if a file's format is unknown, the result would be invalid, or an output file already exists.
+    Raises `InputError` if a file's format is unknown, the result would be invalid, or a file is in the way.
     """
     sources = [(path, read_text(path)) for path in paths]
     importer = _one_importer(sources)
     if protect and importer.convert is not _convert_rabbitmq:
         raise InputError("--protect applies only to RabbitMQ's definitions", "Omit it.")
     convert = partial(_convert_rabbitmq, protect=True) if protect else importer.convert
-    imported = convert(sources, name or importer.name)
-    _validate(imported)
-    written = _write(imported, to)
+    report = _save(convert(sources, name or importer.name), to)
     if output is Output.JSON:
-        resources = [{"kind": kind, "name": each} for kind, each in imported.resources]
-        notes = [dict(zip(("place", "subject", "reason"), note, strict=True)) for note in imported.notes]
-        print_json({"files": written, "resources": resources, "notes": notes})
-        return
-    print_table(f"{len(imported.resources)} resources in {to}", ("kind", "name"), imported.resources)
-    if imported.notes:
-        echo()
-        print_table("Settings that were dropped or changed:", ("location", "setting", "reason"), imported.notes)
+        print_json(report.as_json())
+    else:
+        report.print()
+
+
+def import_definitions(export: str, to: Path | None, name: str, *, protect: bool, dry_run: bool) -> ImportReport:
+    """Like `import_files`, for RabbitMQ's export. Only a dry run may omit the directory."""
+    return _save(_convert_rabbitmq([(Path(), export)], name, protect=protect), to, dry_run=dry_run)
 
 
 def read_text(path: Path) -> str:
@@ -129,9 +166,20 @@ def _detect_importer(source: Source) -> Importer:
     return importer
 
 
-def _validate(imported: ImportResult) -> None:
+def _save(imported: ImportResult, to: Path | None, *, dry_run: bool = False) -> ImportReport:
+    files = {name: [value for value in yaml.load_all(text, Loader) if value] for name, text in imported.files.items()}
+    _validate([value for values in files.values() for value in values])
+    if to and not imported.broker:
+        return ImportReport(imported, to, _write(imported, to))
+    merge = Merge(to, imported.broker, files)
+    if to and not dry_run:
+        merge.write()
+    changes = None if merge.directory.was_empty else merge.changes
+    return ImportReport(imported, to, merge.directory.changed_files, changes, dry_run)
+
+
+def _validate(values: Sequence[Any]) -> None:
     """Raise `InputError` unless the output, as it will be read back, is a valid set of manifests."""
-    values = [value for text in imported.files.values() for value in yaml.load_all(text, Loader) if value]
     for parsed in read_objects([value for value in values if not is_secret(value)]):
         for problem in (*parsed.violations, *parsed.warnings):
             raise InputError(
@@ -219,7 +267,7 @@ def _convert_rabbitmq(sources: Sequence[Source], name: str, *, protect: bool = F
             stem, [each for subject, each in found.manifests.items() if subject.kind.endswith(kind)]
         )
     resources = [(each["kind"], each["metadata"]["name"]) for each in found.manifests.values()]
-    return ImportResult(files, secret, resources, found.notes)
+    return ImportResult(files, secret, resources, found.notes, "rabbitmq")
 
 
 def _convert_mosquitto(sources: Sequence[Source], name: str) -> ImportResult:
@@ -227,7 +275,7 @@ def _convert_mosquitto(sources: Sequence[Source], name: str) -> ImportResult:
     secrets = _manifest_files("secrets", found.secrets)
     files = secrets | _manifest_files("store", [found.store]) | _manifest_files("users", found.users)
     resources = [(each["kind"], each["metadata"]["name"]) for each in (found.store, *found.users)]
-    return ImportResult(files, frozenset(secrets), resources, list(dict.fromkeys(found.notes)))
+    return ImportResult(files, frozenset(secrets), resources, list(dict.fromkeys(found.notes)), "mosquitto")
 
 
 def _manifest_files(stem: str, manifests: Sequence[dict[str, Any]]) -> dict[str, str]:

@@ -49,7 +49,7 @@ def test_real_export_keeps_exact_values_and_names_what_is_skipped(tmp_path, caps
 def test_large_output_is_divided_into_readable_files(tmp_path, monkeypatch):
     monkeypatch.setattr(importers, "MAX_TEXT_BYTES", 700)
     importers.import_files([EXPORTS / "definitions-4.2.json"], tmp_path, "", Output.JSON, protect=True)
-    assert max(file.stat().st_size for file in tmp_path.iterdir()) <= 700
+    assert max(file.stat().st_size for file in tmp_path.glob("*.yaml")) <= 700
     expected = convert_definitions((EXPORTS / "definitions-4.2.json").read_text(), "main", protect=True)
     assert len(read_files([tmp_path]).resources) == len(expected.manifests)
 
