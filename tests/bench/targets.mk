@@ -69,6 +69,11 @@ bench-router: venv ## Measure router against nats-server (SCALE=10 for the full 
 bench-shovel: venv ## Measure a Shovel against the slower of its two ends (SCALE=10 for the full sizes)
 	$(BENCH) bench.shovel_bench $(ARGS)
 
+.PHONY: bench-migrate
+bench-migrate: venv ## Measure forebay migrate against RabbitMQ's shovel, with a million messages
+	@tests/bench/install.sh store
+	$(BENCH) bench.migrate_bench $(ARGS)
+
 .PHONY: bench-operator
 bench-operator: venv ## Measure the operator: many Peerfeeds at once (root; SCALE=10 for 500)
 	@tests/bench/install.sh operator

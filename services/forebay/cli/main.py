@@ -15,6 +15,7 @@ from forebay.cli.grpc_tuning import tune_grpc
 from forebay.cli.help_panels import in_panels
 from forebay.cli.hosting.commands import serve, up
 from forebay.cli.manifests.commands import apply, import_, init, validate
+from forebay.cli.migrate import commands as migrate
 from forebay.cli.service_groups import SERVICE_GROUPS
 from forebay.cli.spark import commands as spark
 from forebay.cli.spill import commands as spill
@@ -27,11 +28,11 @@ from forebay.util.command_line import CONTEXT_SETTINGS, VersionOption, hide_pyth
 HELP = """A message broker for Kubernetes that takes gRPC, AMQP and MQTT messages to workers and Delta Lake tables.
 
 To get started, run `forebay up`: it starts the broker, which is called a Store, on this machine and prints its URLs.
-To move from RabbitMQ or Mosquitto, see `forebay import`.
+To move from RabbitMQ or Mosquitto, see `forebay migrate` and `forebay import`.
 """
 PANELS = {
     "Run": ("up", "serve"),
-    "Configure": ("init", "import", "validate", "apply"),
+    "Configure": ("init", "import", "migrate", "validate", "apply"),
     "Work with messages": ("store", "spark", "shovel"),
     "Observe": ("status", "top", "version"),
     "Manage data": ("backup", "restore", "detached", "losses", "spill"),
@@ -95,6 +96,7 @@ app.command(epilog="Example: `forebay status --output json`")(status)
 app.command(epilog="Example: `forebay apply -f demo`")(apply)
 app.command(epilog="Example: `forebay validate -f demo`")(validate)
 app.command("import", epilog="Example: `forebay import definitions.json --to manifests`")(import_)
+app.add_typer(migrate.group, name="migrate")
 app.command(epilog="Example: `forebay channel --journal /var/spool/news/outgoing/forebay.journal`")(channel)
 app.command(epilog="Example: `forebay version --output json`")(version)
 app.command(epilog="Example: `forebay top --once`")(top)

@@ -8,6 +8,7 @@ from forebay.cli.help_panels import in_panels
 from forebay.cli.kubectl import commands
 from forebay.cli.kubectl.mounting import client_commands, mount_command, mount_group
 from forebay.cli.main import Application
+from forebay.cli.migrate import commands as migrate
 from forebay.cli.service_groups import SERVICE_GROUPS, ServiceGroup
 
 HELP = """Inspect and administer Forebay on a Kubernetes cluster.
@@ -19,7 +20,7 @@ They are those of `forebay`, with the name of the service first: `kubectl foreba
 NAME = "kubectl forebay"
 PANELS = {
     "Observe": ("status", "console"),
-    "Work with messages": ("store", "shovel"),
+    "Work with messages": ("store", "shovel", "migrate"),
     "Manage access": ("clients", "access"),
     "Manage data": ("backup", "upload-backup", "restore", "detached", "losses", "purges"),
     "Use the other services": ("outfeed", "announcer", "router", "conduit"),
@@ -62,6 +63,7 @@ app.command(epilog="Example: `kubectl forebay clients hub --save inn ./inn-certi
 app.command(epilog="Example: `kubectl forebay access hub --check inn Offer`")(commands.access)
 app.command(epilog="Example: `kubectl forebay purges --all-namespaces`")(commands.purges)
 groups = {name: mount_group(app, name, group.commands, group) for name, group in SERVICE_GROUPS.items()}
+mount_group(app, "migrate", migrate.group, ServiceGroup(migrate.group, ("Store",), "main"))
 # This replaces the mounted command, because the pod to promote must never be a default.
 groups["store"].command(epilog="Example: `kubectl forebay store promote main main-store-1`")(commands.promote)
 app.command(epilog="Example: `kubectl forebay promote main main-store-1`", rich_help_panel="Aliases of store commands")(

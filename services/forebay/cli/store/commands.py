@@ -20,7 +20,7 @@ from forebay.cli.options import (
     StoreAddressOption,
     TlsOption,
 )
-from forebay.cli.store.login import PASSWORD, logged_in
+from forebay.cli.store.login import UsernameOption, logged_in
 from forebay.cli.store.settle_action import SettleAction
 
 PANELS = {
@@ -51,15 +51,7 @@ AcceptDataLossOption = Annotated[
 @group.callback()
 def _login(
     context: typer.Context,
-    username: Annotated[
-        str,
-        typer.Option(
-            "--username",
-            metavar="NAME",
-            envvar="FOREBAY_STORE_USERNAME",
-            help=f"Log in as this StoreUser, with the password in {PASSWORD}.",
-        ),
-    ] = "",
+    username: UsernameOption = "",
     virtual_host: Annotated[
         str,
         typer.Option(

@@ -5,7 +5,9 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Annotated, Any
+
+import typer
 
 from forebay.cli.errors import InputError
 from forebay.util.qualified_names import DEFAULT_HOST
@@ -14,6 +16,15 @@ if TYPE_CHECKING:
     from forebay.client.store.client import Store
 
 PASSWORD = "FOREBAY_PASSWORD"  # noqa: S105 the name of a variable
+UsernameOption = Annotated[
+    str,
+    typer.Option(
+        "--username",
+        metavar="NAME",
+        envvar="FOREBAY_STORE_USERNAME",
+        help=f"Log in as this StoreUser, with the password in {PASSWORD}.",
+    ),
+]
 
 _options: ContextVar[Mapping[str, str] | None] = ContextVar("options", default=None)
 

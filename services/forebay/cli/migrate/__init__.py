@@ -1,0 +1,1 @@
+"""`forebay migrate`: moves the definitions and messages of another broker to a Store."""

@@ -1,0 +1,136 @@
+"""Defines the `forebay migrate` commands, one for each kind of broker. Implementations are imported lazily."""
+
+import math
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from forebay.cli.durations import duration_option
+from forebay.cli.errors import InputError
+from forebay.cli.manifests.commands import ProtectOption
+from forebay.cli.options import DEFAULT_STORE, Output, OutputOption, StoreAddressOption, TlsOption
+from forebay.cli.store.login import UsernameOption, logged_in
+
+DEFINITIONS, MESSAGES, SOURCE = "Definitions", "Messages", "Connection to RabbitMQ"
+DUPLICATES_FILE = Path("possible-duplicates.jsonl")
+
+group = typer.Typer(no_args_is_help=True, help="Move the definitions and messages of another broker to a Store.")
+
+
+@group.callback()
+def _migrate() -> None:
+    """Keep the name of the broker in the command line, which Typer would omit for a single command."""
+
+
+@group.command(epilog="Example: `forebay migrate rabbitmq http://admin@rabbit:15672 --to broker --move`")
+def rabbitmq(
+    url: Annotated[
+        str,
+        typer.Argument(
+            metavar="URL",
+            help="RabbitMQ's management API with the name of an administrator, as in http://admin@rabbit:15672. "
+            "Put the password in RABBITMQ_PASSWORD.",
+        ),
+    ],
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Show the plan, and change nothing.")] = False,
+    to: Annotated[
+        Path | None,
+        typer.Option(
+            "--to", metavar="DIR", help="Write the manifests there, or update them.", rich_help_panel=DEFINITIONS
+        ),
+    ] = None,
+    name: Annotated[
+        str, typer.Option("--name", metavar="NAME", help="Name of the generated Store.", rich_help_panel=DEFINITIONS)
+    ] = "main",
+    protect: ProtectOption = False,
+    move: Annotated[
+        bool, typer.Option("--move", help="Move the waiting messages to the Store.", rich_help_panel=MESSAGES)
+    ] = False,
+    follow: Annotated[
+        bool, typer.Option("--follow", help="Like --move, and continue until Ctrl-C.", rich_help_panel=MESSAGES)
+    ] = False,
+    idle_timeout: Annotated[
+        float | None,
+        duration_option("--idle-timeout", "End --follow when no message has moved for this long.", panel=MESSAGES),
+    ] = None,
+    queues: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--queue",
+            metavar="PATTERN",
+            help="Only the queues with this name or glob, such as `shop::*`. May be repeated.",
+            rich_help_panel=MESSAGES,
+        ),
+    ] = None,
+    duplicates: Annotated[
+        Path,
+        typer.Option(
+            "--duplicates",
+            metavar="FILE",
+            dir_okay=False,
+            help="Append a line to this file for each possible duplicate.",
+            rich_help_panel=MESSAGES,
+        ),
+    ] = DUPLICATES_FILE,
+    retry_timeout: Annotated[
+        float,
+        duration_option(
+            "--retry-timeout", "How long --move waits for a broker that is down or a full queue.", panel=MESSAGES
+        ),
+    ] = 120.0,
+    amqp_url: Annotated[
+        str,
+        typer.Option(
+            "--amqp",
+            metavar="URL",
+            help="RabbitMQ's AMQP listener, as in amqps://rabbit:5671. Default: the port that its API reports.",
+            rich_help_panel=SOURCE,
+        ),
+    ] = "",
+    ca_file: Annotated[
+        Path | None,
+        typer.Option(
+            "--ca-file",
+            metavar="FILE",
+            exists=True,
+            dir_okay=False,
+            help="Authority of RabbitMQ's certificate. Default: those of the system.",
+            rich_help_panel=SOURCE,
+        ),
+    ] = None,
+    address: StoreAddressOption = DEFAULT_STORE,
+    tls: TlsOption = None,
+    username: UsernameOption = "",
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Convert the definitions of a running RabbitMQ, and move its waiting messages into the same queues of a Store.
+
+    Run it with --to, start the Store with those manifests, and then run it with --move or --follow. A queue moves once
+    it has no consumers in RabbitMQ. A message leaves RabbitMQ only after the Store has confirmed it, so you can repeat
+    the command after any failure. The exit status is 1 if messages were to move, and some are left.
+    """
+    if not (dry_run or to or move or follow):
+        raise InputError("there is nothing to do", "Add --dry-run, --to DIR, --move or --follow.")
+    if idle_timeout is not None and not follow:
+        raise InputError("--idle-timeout applies only to --follow", "Add --follow, or omit it.")
+
+    from forebay.cli.async_runner import run_loop
+    from forebay.cli.migrate.rabbitmq.endpoint import read_endpoint
+    from forebay.cli.migrate.rabbitmq.run import Job, migrate_rabbitmq
+
+    job = Job(
+        dry_run=dry_run,
+        directory=to,
+        store_name=name,
+        protect=protect,
+        moves=(move or follow) and not dry_run,
+        follows=follow,
+        idle_seconds=math.inf if idle_timeout is None else idle_timeout,
+        retry_seconds=math.inf if follow else retry_timeout,
+        patterns=queues or [],
+        duplicates=duplicates,
+        output=output,
+    )
+    with logged_in(username, ""):
+        run_loop(migrate_rabbitmq(read_endpoint(url, amqp_url, ca_file), address, tls, job))

@@ -1,0 +1,100 @@
+"""The counts of a migration for each queue, and how they are shown."""
+
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass
+from typing import Any
+
+from forebay.cli.output import print_listing
+from forebay.cli.terminal import echo, echo_line
+
+
+@dataclass
+class QueueCounts:
+    """One run's account of a queue: `before + arrived - removed == moved + left`."""
+
+    queue: str
+    """The qualified name."""
+    before: int = 0
+    """Messages in the source when the run first saw the queue."""
+    moved: int = 0
+    """Messages that the Store has confirmed."""
+    possible_duplicates: int = 0
+    """Those of `moved` that the source had delivered before."""
+    left: int = 0
+    """Messages in the source now."""
+    is_counted: bool = True
+    """False if the source does not tell how many are left."""
+    in_store: int | None = None
+    """Messages in the Store's queue at the end; None if that is unknown."""
+    discarded: int = 0
+    """Messages that expired in the Store's queue during the run, or that its length limit pushed out."""
+    problem: str = ""
+    """Why messages do not move, with the remedy."""
+    notice: str = ""
+    """What a move changes or risks for these messages."""
+
+    @property
+    def may_have_messages(self) -> bool:
+        """Whether the source is not known to be empty."""
+        return bool(self.left) or not self.is_counted
+
+    @property
+    def left_text(self) -> str:
+        """`left`, for people."""
+        return f"{self.left:,}" if self.is_counted else "an unknown number"
+
+    @property
+    def arrived(self) -> int:
+        """By how much new messages exceeded those that expired or were consumed in the source."""
+        return max(0, self.moved + self.left - self.before)
+
+    @property
+    def removed(self) -> int:
+        """The opposite of `arrived`."""
+        return max(0, self.before - self.moved - self.left)
+
+    def as_json(self) -> dict[str, Any]:
+        """Return all counts by name."""
+        return asdict(self) | {"arrived": self.arrived, "removed": self.removed}
+
+
+def describe_progress(queues: Sequence[QueueCounts]) -> str:
+    """Return one line with the totals."""
+    line = f"Moved {sum(each.moved for each in queues):,} messages; {sum(each.left for each in queues):,} are left"
+    stuck = [each for each in queues if each.may_have_messages and each.problem]
+    if not stuck:
+        return line
+    others = f" (and {len(stuck) - 1:,} more queues)" * (len(stuck) > 1)
+    return f"{line}. {stuck[0].queue!r}{others}: {stuck[0].problem}"
+
+
+def print_plan(queues: Sequence[QueueCounts]) -> None:
+    """Print what a move would do with the queues that have messages."""
+    waiting = [each for each in queues if each.may_have_messages]
+    if waiting:
+        print_listing(("queue", ">messages", "plan"), ((each.queue, each.left_text, _plan(each)) for each in waiting))
+    movable = sum(each.left for each in waiting if not each.problem)
+    total = sum(each.left for each in waiting)
+    echo(f"{movable:,} of {total:,} messages can move now. {len(queues) - len(waiting):,} queues are empty.")
+
+
+def _plan(counts: QueueCounts) -> str:
+    return f"stay: {counts.problem}" if counts.problem else "; ".join(filter(None, ("move", counts.notice)))
+
+
+def print_counts(queues: Sequence[QueueCounts]) -> None:
+    """Print the counts of the queues that had messages, and why any are left."""
+    used = [each for each in queues if each.before or each.moved or each.may_have_messages]
+    fields = ("before", "arrived", "removed", "moved", "left", "possible_duplicates", "in_store")
+    rows = [(each.queue, *(_number(getattr(each, field)) for field in fields)) for each in used]
+    totals = ("(total)", *(_number(sum(getattr(each, field) or 0 for each in used)) for field in fields))
+    print_listing(("queue", *(f">{field.replace('_', ' ')}" for field in fields)), [*rows, totals])
+    for each in used:
+        if each.may_have_messages:
+            echo_line(f"{each.queue}: {each.left_text} left: {each.problem}")
+        if each.discarded:
+            echo_line(f"{each.queue}: {each.discarded:,} expired in the Store, or exceeded the queue's limit there")
+
+
+def _number(count: int | None) -> str:
+    return "-" if count is None else f"{count:,}"

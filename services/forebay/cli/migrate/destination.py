@@ -1,0 +1,97 @@
+"""Writes the messages of another broker to one queue of a Store."""
+
+import asyncio
+import secrets
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+
+from forebay.client.errors import ProtocolError
+from forebay.client.store.client import Store
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime import errors
+
+MAX_CONTENT_BYTES = 64 << 20
+"""No Store accepts a larger message."""
+STORED = (pb.OUTCOME_CONFIRMED, pb.OUTCOME_DUPLICATE)
+TEMPORARY_ERRORS = (
+    errors.AbortedError,
+    errors.DeadlineExceededError,
+    errors.InternalError,
+    errors.ResourceExhaustedError,
+    errors.UnavailableError,
+)
+SLOW_SECONDS = 10.0
+
+
+@dataclass
+class Outcome:
+    """What became of some messages, by their numbers."""
+
+    stored: list[int] = field(default_factory=list)
+    rejected: dict[int, str] = field(default_factory=dict)
+    """Those that the Store will never accept, with the reasons."""
+    problem: str = ""
+    """Why the others should be sent again."""
+    is_store_down: bool = False
+    """Whether that problem concerns all queues, and the messages may be stored all the same."""
+
+
+class QueueWriter:
+    """Sends one request at a time, so that no message overtakes one that a full queue has refused."""
+
+    def __init__(self, store: Store, queue: str) -> None:
+        self._store = store
+        self._queue = queue
+        # A name of its own: another run numbers other messages, which must never pass for duplicates.
+        self._publisher = f"migrate-{secrets.token_hex(6)}"
+        self._next_number = 1
+
+    def number(self, count: int) -> range:
+        """Return numbers for the next messages. Under those, they can be sent again without becoming duplicates."""
+        self._next_number += count
+        return range(self._next_number - count, self._next_number)
+
+    async def check(self) -> None:
+        """Raise `ServiceError` if the Store would refuse every message, before any is taken from its source."""
+        with suppress(TimeoutError, *TEMPORARY_ERRORS):
+            await asyncio.wait_for(self._store.migrate_batch(self._queue, []), SLOW_SECONDS)
+
+    async def send(self, contents: dict[int, bytes], on_wait: Callable[[str], None]) -> Outcome:
+        """Publish serialized messages, given by ascending number. `on_wait` gets the reason for a delay.
+
+        Raises `ServiceError` if a retry cannot succeed, such as for a missing queue or permission.
+        """
+        too_large = {number for number, content in contents.items() if len(content) > MAX_CONTENT_BYTES}
+        outcome = Outcome(rejected=dict.fromkeys(too_large, "it exceeds 64 MiB, which no Store accepts"))
+        numbers = [number for number in contents if number not in too_large]
+        if not numbers:
+            return outcome
+        origin = pb.Origin(publisher=self._publisher, numbers=numbers)
+        slow = asyncio.get_running_loop().call_later(SLOW_SECONDS, self._report_delay, on_wait)
+        try:
+            batch = [contents[number] for number in numbers]
+            confirms = await self._store.migrate_batch(self._queue, batch, origin, on_wait)
+        except TEMPORARY_ERRORS as error:
+            outcome.problem = f"the Store does not answer: {error}"
+            outcome.is_store_down = True
+            return outcome
+        except ProtocolError:
+            raise errors.UnimplementedError("the Store is older than 0.5.0: upgrade it") from None
+        finally:
+            slow.cancel()
+        for confirm in confirms:
+            _record(outcome, confirm, numbers[confirm.first : confirm.first + confirm.count])
+        return outcome
+
+    def _report_delay(self, on_wait: Callable[[str], None]) -> None:
+        on_wait(self._store.problem or "the Store is slow to confirm: check `forebay store status`")
+
+
+def _record(outcome: Outcome, confirm: pb.Confirm, numbers: Sequence[int]) -> None:
+    if confirm.outcome in STORED:
+        outcome.stored += numbers
+    elif confirm.too_large or confirm.code:
+        outcome.rejected |= dict.fromkeys(numbers, confirm.reason)
+    else:
+        outcome.problem = confirm.reason or "the Store's queue was deleted"

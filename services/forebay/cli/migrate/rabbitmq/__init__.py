@@ -1,0 +1,1 @@
+"""A running RabbitMQ as the source of a migration."""

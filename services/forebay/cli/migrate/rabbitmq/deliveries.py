@@ -1,0 +1,125 @@
+"""Assembles RabbitMQ's deliveries from frames, with their properties still encoded. No I/O.
+
+AMQP clients decode headers to Python values, from which the original types and bytes cannot be restored.
+"""
+
+from struct import Struct
+from typing import NamedTuple
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.grpc.proto_wire import field_header
+from forebay.store.amqp_codec.errors import AmqpError
+from forebay.store.amqp_codec.fields import LONG, Reader
+from forebay.store.amqp_codec.frames import BODY, CONTENT, HEADER, METHOD, Method
+from forebay.store.amqp_codec.properties import Properties
+from forebay.util.qualified_names import qualify
+
+COUNT_HEADERS = ("x-delivery-count", "x-acquired-count")
+"""A quorum queue adds them to a delivery. They are not part of the message, and include the migration's attempts."""
+_DELIVER = LONG.pack(Method.BASIC_DELIVER)
+_GET_OK = LONG.pack(Method.BASIC_GET_OK)
+_GET_EMPTY = LONG.pack(Method.BASIC_GET_EMPTY)
+_TAG = Struct(">Q?")
+_PROPERTIES = pb.Message.AMQP_PROPERTIES_FIELD_NUMBER
+_BODY = pb.Message.BODY_FIELD_NUMBER
+
+
+class Delivery(NamedTuple):
+    """A message that RabbitMQ keeps until it is acknowledged."""
+
+    tag: int
+    redelivered: bool
+    content: bytes
+    """A serialized `Message`."""
+
+
+class DeliveryAssembler:
+    """Collects the deliveries of one channel."""
+
+    def __init__(self, virtual_host: str) -> None:
+        self.received = 0
+        """Number of deliveries so far."""
+        self.found_empty = False
+        """Set by the answer to `basic.get` for an empty queue."""
+        self.strips_counts = False
+        self.size_bytes = 0
+        """Size of what `take` would return."""
+        self._virtual_host = virtual_host
+        self._deliveries: list[Delivery] = []
+        self._tag = 0
+        self._redelivered = False
+        self._encoded_route = b""
+        self._route = b""
+        self._parts: list[bytes] = []
+        self._missing_bytes = 0
+
+    def take(self) -> list[Delivery]:
+        """Remove and return the complete deliveries."""
+        deliveries = self._deliveries
+        self._deliveries = []
+        self.size_bytes = 0
+        return deliveries
+
+    def feed(self, kind: int, payload: bytes) -> bool:
+        """Handle a frame, and return whether it belonged to a delivery."""
+        if kind == METHOD:
+            return self._begin(payload)
+        if kind == HEADER:
+            self._missing_bytes = size = CONTENT.unpack_from(payload)[2]
+            properties = payload[CONTENT.size :]
+            if self.strips_counts and b"-count" in properties:
+                properties = _without_counts(properties)
+            length = len(properties)
+            self._parts = [self._route, field_header(_PROPERTIES, length), properties, field_header(_BODY, size)]
+        elif kind == BODY:
+            self._parts.append(payload)
+            self._missing_bytes -= len(payload)
+        else:
+            return False
+        if self._missing_bytes <= 0:
+            content = b"".join(self._parts)
+            self._parts = []
+            self._deliveries.append(Delivery(self._tag, self._redelivered, content))
+            self.size_bytes += len(content)
+            self.received += 1
+        return True
+
+    def _begin(self, payload: bytes) -> bool:
+        method = payload[: LONG.size]
+        if method == _DELIVER:
+            tag_at = LONG.size + 1 + payload[LONG.size]  # after the consumer tag
+            route = payload[tag_at + _TAG.size :]
+        elif method == _GET_OK:
+            tag_at = LONG.size
+            route = payload[tag_at + _TAG.size : -LONG.size]  # before the message count
+        else:
+            self.found_empty |= method == _GET_EMPTY
+            return method == _GET_EMPTY
+        self._tag, self._redelivered = _TAG.unpack_from(payload, tag_at)
+        if route != self._encoded_route:
+            self._encoded_route = route
+            self._route = self._serialize_route(route)
+        return True
+
+    def _serialize_route(self, route: bytes) -> bytes:
+        """Keep the bytes of both names. If they are not UTF-8, the Store refuses that message."""
+        reader = Reader(route)
+        exchange = qualify(self._virtual_host, reader.short_bytes().decode(errors="surrogateescape"))
+        values = {
+            pb.Message.EXCHANGE_FIELD_NUMBER: exchange.encode(errors="surrogateescape"),
+            pb.Message.ADDRESS_FIELD_NUMBER: reader.short_bytes(),
+        }
+        return b"".join(field_header(number, len(value)) + value for number, value in values.items())
+
+
+def _without_counts(encoded: bytes) -> bytes:
+    try:
+        properties = Properties.decode(encoded)
+        if properties.headers().keys().isdisjoint(COUNT_HEADERS):
+            return encoded
+        properties.change_headers({}, COUNT_HEADERS)
+    except AmqpError:
+        return encoded  # The Store refuses it, and says why.
+    if not properties.headers():
+        del properties["headers"]
+    return properties.encode()

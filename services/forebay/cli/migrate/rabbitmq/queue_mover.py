@@ -1,0 +1,232 @@
+"""Moves the messages of one queue in order: takes a batch, has the Store confirm it, and only then acknowledges it."""
+
+import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from google.protobuf.message import DecodeError
+
+from forebay.cli.errors import UnreachableError
+from forebay.cli.migrate.counts import QueueCounts
+from forebay.cli.migrate.destination import Outcome, QueueWriter
+from forebay.cli.migrate.duplicates import identify, record_duplicates
+from forebay.cli.migrate.rabbitmq import plan
+from forebay.cli.migrate.rabbitmq.connection import QueueError, SourceConnection
+from forebay.cli.migrate.rabbitmq.deliveries import Delivery
+from forebay.cli.migrate.rabbitmq.management import SourceQueue
+from forebay.cli.migrate.rabbitmq.pool import ConnectionPool
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime import Clock
+from forebay.runtime.errors import NotFoundError, ServiceError
+
+MAX_REJECTED = 1000
+"""Messages of a queue that the Store may refuse for good before the queue is given up."""
+RETRY_SECONDS = 0.5
+
+
+@dataclass(frozen=True)
+class Shared:
+    """What the movers of all queues have in common."""
+
+    pool: ConnectionPool
+    slots: asyncio.Semaphore
+    """Limits the batches in memory."""
+    stopping: asyncio.Event
+    clock: Clock
+    retry_seconds: float
+    duplicates: Path
+
+    async def pause(self, seconds: float) -> None:
+        """Wait, unless the run is stopping."""
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self.stopping.wait(), seconds)
+
+
+class GivenUpError(Exception):
+    """The queue cannot move in this run."""
+
+
+class QueueMover:
+    """A message that the Store refuses stays unacknowledged, since each return would use up its delivery limit."""
+
+    def __init__(self, queue: SourceQueue, counts: QueueCounts, writer: QueueWriter, shared: Shared) -> None:
+        self.queue = queue
+        self.counts = counts
+        self.has_given_up = False
+        self.rejected = 0
+        """Number of messages that it holds because the Store will never accept them."""
+        self.rejection = ""
+        """Describes the first of those."""
+        self._writer = writer
+        self._shared = shared
+        self._connection: SourceConnection | None = None
+        self._pending: dict[int, Delivery] = {}
+        """The messages without a final outcome, by their number."""
+        self._stored_tags: list[int] = []
+        self._consumers = 0
+        """Number of consumers that it has started."""
+        self._holding: set[int] = set()
+        """The numbers of those with rejected messages."""
+        self._previous_count = 0
+        self._average_bytes = 0
+
+    @property
+    def own_consumers(self) -> int:
+        """How many of the consumers that RabbitMQ reports between two batches are its own."""
+        return len(self._holding) if self.queue.type == "quorum" else 0
+
+    async def move(self, count: int) -> None:
+        """Move about this many messages. Raises `UnreachableError` if RabbitMQ fails; it can then be repeated."""
+        self._note_problem("")
+        goal = self.counts.moved + count
+        try:
+            if not self.counts.moved:
+                async with self._shared.slots:
+                    await self._writer.check()
+            while await self._move_batch(goal - self.counts.moved):
+                pass
+        except UnreachableError:
+            is_at_risk = self.queue.type == "quorum" and self.rejected
+            await self.disconnect()
+            if is_at_risk:
+                self._give_up(self.rejection)
+            raise
+        except (QueueError, NotFoundError) as error:
+            await self.disconnect()
+            self.counts.problem = error.message
+        except (GivenUpError, ServiceError) as error:
+            await self.disconnect()
+            self._give_up(str(error))
+
+    def _give_up(self, problem: str) -> None:
+        self.has_given_up = True
+        self.counts.problem = problem
+
+    async def _move_batch(self, wanted: int) -> bool:
+        """Return whether to continue."""
+        shared = self._shared
+        async with shared.slots:
+            is_unfinished = self._connection is not None and self._connection.is_consuming
+            if not is_unfinished and (wanted <= 0 or shared.stopping.is_set()):
+                return False
+            has_taken = await self._take(wanted)
+            # While the whole Store is down, the slot keeps other queues from taking messages in vain.
+            deadline = shared.clock.monotonic() + shared.retry_seconds
+            while (await self._send(deadline)).is_store_down:
+                await self._wait_to_retry(deadline)
+        while self._pending:
+            await self._acknowledge()
+            await self._wait_to_retry(deadline)
+            if (await self._send(deadline)).stored:
+                deadline = shared.clock.monotonic() + shared.retry_seconds
+        await self._acknowledge()
+        if self.rejected >= MAX_REJECTED:
+            raise GivenUpError(self.rejection)
+        return has_taken
+
+    async def _take(self, wanted: int) -> bool:
+        """Fill `_pending`, and return whether there were messages."""
+        pool = self._shared.pool
+        self._connection = connection = self._connection or await pool.borrow(self.queue.vhost)
+        count = 0
+        if not connection.is_consuming:
+            depth = await pool.run(connection.depth, self.queue.name)
+            self.counts.left = depth.ready + self.rejected
+            if depth.consumers > self.own_consumers:
+                self.counts.problem = plan.CONSUMED
+                return False
+            if not depth.ready:
+                return False
+            self._consumers += 1
+            count = min(wanted, depth.ready, plan.batch_size(self.queue, self._previous_count, self._average_bytes))
+        deliveries = await pool.run(connection.take, self.queue, count)
+        if not deliveries:
+            return False
+        self._pending = dict(zip(self._writer.number(len(deliveries)), deliveries, strict=True))
+        self._previous_count = len(deliveries)
+        self._average_bytes = sum(len(each.content) for each in deliveries) // len(deliveries)
+        if redelivered := [_parse(each) for each in deliveries if each.redelivered]:
+            record_duplicates(self._shared.duplicates, self.counts.queue, redelivered)
+        return True
+
+    async def _send(self, deadline: float) -> Outcome:
+        if not self._pending:
+            return Outcome()
+        contents = {number: delivery.content for number, delivery in self._pending.items()}
+        try:
+            # An attempt gets some time even if the deadline has passed.
+            async with asyncio.timeout(min(max(deadline - self._shared.clock.monotonic(), 30), 86_400)):
+                outcome = await self._writer.send(contents, self._note_problem)
+        except TimeoutError:
+            outcome = Outcome(problem=self.counts.problem, is_store_down=True)
+        self._count_stored([self._pending.pop(number) for number in outcome.stored])
+        for number, reason in outcome.rejected.items():
+            self._reject(self._pending.pop(number), reason)
+        self._note_problem(outcome.problem)
+        return outcome
+
+    def _count_stored(self, deliveries: Sequence[Delivery]) -> None:
+        self._stored_tags += [each.tag for each in deliveries]
+        self.counts.moved += len(deliveries)
+        self.counts.left = max(0, self.counts.left - len(deliveries))
+        self.counts.possible_duplicates += sum(each.redelivered for each in deliveries)
+
+    def _reject(self, delivery: Delivery, reason: str) -> None:
+        if not self.rejected:
+            names = ", ".join(f"{key} {value!r}" for key, value in identify(_parse(delivery)).items() if value)
+            self.rejection = f"the Store refuses a message ({names}): {reason}"
+        self.rejected += 1
+        self._holding.add(self._consumers)
+
+    def _note_problem(self, problem: str) -> None:
+        self.counts.problem = problem or (self.rejection if self.rejected else "")
+
+    async def _wait_to_retry(self, deadline: float) -> None:
+        if self._shared.stopping.is_set() or self._shared.clock.monotonic() >= deadline:
+            raise GivenUpError(self.counts.problem)
+        await self._shared.pause(RETRY_SECONDS)
+
+    async def _acknowledge(self) -> None:
+        connection = self._connection
+        if connection is None or connection.is_consuming:
+            return
+        if tags := self._stored_tags:
+            self._stored_tags = []
+            await self._shared.pool.run(connection.acknowledge, tags)
+            if self.queue.type == "quorum" and not self._pending:
+                own = self.own_consumers
+                await self._shared.pool.run(connection.wait_for, self.queue.name, lambda now: now.consumers <= own)
+        if not (self._pending or self.rejected):
+            self._connection = None
+            await self._shared.pool.give_back(connection)
+
+    async def disconnect(self) -> None:
+        """Return the messages that are not stored, and wait until RabbitMQ counts them again."""
+        pool = self._shared.pool
+        connection = self._connection
+        tags = self._stored_tags
+        returned = len(self._pending) + self.rejected
+        self._connection = None
+        self._stored_tags = []
+        self._pending = {}
+        self._holding = set()
+        self.rejected = 0
+        if connection is None or not connection.is_open:
+            return
+        with suppress(UnreachableError, QueueError):
+            await pool.run(connection.acknowledge, tags)
+            await pool.run(connection.close)
+            connection = await pool.borrow(self.queue.vhost)
+            await pool.run(
+                connection.wait_for, self.queue.name, lambda now: now.ready >= returned and not now.consumers
+            )
+            await pool.give_back(connection)
+
+
+def _parse(delivery: Delivery) -> pb.Message:
+    try:
+        return pb.Message.FromString(delivery.content)
+    except DecodeError:
+        return pb.Message(address="(not UTF-8)")

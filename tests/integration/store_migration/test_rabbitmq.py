@@ -1,0 +1,408 @@
+"""`forebay migrate rabbitmq` against RabbitMQ 4.2. The tests share one file, and so one broker."""
+
+import asyncio
+import signal
+import sys
+from contextlib import ExitStack
+from datetime import UTC, datetime
+from decimal import Decimal
+from ipaddress import ip_address
+from itertools import count
+
+import pika
+import psutil
+import pytest
+from cryptography import x509
+
+from integration.store_migration.installation import (
+    ENVIRONMENT,
+    Installation,
+    bodies,
+    drain,
+    numbered,
+    ready,
+    signal_before_acknowledgement,
+)
+from support.common.certificate_authority import CertificateAuthority
+from support.common.commands import run_command
+from support.common.environment import TESTS
+from support.common.eventually import eventually
+from support.common.ports import free_port
+from support.common.prerequisites import missing
+from support.common.processes import Running
+from support.peers.managed_rabbitmq import EVERYTHING, PASSWORD, USER, run_managed_rabbitmq
+from support.peers.rabbitmq import CONDA_FORGE
+
+pytestmark = [pytest.mark.external, pytest.mark.timeout(900)]
+APPLICATION = "integration.store_migration.celery_app"
+QUORUM = {"x-queue-type": "quorum"}
+HOST_NUMBERS = count()
+
+
+@pytest.fixture(scope="module")
+def tls(tmp_path_factory):
+    """The broker's certificate directory, and its HTTPS port."""
+    names = [x509.IPAddress(ip_address("127.0.0.1"))]
+    return CertificateAuthority().write(tmp_path_factory.mktemp("tls"), "rabbit", *names), free_port()
+
+
+@pytest.fixture(scope="module")
+def rabbit(tls):
+    if reason := CONDA_FORGE.lacking():
+        missing(reason)
+    directory, https_port = tls
+    settings = ["collect_statistics_interval = 500", f"listeners.ssl.1 = 127.0.0.1:{free_port()}"]
+    settings += ["management.ssl.ip = 127.0.0.1", f"management.ssl.port = {https_port}"]
+    for section in ("ssl_options", "management.ssl"):
+        settings += [f"{section}.certfile = {directory}/tls.crt", f"{section}.keyfile = {directory}/tls.key"]
+    with run_managed_rabbitmq(settings=settings) as broker:
+        yield broker
+
+
+@pytest.fixture
+async def site(rabbit, tmp_path):
+    installation = Installation(rabbit, f"shop{next(HOST_NUMBERS)}", tmp_path)
+    rabbit.call("PUT", "vhosts", installation.host)
+    rabbit.call("PUT", "permissions", installation.host, USER, **EVERYTHING)
+    yield installation
+    await installation.store.close()
+    rabbit.call("DELETE", "vhosts", installation.host)
+
+
+def add_user(site, name):
+    site.rabbit.call("PUT", "users", name, password=PASSWORD, tags="")
+    site.rabbit.call("PUT", "permissions", site.host, name, **EVERYTHING)
+
+
+def pick(counts, *fields):
+    return tuple(counts[field] for field in fields)
+
+
+async def stopped(process):
+    process.send(signal.SIGINT)
+    await eventually(lambda: not process.running)
+    return process.status
+
+
+async def test_messages_keep_their_route_properties_and_order_through_a_kill_of_the_store(site):
+    kinds = {"classic": {}, "quorum": QUORUM, "priorities": {"x-max-priority": 5}}
+    add_user(site, "clerk")
+    headers = {"n": 7, "big": 1 << 40, "price": Decimal("1.50"), "at": datetime(2026, 1, 2, tzinfo=UTC), "no": None}
+    headers |= {"raw": b"\xff\x00", "nested": {"list": [True, "x"]}, "CC": ["orders.copy"], "x-forebay-delay": 10**6}
+    full = {"content_type": "a/b", "content_encoding": "c", "headers": headers, "delivery_mode": 2, "type": "t"}
+    full |= {"correlation_id": "c1", "reply_to": "r", "expiration": "3600000", "message_id": "m", "timestamp": 5}
+    full |= {"user_id": "clerk", "app_id": "shop"}
+    with site.source("clerk") as channel:
+        channel.exchange_declare("front", "topic", durable=True)
+        channel.exchange_declare("inner", "fanout", durable=True, internal=True)
+        channel.exchange_bind("inner", "front", "orders.#")
+        for name, arguments in kinds.items():
+            for queue in (name, f"{name}-twin"):
+                channel.queue_declare(queue, durable=True, arguments=arguments)
+                channel.queue_bind(queue, "inner")
+        channel.confirm_delivery()
+        for number in range(30):
+            priority = {"priority": number % 4}
+            properties = pika.BasicProperties(**(full | priority, {"delivery_mode": 1}, {})[number % 3])
+            body = (b"", b"x" * 300_000, *numbered(28))[number]
+            channel.basic_publish("front", f"orders.{number}", body, properties)
+        expected = {name: drain(channel, f"{name}-twin") for name in kinds}
+    await site.import_definitions()
+
+    counts = await site.move()
+    await site.store.kill()
+    await site.store.start()
+
+    with site.target() as target, site.source() as source:
+        for name in kinds:
+            assert pick(counts[name], "before", "moved", "left", "possible_duplicates", "in_store") == (
+                30,
+                30,
+                0,
+                0,
+                30,
+            )
+            assert drain(target, name) == expected[name]
+            assert (ready(target, f"{name}-twin"), ready(source, name)) == (0, 0)
+    assert "type: fanout\n    internal: true" in (site.manifests / "exchanges.yaml").read_text()
+
+
+async def test_a_retry_queue_returns_its_messages_to_the_worker_and_continues_their_history(site):
+    def history(message):
+        return [(each["queue"], each["reason"], each["count"]) for each in message[2]["headers"]["x-death"]]
+
+    async def reject(channel):
+        await eventually(lambda: ready(channel, "work"))
+        channel.basic_reject(channel.basic_get("work")[0].delivery_tag, requeue=False)
+
+    with site.source() as channel:
+        for exchange, queue, following in (("jobs", "work", "retry"), ("retry", "later", "jobs")):
+            channel.exchange_declare(exchange, "topic", durable=True)
+            channel.queue_declare(queue, durable=True, arguments={"x-dead-letter-exchange": following})
+            channel.queue_bind(queue, exchange, "mail.*")
+        channel.queue_declare("twin", durable=True)
+        channel.queue_bind("twin", "retry", "#")
+        channel.basic_publish("jobs", "mail.send", b"job", pika.BasicProperties(delivery_mode=2, expiration="9999999"))
+        await reject(channel)
+        await eventually(lambda: ready(channel, "later") and ready(channel, "twin"))
+        expected = channel.basic_get("twin")[1]
+    await site.import_definitions()
+    site.store.policy("ttl", "^later$", virtualHost=site.host, ttl="10ms")
+    await site.store.applied()
+
+    await site.move()
+
+    with site.target() as channel:
+        assert channel.basic_get("twin", auto_ack=True)[1].headers == expected.headers
+        await reject(channel)
+        await eventually(lambda: ready(channel, "work"))
+        [message] = drain(channel, "work")
+    assert message[:2] == ("jobs", "mail.send")
+    assert history(message) == [("later", "expired", 2), ("work", "rejected", 2)]
+    assert message[2]["headers"]["x-first-death-queue"] == "work"
+
+
+async def test_a_dry_run_changes_nothing_and_a_later_run_shows_the_changes(site):
+    site.fill("orders", numbered(3))
+    plan = await site.migrate("--dry-run", "--move", "--to", site.manifests)
+    assert "3 of 3 messages can move now" in plan.out
+    assert not site.manifests.exists()
+    await site.import_definitions()
+    assert "Nothing has changed" in (await site.migrate("--to", site.manifests)).out
+
+    site.fill("refunds", numbered(2))
+    add_user(site, "auditor")
+    report = await site.migrate("--dry-run", "--to", site.manifests, "--output", "json")
+    changes = {(each["action"], each["subject"]) for each in report.json()["changes"]}
+    assert changes == {
+        ("added", f"queue {site.host}::refunds"),
+        ("added", "StoreUser/auditor"),
+        ("added", "Secret/main-user-auditor"),
+    }
+    counts = await site.move(status=1)
+    assert pick(counts["orders"], "moved", "left") + pick(counts["refunds"], "moved", "left") == (3, 0, 0, 2)
+    assert "the Store has no such queue" in counts["refunds"]["problem"]
+    await site.import_definitions()
+    table = await site.migrate("--move")
+    assert (table.status, table.out.split()[-8:]) == (0, ["(total)", "2", "0", "0", "2", "0", "0", "2"])
+
+
+async def test_what_cannot_move_is_named_and_stays_while_the_rest_moves(site):
+    site.fill("consumed", numbered(3))
+    delay = {"x-message-ttl": 10**7, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "consumed"}
+    site.fill("delay", numbered(2), delay)
+    site.fill("stream", numbered(1), {"x-queue-type": "stream"})
+    site.fill("self-deleting", numbered(20), auto_delete=True)
+    large = b"large..." * 1000
+    site.fill("mixed", [b"first", large, *numbered(200)], QUORUM | {"x-delivery-limit": 3})
+    site.fill("full", numbered(8), {"x-max-length": 10, "x-overflow": "reject-publish"})
+    site.fill("single", numbered(200), QUORUM | {"x-single-active-consumer": True})
+    site.fill("fragile", numbered(5), QUORUM | {"x-delivery-limit": 0})
+    site.store.spec["messages"] = {"maxSize": "4KB"}
+    await site.import_definitions()
+    with site.target() as target, site.source() as source:
+        target.confirm_delivery()
+        for _ in range(5):
+            target.basic_publish("", "full", b"new")
+        source.queue_declare("private", exclusive=True)
+        source.basic_publish("", "private", b"reply")
+        source.basic_qos(prefetch_count=1)
+        source.basic_consume("consumed", lambda *_: None)
+        shown = {"private": 1, "stream": 1, "consumed": 3}
+        await eventually(
+            lambda: all(site.rabbit.call("GET", "queues", site.host, q).get("messages") == n for q, n in shown.items())
+        )
+
+        counts = await site.move("--retry-timeout", "1s", status=1)
+
+        assert {name: pick(each, "moved", "left") for name, each in counts.items()} == {
+            "consumed": (0, 3),
+            "delay": (0, 2),
+            "stream": (0, 1),
+            "private": (0, 1),
+            "self-deleting": (20, 0),
+            "mixed": (201, 1),
+            "full": (5, 3),
+            "single": (200, 0),
+            "fragile": (5, 0),
+        }
+        reasons = {"consumed": "has consumers", "delay": "expire into", "stream": "type stream", "private": "exclusive"}
+        for name, reason in (reasons | {"mixed": "message_id 'large...'", "full": "is full"}).items():
+            assert reason in counts[name]["problem"]
+        assert ready(source, "self-deleting") == 0
+        assert bodies(target, "mixed") == [b"first", *numbered(200)]
+        [(*_, properties, body)] = drain(source, "mixed")
+        assert (body, properties["headers"]["x-delivery-count"]) == (large, 1)
+        assert bodies(target, "full")[5:] + bodies(source, "full") == numbered(8)
+
+
+async def test_several_virtual_hosts_move_and_one_without_permissions_is_named(site):
+    site.fill("orders", numbered(2))
+    with site.source(host="/") as channel:
+        channel.queue_declare("orders", durable=True)
+        channel.confirm_delivery()
+        channel.basic_publish("", "orders", b"default")
+    await site.import_definitions()
+    site.rabbit.call("DELETE", "permissions", site.host, USER)
+    await eventually(lambda: site.rabbit.call("GET", "queues", site.host, "orders").get("messages"))
+    try:
+        refused = await site.migrate("--move")
+        assert (refused.status, f"{site.host}::orders: 2 left: RabbitMQ reports NOT_ALLOWED" in refused.out) == (
+            1,
+            True,
+        )
+        site.rabbit.call("PUT", "permissions", site.host, USER, **EVERYTHING)
+        await site.move("--queue", f"{site.host}::*")
+    finally:
+        site.rabbit.call("DELETE", "queues", "/", "orders")
+    with site.target() as own, site.target("/") as default:
+        assert (bodies(own, "orders"), bodies(default, "orders")) == (numbered(2), [b"default"])
+
+
+async def test_large_messages_after_small_ones_arrive_once_and_in_order(site):
+    sent = [*numbered(20), *(b"%08d" % number * 200_000 for number in range(8)), *numbered(200)]
+    site.fill("uploads", sent, QUORUM)
+    await site.import_definitions()
+    counts = await site.move()
+    assert pick(counts["uploads"], "moved", "possible_duplicates") == (len(sent), 0)
+    with site.target() as channel:
+        assert bodies(channel, "uploads") == sent
+
+
+@pytest.mark.parametrize("arguments", [{}, QUORUM], ids=["classic", "quorum"])
+async def test_a_killed_run_resumes_in_order_and_names_each_duplicate(site, arguments):
+    site.fill("orders", numbered(500), arguments)
+    await site.import_definitions()
+    killed = await site.migrate("--move", patch=signal_before_acknowledgement(2, "SIGKILL"))
+    assert killed.status == -signal.SIGKILL
+    first = await site.stored("orders")
+
+    counts = (await site.move())["orders"]
+
+    with site.target() as channel:
+        messages = drain(channel, "orders")
+    repeated = len(messages) - 500
+    assert 0 < repeated < first
+    assert [body for *_, body in messages] == numbered(first) + numbered(500)[first - repeated :]
+    assert {each[2]["headers"] for each in messages} == {None}
+    assert [each["message_id"].encode() for each in site.named_duplicates()] == numbered(repeated, first - repeated)
+    assert pick(counts, "possible_duplicates", "left", "in_store") == (repeated, 0, len(messages))
+
+
+async def test_a_run_outlasts_a_kill_of_the_store_and_of_rabbitmq(site):
+    async def paused():
+        await eventually(lambda: not process.running or psutil.Process(pid).status() == psutil.STATUS_STOPPED)
+        assert process.running, process.tail()
+
+    site.fill("orders", numbered(1500), QUORUM)
+    await site.import_definitions()
+    pauses = signal_before_acknowledgement(1, "SIGSTOP"), signal_before_acknowledgement(3, "SIGSTOP")
+    patch = "".join(f"exec({each!r}, {{}})\n" for each in pauses)
+    process = await site.start("--move", "--retry-timeout", "10m", patch=patch)
+    pid = process.process.pid
+    try:
+        await paused()
+        await site.store.kill()
+        process.thaw()
+        await eventually(lambda: "the Store does not answer" in process.tail())
+        await site.store.start()
+        await paused()
+        psutil.Process(site.rabbit.broker.pids[0]).kill()
+        process.thaw()
+        site.rabbit.broker.restart()  # Not in a thread, whose end would kill the broker.
+        await eventually(lambda: not process.running, within=400)
+    finally:
+        process.kill()
+
+    assert process.status == 0, process.tail()
+    with site.target() as channel:
+        arrived = bodies(channel, "orders")
+    assert list(dict.fromkeys(arrived)) == numbered(1500)
+    assert len(arrived) - 1500 <= site.report()["orders"]["possible_duplicates"] == len(site.named_duplicates())
+    assert site.report()["orders"]["moved"] == len(arrived)
+
+
+async def test_only_an_administrator_of_the_store_may_move_messages(site):
+    add_user(site, "clerk")
+    site.fill("orders", numbered(3), QUORUM)
+    await site.import_definitions()
+    refused = await site.migrate("--move", "--username", "clerk", FOREBAY_PASSWORD=PASSWORD)
+    assert (refused.status, await site.stored("orders")) == (1, 0)
+    assert "the tag administrator" in refused.out
+    allowed = await site.migrate("--follow", "--idle-timeout", "0", "--username", USER, FOREBAY_PASSWORD=PASSWORD)
+    assert (allowed.status, await site.stored("orders")) == (0, 3)
+    assert site.named_duplicates() == []
+
+
+async def test_wrong_logins_and_listeners_are_refused_and_tls_is_verified(site, tls):
+    site.fill("orders", numbered(3))
+    await site.import_definitions()
+    wrong = await site.migrate("--dry-run", RABBITMQ_PASSWORD="other-word")
+    assert (wrong.status, "refused the user 'admin'" in wrong.err, "other-word" in wrong.err) == (1, True, False)
+    itself = await site.migrate("--move", "--amqp", f"amqp://127.0.0.1:{site.store.amqp_port}")
+    assert (itself.status, "is not the RabbitMQ cluster" in itself.err) == (2, True)
+    unmatched = await site.migrate("--move", "--queue", "orders")
+    assert (unmatched.status, "HOST::NAME" in unmatched.err) == (2, True)
+
+    directory, port = tls
+    words = ["forebay", "migrate", "rabbitmq", f"https://{USER}@127.0.0.1:{port}", "--address", site.store.address]
+    assert "--ca-file" in (await run_command([*words, "--move"], ENVIRONMENT)).err
+    trusted = await run_command([*words, "--move", "--ca-file", directory / "ca.crt"], ENVIRONMENT)
+    assert (trusted.status, await site.stored("orders")) == (0, 3), trusted
+
+
+async def test_a_celery_application_moves_under_traffic_through_a_kill_and_every_task_runs(site, tmp_path):
+    def recorded(*names: str) -> set[int]:
+        files = [tmp_path / name for name in names]
+        return {int(word) for file in files if file.exists() for word in file.read_text().split()}
+
+    def start(name: str, *arguments: str) -> Running:
+        url = site.rabbit.amqp_url(site.host, port=site.store.amqp_port if name == "new" else 0)
+        environment = {"PYTHONPATH": str(TESTS), "RECORDS": str(tmp_path), "BROKER_URL": url, "NAME": name}
+        process = Running([sys.executable, "-m", *arguments], tmp_path / f"{name}-{arguments[0]}.log", environment)
+        stack.callback(lambda: print(process.tail(10)))  # noqa: T201
+        stack.callback(process.kill)
+        return process
+
+    async def stop_producer(name: str, process: Running) -> None:
+        (tmp_path / f"stop-{name}").touch()
+        await eventually(lambda: not process.running)
+        assert process.status == 0
+
+    worker = "celery", "--app", APPLICATION, "worker", "--pool=prefork", "--concurrency=1"
+    with site.source() as channel:
+        channel.exchange_declare("retry", "fanout", durable=True)
+        channel.queue_declare("later", durable=True, arguments={"x-dead-letter-exchange": "jobs"})
+        channel.queue_bind("later", "retry")
+    with ExitStack() as stack:
+        old_worker = start("old", *worker)
+        old_producer = start("old", APPLICATION, "0")
+        await eventually(lambda: all(len(recorded(f"{kind}-old")) > 2 for kind in ("done", "retried", "rejected")))
+        await site.import_definitions()
+        # Only the Store has the TTL, so that the rejected tasks are still waiting in RabbitMQ when they are moved.
+        site.store.policy("ttl", "^later$", virtualHost=site.host, ttl="200ms")
+        await site.store.applied()
+        await asyncio.to_thread(old_worker.stop, 120)
+        handled = len(recorded("confirmed-old"))
+        await eventually(lambda: len(recorded("confirmed-old")) > handled + 60)
+        start("new", *worker)
+
+        killed = await site.migrate("--follow", patch=signal_before_acknowledgement(3, "SIGKILL"))
+        assert killed.status == -signal.SIGKILL
+        following = await site.start("--follow")
+        stack.callback(following.kill)
+        latest = max(recorded("confirmed-old"))
+        await eventually(lambda: max(recorded("done-new"), default=0) > latest + 20)
+        new_producer = start("new", APPLICATION, "1000000")
+        await eventually(lambda: len(recorded("confirmed-new")) > 10)
+        await stop_producer("old", old_producer)
+        await stop_producer("new", new_producer)
+        await eventually(lambda: recorded("confirmed-old", "confirmed-new") == recorded("done-old", "done-new"))
+        with site.source() as channel:
+            await eventually(lambda: ready(channel, "jobs") + ready(channel, "later") == 0)
+        assert await stopped(following) == 0, following.tail()
+
+    assert recorded("rejected-old") <= recorded("done-new")
+    assert recorded("rejected-old") - recorded("rejected-new")
+    assert [each["left"] for each in site.report().values()] == [0, 0]
+    assert site.report()["jobs"]["moved"] > 20
