@@ -144,6 +144,31 @@ async def test_stream_without_an_owner_is_deduplicated_by_its_numbers(store):
         assert await run(store, "a", b"1", b"2") == [DUPLICATE, outcome]
 
 
+async def test_checksums_give_way_to_the_memory_limit_before_publishers_do(store):
+    queue = store.session().broker.publisher._hub.queue("invoices").live
+    await Stream(store, "earlier").publish(1, b"1")
+    bodies = [b"%d" % number for number in range(1000)]
+    await run(store, "a", *bodies)
+    queue.forget_publishers(4096)
+    assert queue.sequences.memory_bytes <= 4096
+    assert queue.sequences.highest(b"earlier") == 1
+    assert await run(store, "b", b"other", first=1000) == [REFUSED]
+    assert set(await run(store, "c", *bodies)) == {DUPLICATE}
+
+
+def test_each_of_many_publishers_keeps_its_latest_checksums(monkeypatch):
+    monkeypatch.setattr(fingerprints, "MAX_BLOCKS", 2)
+    checksums = fingerprints.Fingerprints(lambda _name, _value: None)
+    names = [b"%d" % number for number in range(8)]
+    highest = None
+    for number in (1, 100, 200):
+        for name in names:
+            checksums.add(name, [(number, 7)], highest)
+        highest = number
+    for name in names:
+        assert checksums.compare(name, [(1, 7), (200, 7)]) == [fingerprints.Verdict.SAME] * 2
+
+
 async def test_number_that_went_to_another_queue_is_no_duplicate(store):
     store.add("StoreQueue", "refunds")
     await store.apply()

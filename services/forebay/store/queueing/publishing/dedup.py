@@ -73,7 +73,11 @@ class PublisherSequences:
         return self._highest.get(name)
 
     def forget_oldest(self, max_bytes: int) -> None:
-        """Forget the least recently used publishers, but not the last one, until `memory_bytes` is within a limit."""
+        """Forget the least recently used publishers, but not the last one, until `memory_bytes` is within a limit.
+
+        Older fingerprints go first, because a queue cannot notice any duplicate of a publisher that it has forgotten.
+        """
+        self._fingerprints.shrink(max_bytes // 2)
         for name in [name for name in self._refused if name not in self._highest]:
             del self._refused[name]
         for name in list(self._highest)[:-1]:

@@ -15,7 +15,9 @@ COMPLETE_MARK = NOT_A_GAP + b"complete:"
 BLOCK_NUMBERS = 64
 """Consecutive numbers that share a mark."""
 MAX_BLOCKS = 4096
-"""Blocks of a queue, besides each publisher's first. Beyond it, the publisher with the most loses its older half."""
+"""Blocks of a queue, besides `KEPT_BLOCKS` for each publisher. Beyond it, those with the most lose their older ones."""
+KEPT_BLOCKS = 2
+"""A publisher's first block and its latest, which a retry needs."""
 BLOCK_OVERHEAD = 300
 """Estimated memory of a block in the queue and its index, without its mark's name."""
 
@@ -47,7 +49,7 @@ class Fingerprints:
         self.memory_bytes = 0
         self._mark = mark
         self._blocks: dict[bytes, dict[int, bytes]] = {}
-        """The marks' names by publisher and index, oldest first."""
+        """The marks' names by publisher and index, least recently written first."""
         self._count = 0
         self._version = 0
         self._complete_from: dict[bytes, int] = {}
@@ -102,8 +104,16 @@ class Fingerprints:
             self._version += 1
             self._mark(key, self._version)
             self._replace(name, index, key)
-        if self._count - len(self._blocks) > MAX_BLOCKS:
-            self._trim()
+        if self._spare_blocks > MAX_BLOCKS:
+            self._trim(lambda: self._spare_blocks <= MAX_BLOCKS // 2)
+
+    def shrink(self, max_bytes: int) -> None:
+        """Drop older blocks until `memory_bytes` is within a limit, or only `KEPT_BLOCKS` are left of each name."""
+        self._trim(lambda: self.memory_bytes <= max_bytes)
+
+    @property
+    def _spare_blocks(self) -> int:
+        return self._count - KEPT_BLOCKS * len(self._blocks)
 
     def forget(self, name: bytes) -> None:
         """Remove everything about a publisher."""
@@ -115,10 +125,10 @@ class Fingerprints:
 
     def _replace(self, name: bytes, index: int, key: bytes) -> None:
         blocks = self._blocks.setdefault(name, {})
-        previous = blocks.get(index)
+        previous = blocks.pop(index, None)
+        blocks[index] = key
         if previous == key:
             return
-        blocks[index] = key
         self._count += 1
         self.memory_bytes += BLOCK_OVERHEAD + len(key)
         if previous:
@@ -129,10 +139,19 @@ class Fingerprints:
         self._count -= 1
         self.memory_bytes -= BLOCK_OVERHEAD + len(key)
 
-    def _trim(self) -> None:
-        name, blocks = max(self._blocks.items(), key=lambda item: len(item[1]))
+    def _trim(self, is_enough: Callable[[], bool]) -> None:
+        """Halve the number of blocks that a publisher may have, as often as necessary."""
+        keep = max(map(len, self._blocks.values()), default=0)
+        while keep > KEPT_BLOCKS and not is_enough():
+            keep = max(keep // 2, KEPT_BLOCKS)
+            for name, blocks in self._blocks.items():
+                if len(blocks) > keep:
+                    self._drop_older(name, len(blocks) - keep)
+
+    def _drop_older(self, name: bytes, count: int) -> None:
+        blocks = self._blocks[name]
         first = min(blocks)
-        older = list(islice((index for index in blocks if index != first), len(blocks) // 2))
+        older = list(islice((index for index in blocks if index != first), count))
         self._note_missing(name, (max(older) + 1) * BLOCK_NUMBERS)
         for index in older:
             self._remove(blocks.pop(index))
