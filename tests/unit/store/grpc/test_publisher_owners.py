@@ -144,6 +144,13 @@ async def test_stream_without_an_owner_is_deduplicated_by_its_numbers(store):
         assert await run(store, "a", b"1", b"2") == [DUPLICATE, outcome]
 
 
+async def test_messages_that_were_stored_without_a_checksum_are_not_stored_again(store):
+    await run(store, "a", b"1")
+    await run(store, "", b"2", first=2)  # as under an older primary
+    for outcome in (CONFIRMED, DUPLICATE):
+        assert await run(store, "b", b"1", b"2", b"3") == [DUPLICATE, DUPLICATE, outcome]
+
+
 async def test_checksums_give_way_to_the_memory_limit_before_publishers_do(store):
     queue = store.session().broker.publisher._hub.queue("invoices").live
     await Stream(store, "earlier").publish(1, b"1")
@@ -166,7 +173,7 @@ def test_each_of_many_publishers_keeps_its_latest_checksums(monkeypatch):
             checksums.add(name, [(number, 7)], highest)
         highest = number
     for name in names:
-        assert checksums.compare(name, [(1, 7), (200, 7)]) == [fingerprints.Verdict.SAME] * 2
+        assert checksums.compare(name, [(1, 7), (200, 7)], 200) == [fingerprints.Verdict.SAME] * 2
 
 
 async def test_number_that_went_to_another_queue_is_no_duplicate(store):

@@ -115,7 +115,8 @@ class PublisherSequences:
         new: set[int] = set()
         reused: set[int] = set()
         for name, positions, messages in incoming.fingerprints(sorted(known)):
-            for at, verdict in zip(positions, self._fingerprints.compare(name, messages), strict=True):
+            verdicts = self._fingerprints.compare(name, messages, self._highest[name])
+            for at, verdict in zip(positions, verdicts, strict=True):
                 if verdict is Verdict.SAME:
                     continue
                 # The calls of an origin are independent, so one says nothing about another.

@@ -69,32 +69,41 @@ class Fingerprints:
             if name not in publishers:
                 self.forget(name)
 
-    def compare(self, name: bytes, messages: Sequence[tuple[int, int]]) -> list[Verdict]:
-        """Judge messages that a queue would take for duplicates, each given as its number and fingerprint."""
+    def compare(self, name: bytes, messages: Sequence[tuple[int, int]], highest: int) -> list[Verdict]:
+        """Judge messages that a queue would take for duplicates, each given as its number and fingerprint.
+
+        `highest` is the publisher's highest number.
+        """
         blocks = self._blocks.get(name)
         if not blocks:
             return [Verdict.PRESUMED_SAME] * len(messages)
+        complete_from = self._complete_from.get(name, 0) if self._has(name, highest) else highest + 1
         verdicts = []
         for index, group in groupby(messages, _block_of):
             stored = _decode(blocks.get(index))
             for number, fingerprint in group:
-                verdicts.append(self._judge(name, number, stored[number % BLOCK_NUMBERS], fingerprint))
+                known = stored[number % BLOCK_NUMBERS]
+                is_new = not known and number >= complete_from
+                verdicts.append(Verdict.NEVER_STORED if is_new else self._judge(name, known, fingerprint))
         return verdicts
 
-    def _judge(self, name: bytes, number: int, stored: int, fingerprint: int) -> Verdict:
+    def _has(self, name: bytes, number: int) -> bool:
+        """Return whether a number has a fingerprint. Older primaries and streams without an owner leave none."""
+        block = self._blocks.get(name, {}).get(number // BLOCK_NUMBERS)
+        return bool(_decode(block)[number % BLOCK_NUMBERS])
+
+    def _judge(self, name: bytes, stored: int, fingerprint: int) -> Verdict:
         if stored == fingerprint:
             self._diverged.discard(name)
             return Verdict.SAME
         if stored:
             self._diverged.add(name)
             return Verdict.DIFFERENT
-        if number >= self._complete_from.get(name, 0):
-            return Verdict.NEVER_STORED
         return Verdict.PRESUMED_DIFFERENT if name in self._diverged else Verdict.PRESUMED_SAME
 
     def add(self, name: bytes, messages: Sequence[tuple[int, int]], highest: int | None) -> None:
         """Note the numbers and fingerprints of new messages. `highest` is the publisher's highest number before."""
-        if name not in self._blocks and highest is not None:
+        if highest is not None and not self._has(name, highest):
             self._note_missing(name, highest + 1)
         for index, group in groupby(messages, _block_of):
             values = _decode(self._blocks.get(name, {}).get(index))
