@@ -115,6 +115,26 @@ async def test_order_of_the_encoded_headers_makes_no_other_message(store):
         assert (await store.handle("Send", once(read_batch(request)))).results[0].outcome == outcome
 
 
+async def test_delayed_message_is_compared_like_any_other(store):
+    for body, outcome in ((b"a", CONFIRMED), (b"a", DUPLICATE), (b"b", REFUSED)):
+        message = pb.Message(address="jobs", body=body, delay_ms=3_600_000)
+        assert await outcomes(store, message, publisher="till", first=1) == [outcome]
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "outcome"),
+    [
+        ({"ttl_ms": 60_000}, {"ttl_ms": 59_000}, DUPLICATE),
+        ({"delay_ms": 60_000}, {"delay_ms": 59_000}, DUPLICATE),
+        ({}, {"headers": {"traceparent": "b", "tracestate": "b"}}, DUPLICATE),
+        ({"headers": {"traceparent": "a", "order": "1"}}, {"headers": {"traceparent": "a", "order": "2"}}, REFUSED),
+    ],
+)
+async def test_retry_may_have_another_trace_and_less_time_left(store, first, second, outcome):
+    await store.send(pb.Message(address="jobs", **first), publisher="till", first=1)
+    assert await outcomes(store, pb.Message(address="jobs", **second), publisher="till", first=1) == [outcome]
+
+
 async def test_call_that_loses_its_access_while_it_waits_stores_nothing(store, monkeypatch):
     requests = Requests()
     principal = Mock(return_value=UNRESTRICTED)

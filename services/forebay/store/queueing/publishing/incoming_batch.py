@@ -2,7 +2,7 @@
 
 from array import array
 from collections.abc import Iterator, Sequence, Set
-from copy import copy
+from copy import copy, deepcopy
 from functools import cached_property, lru_cache
 from itertools import groupby
 from operator import add, attrgetter, methodcaller
@@ -19,8 +19,7 @@ from forebay.store.queueing.publishing.numbering import NumberedRun
 
 _TRANSIENT = attrgetter("transient")
 _HAS_TTL = methodcaller("HasField", "ttl_ms")
-_CANONICAL = methodcaller("SerializeToString", deterministic=True)
-"""A client may encode the headers of one message in any order."""
+_TRACE_HEADERS = frozenset({"traceparent", "tracestate"})
 _FIELDS = {name: field.number for name, field in pb.Message.DESCRIPTOR.fields_by_name.items()}
 _TAKEN = proto_wire.tag(_FIELDS["taken_ms"], proto_wire.VARINT)
 _NUMBER = proto_wire.tag(_FIELDS["number"], proto_wire.VARINT)
@@ -112,7 +111,7 @@ class IncomingBatch:
     def _checksums(self) -> list[int]:
         messages = self.messages
         is_canonical = not messages.routes and messages.plain_address is not None
-        return list(map(crc32, messages.contents if is_canonical else map(_CANONICAL, messages.read)))
+        return list(map(crc32, messages.contents if is_canonical else map(_identifying_bytes, messages.read)))
 
     def with_messages(self, messages: Messages) -> "IncomingBatch":
         """Return a batch with edited copies of `contents`."""
@@ -222,6 +221,18 @@ def _stripped(message: pb.Message) -> bytes:
     if not message.mqtt.forwarded:
         stripped.ClearField("mqtt")
     return stripped.SerializeToString()
+
+
+def _identifying_bytes(message: pb.Message) -> bytes:
+    """Serialize what all attempts to send a message have in common. Each may have its own trace and remaining time."""
+    if message.HasField("ttl_ms") or message.delay_ms or not _TRACE_HEADERS.isdisjoint(message.headers):
+        message = deepcopy(message)
+        message.ClearField("ttl_ms")
+        message.ClearField("delay_ms")
+        for name in _TRACE_HEADERS:
+            message.headers.pop(name, None)
+    # A client may encode the headers in any order.
+    return message.SerializeToString(deterministic=True)
 
 
 def _ttls(messages: Sequence[pb.Message]) -> list[int | None] | None:
