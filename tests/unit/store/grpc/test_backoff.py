@@ -2,6 +2,7 @@
 
 import pytest
 
+from forebay.store.queueing.delivery import backoff
 from support.common.fake_clock import FakeClock
 from support.common.power_loss import PowerLossDisk
 from support.store.hub import REQUEUE, HubHarness, RecordingConsumer, queue
@@ -66,3 +67,45 @@ async def test_message_that_keeps_ending_its_consumers_is_overtaken(jobs):
         received += await consumer.bodies(1)
         consumer.close()
     assert received == [b"bad"] * 3 + [b"good"]
+
+
+async def test_message_that_keeps_ending_its_consumers_is_overtaken_however_late_they_restart(jobs):
+    received = []
+    for _ in range(4):
+        await jobs.pass_time(10)
+        consumer = RecordingConsumer(jobs.hub, "jobs", **AUTOMATIC)
+        received += await consumer.bodies(1)
+        if received[-1] == b"bad":
+            consumer.close()
+    assert received == [b"bad"] * 3 + [b"good"]
+    consumer.settle(1)
+    await jobs.pass_time(1.1)
+    assert (await consumer.deliveries(2))[1].deliveries == 3
+
+
+async def test_retries_that_fail_slowly_leave_time_for_later_messages(jobs, monkeypatch):
+    monkeypatch.setattr(backoff, "MAX_SECONDS", 2.0)
+    await jobs.hub.queue("jobs").purge()
+    await jobs.publish("jobs", b"bad", b"bad", b"bad", b"good")
+    consumer = RecordingConsumer(jobs.hub, "jobs", **AUTOMATIC)
+    for number in range(1, 12):
+        if (await consumer.bodies(number))[-1] == b"good":
+            break
+        await jobs.pass_time(3)
+        consumer.settle(number, 1, REQUEUE)
+    else:
+        pytest.fail("only retries were delivered")
+    consumer.settle(number)
+    await jobs.pass_time(2.1)
+    assert (await consumer.bodies(number + 1))[-1] == b"bad"
+
+
+async def test_retries_do_not_wait_for_messages_that_the_memory_limit_holds_back(jobs):
+    await jobs.publish("jobs", b"bad", b"later")
+    consumer = RecordingConsumer(jobs.hub, "jobs", **AUTOMATIC | {"prefetch": 3})
+    await consumer.deliveries(3)
+    dispatcher = jobs.hub.queue("jobs").live.dispatcher
+    dispatcher.redelivery.backoff.note_released(100, 0, 0)
+    dispatcher.limit(True)
+    consumer.settle(1, 3, REQUEUE)
+    assert dispatcher.redelivery.release(jobs.clock.monotonic() + 1)

@@ -24,7 +24,7 @@ from forebay.store.queueing.delivery.consumers import (
     ConsumerSet,
 )
 from forebay.store.queueing.delivery.oversized import fits
-from forebay.store.queueing.delivery.redelivery import SPARED_ENDS, Redelivery
+from forebay.store.queueing.delivery.redelivery import Redelivery
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
 from forebay.store.queueing.delivery.stall import Sample, StallDetector
 from forebay.store.queueing.delivery.uncertainty import HANDOVER_MARK, restore_bounds
@@ -111,8 +111,8 @@ class DeliveryDispatcher:
         """When to dispatch and trim again, since messages wait for a consumer that may never ask for them."""
         self.limited = False
         """Whether the queue holds more messages than its share of memory allows."""
-        self.redelivery = Redelivery(core, dead_letters, returned)
         self.consumers = ConsumerSet(single=core.spec.single_active_consumer)
+        self.redelivery = Redelivery(core, dead_letters, returned, lambda: bool(self.consumers) and not self.limited)
         self.holders: dict[Consumer, None] = {}
         """Consumers that get no more batches, but may still settle what they have."""
         self._on_unused = on_unused
@@ -311,6 +311,8 @@ class DeliveryDispatcher:
             return False
         core.request_lazy_commit()
         fresh = self.redelivery.within_limit(runs)
+        if consumer.backoff and self.redelivery.backoff.suspects and not core.spec.single_active_consumer:
+            fresh = self.redelivery.without_suspects(fresh)
         if fresh and consumer.no_ack and not fits(fresh[0].sizes[0], consumer.receive_limit):
             (message,) = fresh  # A large message is fetched alone.
             self._dismiss(consumer, exceeds_receive_limit(message.size_bytes + ENVELOPE_BYTES, consumer.receive_limit))
@@ -483,7 +485,7 @@ class DeliveryDispatcher:
             consumer.batch = []
         if last_seen is not None:
             redelivery.unseen(outstanding.take_from(last_seen + 1))
-            redelivery.failed(outstanding.take_all(), backoff=consumer.backoff, spared=SPARED_ENDS)
+            redelivery.failed(outstanding.take_all(), backoff=consumer.backoff, ended=True)
         elif outstanding.count:
             self._take_back(consumer)
         self._core.wake()
@@ -501,7 +503,7 @@ class DeliveryDispatcher:
         others = [run.span for run in held if run is not suspect]
         self.redelivery.uncertain([*others, *(span for span in around if span.count)])
         if fits(blamed.size_bytes, limit):
-            self.redelivery.failed([blamed.span], backoff=consumer.backoff, spared=SPARED_ENDS)
+            self.redelivery.failed([blamed.span], backoff=consumer.backoff, ended=True)
         else:
             self.pass_over(blamed, in_order=consumer.exclusive)
 

@@ -11,15 +11,13 @@ from forebay.store.backing.protocol import set_deliveries
 from forebay.store.backing.run import Run, Span
 from forebay.store.queueing import dead_letters as dead_letters_module
 from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher
+from forebay.store.queueing.delivery.backoff import MAX_DOUBLINGS, Backoff, backoff_seconds
 from forebay.store.queueing.delivery.oversized import OversizedMessages
 from forebay.store.queueing.queue_core import QueueCore
 from forebay.store.queueing.spec import QueueSpec
 
-FIRST_BACKOFF_MS, MAX_BACKOFF_MS = 1000, 300_000
-"""The delay of a consumer with `backoff` doubles with each delivery, from the first to the maximum."""
-SPARED_ENDS = 2
-"""Deliveries of a message that may end with their consumer before it is delayed. A restart then keeps the order."""
-_MAX_DOUBLINGS = 32
+YIELD_CHECK_SECONDS = 1.0
+"""Interval at which retries that wait for the ready messages look for their turn."""
 
 
 class StoredDelays(Protocol):
@@ -40,7 +38,14 @@ class StoredDelays(Protocol):
 class Redelivery:
     """Takes held messages back. returned: called after some have become ready again."""
 
-    def __init__(self, core: QueueCore, dead_letters: DeadLetterPublisher, returned: Callable[[], None]) -> None:
+    def __init__(
+        self,
+        core: QueueCore,
+        dead_letters: DeadLetterPublisher,
+        returned: Callable[[], None],
+        is_delivering: Callable[[], bool],
+    ) -> None:
+        """`is_delivering` returns whether ready messages can get a turn while others are delayed."""
         self.delayed = 0
         """Messages that stay held until their delay has passed."""
         self.delayed_bytes = 0
@@ -48,8 +53,10 @@ class Redelivery:
         """Number of times that deliveries have failed."""
         self.oversized = OversizedMessages()
         """They count as delayed."""
+        self.backoff = Backoff()
         self._core = core
         self._dead_letters = dead_letters
+        self._is_delivering = is_delivering
         self._returned = returned
         self._schedule: list[tuple[float, Span, int]] = []
         """A heap of due time, messages and their bytes."""
@@ -87,10 +94,26 @@ class Redelivery:
                 else:
                     yield part
 
-    def failed(self, spans: Sequence[Span], *, backoff: bool = False, spared: int = 0) -> None:
+    def without_suspects(self, runs: Sequence[Run]) -> list[Run]:
+        """Hold back the fetched messages that keep ending their consumers, and return the others."""
+        suspects, others = self.backoff.suspects, []
+        for run, before in _by_count(runs):
+            at = 0
+            for seconds, group in groupby([suspects.pop((run.level, seq), 0.0) for seq in run.seqs]):
+                part = run.part(at, at := at + len(list(group)))
+                if seconds:
+                    set_deliveries(self._core.backing, part.span, before)
+                    self._delay(part, seconds, self._backing_off)
+                else:
+                    others.append(part)
+        if not len(self._core.backing):
+            suspects.clear()  # The rest have left the queue in other ways.
+        return others
+
+    def failed(self, spans: Sequence[Span], *, backoff: bool = False, ended: bool = False) -> None:
         """Take back messages that the application saw and did not finish. The delivery counts.
 
-        `backoff` is that of their consumer. It does not apply to the first `spared` deliveries of a message.
+        `backoff` is that of their consumer, and `ended` says that it has not settled them.
         """
         core, spec = self._core, self._core.spec
         self.failures += bool(spans)
@@ -105,9 +128,13 @@ class Redelivery:
                 self._dead_letter(run)
             elif spec.redelivery_delay_ms:
                 self._delay(run, delay_seconds(spec, before), self._schedule)
-            elif backoff and before >= spared:
-                self._delay(run, _doubled_seconds(FIRST_BACKOFF_MS, MAX_BACKOFF_MS, before - spared), self._backing_off)
+            elif backoff and not ended:
+                self._delay(run, backoff_seconds(before), self._backing_off)
+                if before:
+                    self.backoff.note_failed_retry(core.clock.monotonic())
             else:
+                if backoff:
+                    self.backoff.suspect(run.span, before)
                 ready.append(run.span)
         self._requeue(ready)
 
@@ -171,10 +198,14 @@ class Redelivery:
 
     def due_in(self) -> float | None:
         """Return the seconds until the next delay ends, or None if no message is delayed."""
-        times = [heap[0][0] for heap in (self._schedule, self._backing_off, self._postponed) if heap]
+        times = [heap[0][0] for heap in (self._schedule, self._postponed) if heap]
+        now = self._core.clock.monotonic()
+        if self._backing_off:
+            next_check = now + YIELD_CHECK_SECONDS if self._retries_yield(now) else -inf
+            times.append(max(self._backing_off[0][0], next_check))
         if self.oversized.sizes:
             times.append(self.oversized.due)
-        return min(times) - self._core.clock.monotonic() if times else None
+        return min(times) - now if times else None
 
     def release(self, until: float) -> bool:
         """Make the messages ready that are due by that monotonic time; return whether there were any."""
@@ -189,7 +220,19 @@ class Redelivery:
             self.stored.forget(postponed)
         oversized = self._take_oversized(inf) if self.oversized.sizes and self.oversized.due <= until else []
         scheduled = self._pop(self._schedule, until if self._core.spec.redelivery_delay_ms else inf)
-        return scheduled + self._pop(self._backing_off, until) + postponed + oversized
+        return scheduled + self._take_retries(until) + postponed + oversized
+
+    def _take_retries(self, until: float) -> list[Span]:
+        if not self._backing_off or (until < inf and self._retries_yield(until)):
+            return []
+        if spans := self._pop(self._backing_off, until):
+            count = sum(span.count for span in spans)
+            self.backoff.note_released(count, self._core.clock.monotonic(), self._core.counters.delivered)
+        return spans
+
+    def _retries_yield(self, now: float) -> bool:
+        core = self._core
+        return len(core.backing) > 0 and self._is_delivering() and self.backoff.yields(now, core.counters.delivered)
 
     def _pop(self, heap: list[tuple[float, Span, int]], until: float) -> list[Span]:
         spans = []
@@ -224,11 +267,7 @@ class Redelivery:
 
 def delay_seconds(spec: QueueSpec, earlier_deliveries: int) -> float:
     """Return the delay after a failed delivery."""
-    return _doubled_seconds(spec.redelivery_delay_ms, spec.max_redelivery_delay_ms, earlier_deliveries)
-
-
-def _doubled_seconds(first_ms: int, max_ms: int, times: int) -> float:
-    return min(first_ms << min(times, _MAX_DOUBLINGS), max_ms) / 1000
+    return min(spec.redelivery_delay_ms << min(earlier_deliveries, MAX_DOUBLINGS), spec.max_redelivery_delay_ms) / 1000
 
 
 def _by_count(runs: Sequence[Run]) -> Iterator[tuple[Run, int]]:
