@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable
 from types import TracebackType
 from typing import Self
 
-from forebay.client.errors import ClosedError, InvalidMessageError, MissingExchangeError, PublishDeniedError
+from forebay.client.errors import ClosedError, InvalidMessageError
 from forebay.client.inbox import Inbox
 from forebay.client.store.consumer import Consumer
 from forebay.client.store.delivery import Delivery, ThreadSafeDelivery
@@ -213,8 +213,8 @@ class Worker:
             try:
                 for reply in replies:
                     await self._send_reply(reply)
-            except (InvalidMessageError, MissingExchangeError, PublishDeniedError) as error:
-                # A retry would repeat the handler's work, and then fail in the same way.
+            except InvalidMessageError as error:
+                # A retry would fail in the same way. A denied reply is retried, because a permission can be granted.
                 job = series.job
                 log.error("the reply was refused, so the request is rejected", address=job.address, problem=str(error))
                 if not job.settled:

@@ -5,7 +5,7 @@ from contextlib import nullcontext, suppress
 
 import pytest
 
-from forebay.client.errors import PublishDeniedError
+from forebay.client.errors import InvalidMessageError, PublishDeniedError
 from forebay.client.store import worker as worker_module
 from forebay.client.store.delivery import Delivery, SettlementBuffer
 from forebay.client.store.worker import QUICK_RETRIES, Worker
@@ -160,7 +160,13 @@ async def test_failed_job_is_requeued_at_once_if_the_store_delays_it(monkeypatch
 
 @pytest.mark.parametrize(
     ("failing", "expected"),
-    [(None, (1, ACK)), ("handler", (0, REQUEUE)), ("store", (1, REQUEUE)), ("access", (1, REJECT))],
+    [
+        (None, (1, ACK)),
+        ("handler", (0, REQUEUE)),
+        ("store", (1, REQUEUE)),
+        ("access", (1, REQUEUE)),
+        ("reply", (1, REJECT)),
+    ],
 )
 async def test_request_is_acknowledged_only_once_its_reply_is_stored(failing, expected):
     async def handle(job):
@@ -176,6 +182,8 @@ async def test_request_is_acknowledged_only_once_its_reply_is_stored(failing, ex
             raise RuntimeError
         if failing == "access":
             raise PublishDeniedError(1, pb.Confirm(outcome=pb.OUTCOME_REFUSED, reason="denied"))
+        if failing == "reply":
+            raise InvalidMessageError(1, pb.Confirm(outcome=pb.OUTCOME_REFUSED, reason="invalid"))
 
     sent = []
     worker = Worker(consumer := OneMessage(), handle, 1, None, send_reply=send_reply)
