@@ -135,8 +135,8 @@ def _backfill_arguments(run: SparkRun) -> Iterator[str]:
             {"--schema": one_line(backfill.body_schema), "--source-time-zone": backfill.source_time_zone}
         )
         yield from _optional(protobuf_options(backfill.protobuf))
-        if backfill.allow_nulls:
-            yield "--allow-nulls"
+        flags = {"--allow-nulls": backfill.allow_nulls, "--revert": backfill.revert}
+        yield from (flag for flag, is_set in flags.items() if is_set)
         yield from (_escaped(f"--column={column}") for column in backfill.columns)
         yield from (_escaped(f"--queue={queue}") for queue in backfill.queues)
         yield from _optional({"--from": backfill.from_date, "--until": backfill.until_date})

@@ -166,7 +166,9 @@ def _note_differences(queue: str, given: BodySchema, rules: TableRows) -> None:
     if given.message not in (None, rules.message):
         kept.append("a later descriptor set")
     if kept:
-        log.warning("%s: the table's schema applies, with %s; a backfill can change it back", queue, ", ".join(kept))
+        log.warning(
+            "%s: the table's schema applies, with %s; backfill --revert can change it back", queue, ", ".join(kept)
+        )
 
 
 def check_table_location(destination: Destination) -> None:

@@ -84,6 +84,15 @@ class SchemaHistory:
         """Return the schema that applies to a queue."""
         return self.versions[self.number(queue) - 1].schema if self.versions else BodySchema()
 
+    def replaced(self, given: BodySchema, queue: str) -> list[str]:
+        """Describe the parts of a run's options that a later version has replaced for a queue."""
+        own = [_parts(self.versions[index].schema) for index in self._indexes(queue)]
+        current = _parts(self.current(queue))
+        stale = (
+            text for part, text in _parts(given).items() if part not in current and any(part in old for old in own)
+        )
+        return list(stale)
+
     def revised(self, given: BodySchema, queues: Sequence[str], known: Collection[str], *, may_revert: bool) -> Self:
         """Return the history after a run's options. Raises `OptionError`.
 
@@ -125,6 +134,16 @@ class SchemaHistory:
 
     def _indexes(self, queue: str) -> list[int]:
         return [index for index, version in enumerate(self.versions) if queue in version.queues]
+
+
+def _parts(schema: BodySchema) -> dict[object, str]:
+    """Return what a schema defines, each with its description."""
+    parts: dict[object, str] = {column: str(column) for column in schema.columns}
+    if schema.time_zone:
+        parts[schema.time_zone] = f"the time zone {schema.time_zone}"
+    if schema.message:
+        parts[schema.message] = "this descriptor set"
+    return parts
 
 
 def _revise(current: BodySchema, given: BodySchema, former: Sequence[BodySchema]) -> BodySchema:

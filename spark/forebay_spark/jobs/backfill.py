@@ -25,7 +25,7 @@ from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.progress import WORK
 from forebay_spark.archive.reading import check_queues
 from forebay_spark.archive.rows import TableRows
-from forebay_spark.archive.schema_history import SchemaHistory
+from forebay_spark.archive.schema_history import BodySchema, SchemaHistory
 from forebay_spark.archive.table import TableFile, table_files
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime import arguments as types
@@ -48,6 +48,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         help="a column to fill; may be repeated (default: those in --schema, or else all)",
     )
     add("--allow-nulls", action="store_true", help="replace a stored value with null if its body now gives none")
+    add("--revert", action="store_true", help="allow definitions that a later version of the schema has replaced")
     add("--queue", action="append", default=[], metavar="NAME", help="a queue; may be repeated (default: all)")
     add("--from", dest="since", type=day, default=date.min, metavar="DATE", help="first partition to include")
     add("--until", type=day, metavar="DATE", help="first partition to exclude")
@@ -87,8 +88,11 @@ def backfill(options: argparse.Namespace, destination: Destination) -> JobResult
         if is_append_only(table):
             raise OptionError(f"the table {root} has delta.appendOnly: unset that property for the backfill")
         queues = sorted(set(options.queue) or {*known, *(file.queue for file in table_files(table, root))} - {""})
+        history = SchemaHistory.from_properties(table.metadata().configuration)
         if not options.queue:
-            _check_alike(SchemaHistory.from_properties(table.metadata().configuration), queues, changes.schema.columns)
+            _check_alike(history, queues, changes.schema.columns)
+        if not options.revert:
+            _check_current(history, queues, changes.schema)
         settings = changes.settings(table, queues, known)
     _check_selection(settings.rules.values(), options.column)
     groups = defaultdict(list)
@@ -101,7 +105,13 @@ def backfill(options: argparse.Namespace, destination: Destination) -> JobResult
     for rules, _ in runs:
         destination.check_rules(rules)
     apply_options(destination, log, changes, queues)
+    return _rewrite(options, destination, log, runs)
 
+
+def _rewrite(
+    options: argparse.Namespace, destination: Destination, log: DeltaLog, runs: Iterable[tuple[TableRows, list[str]]]
+) -> JobResult:
+    """Backfill each group of queues by its own rules."""
     totals: Counter[str] = Counter()
     failures: list[str] = []
     for rules, group in runs:
@@ -126,6 +136,16 @@ def _check_alike(history: SchemaHistory, queues: Sequence[str], given: Sequence[
         if len({(each.path, each.expression) for each in found}) > 1:
             definitions = " and ".join(f"{queue} has {each}" for each, queue in found.items())
             raise OptionError(f"the queues differ in column {column.name} ({definitions}): specify --queue")
+
+
+def _check_current(history: SchemaHistory, queues: Sequence[str], given: BodySchema) -> None:
+    """Refuse to undo a later change, as an old backfill would if it ran again."""
+    for queue in queues:
+        if replaced := history.replaced(given, queue):
+            raise OptionError(
+                f"the table has replaced {replaced[0]} for queue {queue}: "
+                "remove it from the options, or add --revert to return to it"
+            )
 
 
 def _check_selection(rules: Iterable[TableRows], selected: Sequence[str]) -> None:

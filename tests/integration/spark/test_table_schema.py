@@ -39,6 +39,15 @@ def test_backfill_replaces_a_value_with_null_only_on_request(renamed):
     assert renamed.rows("total") == [(None,), (5,)]
 
 
+def test_backfill_returns_to_a_replaced_definition_only_on_request(renamed):
+    with pytest.raises(OptionError, match=r"replaced total INT for.*--revert"):
+        renamed.backfill("--schema", "total INT")
+    renamed.backfill("--schema", "total INT", "--revert")
+    renamed.publish({"total": 7, "amount": 0})
+    renamed.archive("--schema", "total INT FROM amount")
+    assert renamed.rows("total") == [(10,), (5,), (7,)]
+
+
 def test_backfill_keeps_a_value_whose_expression_or_constraint_fails(spark, table):
     table.publish({"a": 1, "b": 2, "c": 3, "zero": 0})
     table.archive("--schema", "a INT, b INT, c INT")

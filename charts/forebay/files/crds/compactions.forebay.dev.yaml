@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:bdba4168b11af436f12ba6251ea6da92282097ad2ba496e29862579a30147ce2
+    forebay.dev/checksum: sha256:f7129741b89df7ed7cea1f6bace8ed956c381bd8466a74aaa43867adf05aa909
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -485,6 +485,10 @@ spec:
                     x-kubernetes-list-type: atomic
                   allowNulls:
                     description: Whether a stored value becomes null if its body now gives none. By default it is kept.
+                    type: boolean
+                  revert:
+                    description: Whether the backfill may return to definitions that a later version of the table's schema
+                      has replaced.
                     type: boolean
                   queues:
                     description: Queues that the rows were archived from. All if omitted.

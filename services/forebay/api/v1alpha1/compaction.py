@@ -349,6 +349,8 @@ class BackfillOptions(Model):
     """Columns to fill. If omitted, those of `bodySchema`, or else all."""
     allow_nulls: Flag | None = None
     """Whether a stored value becomes null if its body now gives none. By default it is kept."""
+    revert: Flag | None = None
+    """Whether the backfill may return to definitions that a later version of the table's schema has replaced."""
     queues: Annotated[Items[QueueReference], Field(max_length=MAX_QUEUES)] = ()
     """Queues that the rows were archived from. All if omitted."""
     from_date: Day | None = None

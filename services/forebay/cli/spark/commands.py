@@ -276,6 +276,9 @@ def backfill(
     allow_nulls: Annotated[
         bool, typer.Option("--allow-nulls", help="Replace a stored value with null if its body now gives none.")
     ] = False,
+    revert: Annotated[
+        bool, typer.Option("--revert", help="Allow definitions that a later version of the schema has replaced.")
+    ] = False,
     queues: Annotated[
         list[str] | None,
         typer.Option("--queue", metavar="NAME", help="An archived queue. May be repeated. Default: all."),
@@ -293,15 +296,10 @@ def backfill(
     """
     table = {"--output": location, "--schema": schema, "--source-time-zone": source_time_zone}
     table |= {"--descriptor-set": descriptor_set, "--message": message}
-    selection = {
-        "--column": columns,
-        "--queue": queues,
-        "--from": since,
-        "--until": until,
-        "--allow-nulls": allow_nulls,
-    }
+    flags = {"--allow-nulls": allow_nulls, "--revert": revert}
+    selection = {"--column": columns, "--queue": queues, "--from": since, "--until": until}
     _refuse_empty({**table, **selection})
-    _run("backfill", {**table, **selection, **_spark_options(cores, master, conf)}, output)
+    _run("backfill", {**table, **selection, **flags, **_spark_options(cores, master, conf)}, output)
 
 
 @group.command("convert-archive", epilog="Example: `forebay spark convert-archive --output lake`")

@@ -109,13 +109,15 @@ async def test_backfill_options_become_job_arguments(env):
     assert (options.schema[1].expression, options.column, str(options.since)) == ("watts / 1000", ["kw"], "2026-03-01")
 
 
-@pytest.mark.parametrize(("job", "fields"), [("archive", {"queues": ["orders"]}), ("backfill", {"allowNulls": True})])
+@pytest.mark.parametrize(
+    ("job", "fields"), [("archive", {"queues": ["orders"]}), ("backfill", {"allowNulls": True, "revert": True})]
+)
 async def test_protobuf_type_is_passed_to_the_job(env, job, fields):
     protobuf = {"descriptorSet": base64.encodebytes(descriptor_set()).decode(), "message": "shop.Order"}
     spec = {"job": job, job: {**fields, "protobuf": protobuf}, "output": "/lake/a", "volumes": LOCAL["volumes"]}
     _, options = await started(env, **spec, **ON_STORE)
     assert body_schema(options).message == order_type()
-    assert options.format == "delta" if job == "archive" else options.allow_nulls
+    assert options.format == "delta" if job == "archive" else options.allow_nulls and options.revert
 
 
 async def test_replay_filters_are_passed_as_escaped_job_arguments(env):
