@@ -1,5 +1,6 @@
 """Changes of a table's schema, protobuf bodies, and the preview of a table."""
 
+from datetime import timedelta
 from decimal import Decimal
 
 import duckdb
@@ -7,7 +8,7 @@ import polars as pl
 import pyarrow.dataset as ds
 import pytest
 
-from forebay_spark.archive import delta_schema
+from forebay_spark.archive import delta_schema, delta_vacuum
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.errors import JobError, OptionError
 from support.common.commands import run_command
@@ -119,6 +120,17 @@ def test_widening_that_would_change_a_value_changes_nothing(table):
     with pytest.raises(ArchiveError, match=r"cannot widen n.*9007199254740993"):
         table.backfill("--schema", "n DOUBLE")
     assert table.delta.version() == version
+
+
+def test_table_on_s3_is_widened_merged_and_vacuumed(store, bucket, monkeypatch):
+    table = QueueTable(store, f"{bucket}/lake")
+    table.publish({"n": 0}, {"n": 1})
+    table.archive("--schema", "n INT")
+    table.delta.delete("n = 0")
+    table.publish({"n": 2**40})
+    monkeypatch.setattr(delta_vacuum, "retention", lambda _: timedelta())
+    assert table.archive("--schema", "n BIGINT")["filesVacuumed"] >= 2
+    assert table.rows("n") == [(1,), (2**40,)]
 
 
 def protobuf(directory, source):
