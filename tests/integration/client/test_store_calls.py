@@ -1,8 +1,9 @@
 """The store client's unary calls."""
 
+import grpc
 import pytest
 
-from forebay.client import Store
+from forebay.client import Store, UnavailableError
 from integration.client.scripted_store import ScriptedStore, serving
 
 
@@ -33,3 +34,29 @@ async def test_client_lists_queues_and_returns_the_details_of_one(store):
 
 async def test_store_status_returns_the_message_count(store):
     assert (await store.status()).messages == 12
+
+
+class FloodedStore(ScriptedStore):
+    """A fake whose first calls end as those do that gRPC has no room for."""
+
+    cancellations = 3
+
+    async def _cancel(self, context):
+        if self.cancellations:
+            self.cancellations -= 1
+            await context.abort(grpc.StatusCode.CANCELLED)
+
+    async def GetQueue(self, request, context):  # noqa: N802
+        await self._cancel(context)
+        return await super().GetQueue(request, context)
+
+    async def Purge(self, request, context):  # noqa: N802
+        await self._cancel(context)
+        return await super().Purge(request, context)
+
+
+async def test_cancelled_call_is_repeated_only_if_it_changes_nothing():
+    async with serving(FloodedStore()) as port, Store.connect(f"127.0.0.1:{port}") as store:
+        with pytest.raises(UnavailableError):
+            await store.purge("jobs")
+        assert (await store.queue("jobs")).status.name == "jobs"

@@ -460,7 +460,7 @@ class Store(TopologyCalls, Closing):
             The number, or 0 if no queue remembers the name. Lower numbers that were never confirmed may be missing.
         """
         request = pb.GetPublisherRequest(publisher=as_name("name", name))
-        return (await self._call(lambda stub: stub.GetPublisher(request, timeout=TIMEOUT))).last_number
+        return (await self._inspect(lambda stub: stub.GetPublisher(request, timeout=TIMEOUT))).last_number
 
     async def resume_publisher(self, name: str, settings: PublishSettings | None = None) -> Publisher:
         """Create a named publisher that continues after its `last_number`. It waits while another has the name.
@@ -589,7 +589,7 @@ class Store(TopologyCalls, Closing):
         position = as_integer("position", position or 0, 0, MAX_UINT64)
         request = pb.BrowseRequest(queue=queue, position=position, count=BROWSE_PAGE_SIZE)
         while True:
-            response = await self._call(lambda stub: stub.Browse(request, timeout=TIMEOUT))
+            response = await self._inspect(lambda stub: stub.Browse(request, timeout=TIMEOUT))
             for delivery in response.deliveries:
                 yield delivery
             if not response.next:
@@ -698,7 +698,7 @@ class Store(TopologyCalls, Closing):
         request = pb.GetPositionsRequest(
             queue=queue, token=token, incarnation=incarnation, reached=reached, period=period, observe=observe
         )
-        return await self._call(lambda stub: stub.GetPositions(request, timeout=TIMEOUT))
+        return await self._inspect(lambda stub: stub.GetPositions(request, timeout=TIMEOUT))
 
     async def read_range(
         self, queue: str, start: int, end: int, queue_id: str = "", *, incarnation: str = ""
@@ -783,11 +783,11 @@ class Store(TopologyCalls, Closing):
         Raises:
             NotFoundError: The queue does not exist.
         """
-        return await self._call(lambda stub: stub.GetQueue(pb.GetQueueRequest(queue=name), timeout=TIMEOUT))
+        return await self._inspect(lambda stub: stub.GetQueue(pb.GetQueueRequest(queue=name), timeout=TIMEOUT))
 
     async def status(self) -> pb.GetStoreResponse:
         """Return the store's alarms, disk and memory usage, and replicas."""
-        return await self._call(lambda stub: stub.GetStore(pb.GetStoreRequest(), timeout=TIMEOUT))
+        return await self._inspect(lambda stub: stub.GetStore(pb.GetStoreRequest(), timeout=TIMEOUT))
 
     async def _call(self, call: Callable[[StoreServiceStub], Awaitable[R]]) -> R:
         """Make a unary call, following redirects from a mirror to the primary."""

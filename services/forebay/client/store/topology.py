@@ -1,19 +1,24 @@
 """The calls of the store client that declare and list queues, exchanges, bindings, connections and MQTT sessions."""
 
+import asyncio
 import json
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from time import monotonic
 from typing import Any, TypeVar
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime.arguments import as_name
+from forebay.runtime.errors import UnavailableError
+from forebay.runtime.grpc.status import INTERRUPTED
 
 R = TypeVar("R")
 Arguments = Mapping[str, object]
 
 TIMEOUT = 30.0
 """Timeout of unary calls, in seconds. Streams have none."""
+REPEAT_SECONDS = 0.05
 
 
 class TopologyCalls(ABC):
@@ -202,7 +207,8 @@ class TopologyCalls(ABC):
 
     async def client_events(self) -> AsyncIterator[pb.ClientEvent]:
         """Iterate over the reasons for which clients were refused or disconnected, newest first."""
-        response = await self._call(lambda stub: stub.ListClientEvents(pb.ListClientEventsRequest(), timeout=TIMEOUT))
+        request = pb.ListClientEventsRequest()
+        response = await self._inspect(lambda stub: stub.ListClientEvents(request, timeout=TIMEOUT))
         for event in response.events:
             yield event
 
@@ -269,7 +275,7 @@ class TopologyCalls(ABC):
 
     async def _list(self, method: str, request: Any, field: str) -> AsyncIterator[Any]:
         while True:
-            page = await self._call(lambda stub: getattr(stub, method)(request, timeout=TIMEOUT))
+            page = await self._inspect(lambda stub: getattr(stub, method)(request, timeout=TIMEOUT))
             for entry in getattr(page, field):
                 yield entry
             if page.next_page_token:
@@ -278,6 +284,17 @@ class TopologyCalls(ABC):
                 request.offset = page.next_offset
             else:
                 return
+
+    async def _inspect(self, call: Callable[[StoreServiceStub], Awaitable[R]]) -> R:
+        """Make a call that changes nothing. Repeat it if gRPC cancels it, as during a flood of the same method."""
+        deadline = monotonic() + TIMEOUT
+        while True:
+            try:
+                return await self._call(call)
+            except UnavailableError as error:
+                if error.message != INTERRUPTED or monotonic() > deadline:
+                    raise
+            await asyncio.sleep(REPEAT_SECONDS)
 
     @abstractmethod
     async def _call(self, call: Callable[[StoreServiceStub], Awaitable[R]]) -> R:
