@@ -340,7 +340,7 @@ def rabbitmq_definitions(data):
 
 @target(b"\x0a\x01k\x12\x01b\x5a\x01e\x92\x01\x13\x20\x00\x00\x00\x00\x0d\x07x-deathA\x00\x00\x00\x00")
 def migrated_message(data):
-    prepare_migrated([data], "orders")
+    prepare_migrated([data], "orders", lambda _: ("retry", None))
 
 
 @target(b"user a\ntopic deny a/#\npattern %u/+", b"a:$7$101$" + b"A" * 16 + b"$" + b"A" * 86 + b"==")

@@ -1,6 +1,6 @@
 """Prepares the messages that an administrator moves from another broker into one queue."""
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import lru_cache
 
 from google.protobuf.message import DecodeError
@@ -26,8 +26,11 @@ _DURABLE = tag(pb.Message.TRANSIENT_FIELD_NUMBER, VARINT) + b"\0"
 """Overrides `transient`. The other broker deletes its copy after the confirm, so a restart must not lose this one."""
 _DEATH_HEADER = DEATH_HEADER.encode()
 
+DeadLetterTarget = Callable[[str], tuple[str | None, str | None]]
+"""Returns the exchange and the routing key of a queue's dead letters. Each is None unless it is known and set."""
 
-def prepare_migrated(messages: Iterable[bytes], queue: str) -> Messages:
+
+def prepare_migrated(messages: Iterable[bytes], queue: str, target_of: DeadLetterTarget) -> Messages:
     """Return a batch that only the queue gets. An invalid message fails no other."""
     virtual_host = split(queue)[0]
     contents = []
@@ -35,7 +38,7 @@ def prepare_migrated(messages: Iterable[bytes], queue: str) -> Messages:
     faults = {}
     for position, content in enumerate(messages):
         try:
-            prepared, fields = _prepare(content, virtual_host)
+            prepared, fields = _prepare(content, virtual_host, target_of)
         except InvalidArgumentError as error:
             prepared, fields = b"", pb.Message()
             faults[position] = Fault(error.message)
@@ -47,7 +50,7 @@ def prepare_migrated(messages: Iterable[bytes], queue: str) -> Messages:
     return batch
 
 
-def _prepare(content: bytes, virtual_host: str) -> tuple[bytes, pb.Message]:
+def _prepare(content: bytes, virtual_host: str, target_of: DeadLetterTarget) -> tuple[bytes, pb.Message]:
     """Return the bytes to store, and a message with the fields that a queue looks at."""
     try:
         message = AmqpOctets.FromString(content)
@@ -60,7 +63,7 @@ def _prepare(content: bytes, virtual_host: str) -> tuple[bytes, pb.Message]:
     try:
         fields, attributes, _, has_routing_headers = translate(properties)
         if has_routing_headers or _DEATH_HEADER in properties:
-            head = _with_history(route, Properties.decode(properties), virtual_host)
+            head = _with_history(route, Properties.decode(properties), virtual_host, target_of)
         else:
             head = route + fields
     except AmqpError as error:
@@ -84,13 +87,23 @@ def _attributes(priority: int, ttl_ms: int | None) -> pb.Message:
     return pb.Message(priority=priority, ttl_ms=ttl_ms)
 
 
-def _with_history(route: bytes, properties: Properties, virtual_host: str) -> bytes:
+def _with_history(route: bytes, properties: Properties, virtual_host: str, target_of: DeadLetterTarget) -> bytes:
     """Store `x-death` and `CC` as the Store itself does, so that later dead letters continue from them."""
     headers = properties.headers()
-    if deaths := read_deaths(headers, virtual_host):
+    deaths = read_deaths(headers, virtual_host)
+    if deaths and _was_republished(pb.Message.FromString(route), deaths[0], target_of):
+        deaths = []
+    if deaths:
         properties.change_headers({}, HISTORY_HEADERS)
     message = pb.Message.FromString(route + translate(properties.encode())[0])
     message.deaths.extend(deaths)
     copies = headers.get("CC")
     record_copies(message, [key for key in copies[:MAX_COPIES] if isinstance(key, str)] if type(copies) is list else ())
     return message.SerializeToString()
+
+
+def _was_republished(message: pb.Message, last: pb.Death, target_of: DeadLetterTarget) -> bool:
+    """Return whether an application has copied the history, which could then pass for a cycle and drop the message."""
+    exchange, key = target_of(last.queue)
+    came_from_there = exchange in (None, message.exchange) and key in (None, message.address)
+    return not came_from_there and last.reason != pb.DEATH_REASON_REJECTED

@@ -67,11 +67,15 @@ class CheckedBatches:
         if others.contents:
             raise invalid_field("migration", "is set together with messages: send them in separate requests")
         self._session.check_migration(migration.queue)
-        messages = prepare_migrated(migration.messages, migration.queue)
+        messages = prepare_migrated(migration.messages, migration.queue, self._dead_letter_target)
         messages.origin = others.origin
         for fault in messages.faults.values():
             self._refused(fault)
         return messages
+
+    def _dead_letter_target(self, queue: str) -> tuple[str | None, str | None]:
+        broker = self._session.broker
+        return broker.queue(queue).spec.dead_letter_target if broker.has_queue(queue) else (None, None)
 
     def _without_faults(self, messages: Messages) -> Messages:
         """Check the messages one by one. An empty message stands in for each faulty one, to keep the numbering."""

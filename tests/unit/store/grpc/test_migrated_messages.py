@@ -32,6 +32,7 @@ async def checked(*messages, principal=UNRESTRICTED):
         yield read_batch(pb.PublishRequest(migration=migration).SerializeToString())
 
     fake_broker = Mock(**{"queues.by_name": {}})
+    fake_broker.queue.return_value.spec.dead_letter_target = "shop::retry", None
     [batch] = [each async for each in CheckedBatches(batches(), Session(fake_broker, principal))]
     return batch.messages
 
@@ -70,6 +71,12 @@ async def test_an_applications_own_x_death_stays_a_header(value):
     original = message({"x-death": value})
     found = await stored(original)
     assert (list(found.deaths), found.amqp_properties) == ([], original.amqp_properties)
+
+
+@pytest.mark.parametrize(("exchange", "is_history"), [("shop::retry", True), ("shop::", False)])
+async def test_a_history_that_an_application_has_republished_cannot_pass_for_a_cycle(exchange, is_history):
+    found = await stored(message({"x-death": [DEATH | {"reason": "expired"}]}, exchange))
+    assert (bool(found.deaths), "x-death" in found.headers) == (is_history, not is_history)
 
 
 async def test_an_invalid_message_fails_no_other():
