@@ -34,6 +34,8 @@ CHUNK = 50_000
 START = datetime(2026, 3, 1, tzinfo=UTC)
 COLUMNS = parse_schema("order_id BIGINT, region STRING, total DECIMAL(12,2), weight DOUBLE, placed_at TIMESTAMP")
 SELECTIONS = {"all": [], "two": ["region", "total"]}
+OWN_PROGRAM = {"spark.driver.extraJavaOptions": "", "spark.log.level": "ERROR"}
+"""Users start such queries themselves, so the JVM has its defaults, and not the settings of Forebay's jobs."""
 
 
 def main():
@@ -42,7 +44,7 @@ def main():
         write_table(table)
         checkpoints = (str(directory / f"checkpoint-{number}") for number in count())
         for cores in (1, 2):
-            with spark_session("bench", cores) as spark:
+            with spark_session("bench", cores, conf=OWN_PROGRAM) as spark:
                 register(spark)
                 for name, columns in SELECTIONS.items():
                     ours = rate(stream, spark, table, columns, checkpoints)

@@ -61,9 +61,11 @@ class PieceReader:
     def read(
         self, piece: Piece, positions: range, since: int | None, schema: pa.Schema, groups: Sequence[int] | None = None
     ) -> Iterator[pa.RecordBatch]:
-        """Yield the rows in a range. They have the columns of `schema` and of `ORDER_SCHEMA`, and may have more."""
-        needed = ORDER_SCHEMA if piece.is_whole_file else _IDENTITY_SCHEMA
-        schema = pa.schema([*schema, *(field for field in needed if field.name not in schema.names)])
+        """Yield the rows in a range. They have the columns of `schema` and `position`, and may have more."""
+        needed = ["position"] if since is None else ["position", "timestamp"]
+        if not piece.is_whole_file:
+            needed += ["store", "incarnation"]
+        schema = pa.schema([*schema, *(TABLE_SCHEMA.field(name) for name in needed if name not in schema.names)])
         with self._open(piece.file) as parquet:
             if groups is None:
                 groups = [group for _, group in _row_groups(parquet, positions)]
