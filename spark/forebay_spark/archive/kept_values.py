@@ -1,39 +1,66 @@
-"""Combines a column's stored values with those of a backfill, so that no value becomes null."""
+"""Combines a column's stored values with those of a backfill, so that no value is erased."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Collection, Iterator
+from functools import partial
 
 import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 from numpy.typing import NDArray
 
+_Counter = Callable[[pa.Array], NDArray[np.int64]]
+"""Returns 1 for each row that has a value, and 0 for the others."""
 
-def keep_values(old: pa.Array, new: pa.Array) -> tuple[pa.Array, NDArray[np.bool_]]:
+
+def keep_values(
+    old: pa.Array, new: pa.Array, default_texts: Collection[str] | None = None
+) -> tuple[pa.Array, NDArray[np.bool_]]:
     """Return the new values, with the old where they would be lost, and the rows in which that happened.
 
     A struct is combined field by field. An array or a map is kept whole if any of its fields would have fewer values.
+    Protobuf gives a default for a field that a body lacks. With `default_texts`, those texts, 0 and false therefore
+    replace no other value either.
     """
+    values, lost = _keep(old, new, _count_valid)
+    if default_texts is None:
+        return values, lost
+    values, reset = _keep(old, values, partial(_count_set, default_texts))
+    return values, lost | reset
+
+
+def _keep(old: pa.Array, new: pa.Array, count: _Counter) -> tuple[pa.Array, NDArray[np.bool_]]:
     if pa.types.is_struct(old.type):
-        members = [keep_values(*pair) for pair in zip(old.flatten(), new.flatten(), strict=True)]
+        members = [_keep(before, after, count) for before, after in zip(old.flatten(), new.flatten(), strict=True)]
         nulls = pc.and_(old.is_null(), new.is_null())
         values = pa.StructArray.from_arrays([each for each, _ in members], fields=list(old.type), mask=nulls)
-        return values, np.any([_counts(old) > _counts(new), *(lost for _, lost in members)], axis=0)
-    pairs = zip(_nested_counts(old), _nested_counts(new), strict=True)
+        return values, np.any([count(old) > count(new), *(lost for _, lost in members)], axis=0)
+    pairs = zip(_nested_counts(old, count), _nested_counts(new, count), strict=True)
     lost = np.any([before > after for before, after in pairs], axis=0)
     return pc.if_else(pa.array(lost), old, new) if lost.any() else new, lost
 
 
-def _counts(values: pa.Array) -> NDArray[np.int64]:
+def _count_valid(values: pa.Array) -> NDArray[np.int64]:
     return np.asarray(values.is_valid().to_numpy(zero_copy_only=False), np.int64)
 
 
-def _nested_counts(values: pa.Array) -> Iterator[NDArray[np.int64]]:
+def _count_set(default_texts: Collection[str], values: pa.Array) -> NDArray[np.int64]:
+    if pa.types.is_nested(values.type):
+        return _count_valid(values)
+    if pa.types.is_string(values.type) or pa.types.is_large_string(values.type):
+        defaults = pa.array(default_texts, values.type)
+    else:
+        defaults = pa.array([False if pa.types.is_boolean(values.type) else 0], values.type)
+    is_default = pc.is_in(values, defaults)
+    return np.where(is_default.to_numpy(zero_copy_only=False), 0, _count_valid(values))
+
+
+def _nested_counts(values: pa.Array, count: _Counter) -> Iterator[NDArray[np.int64]]:
     """Yield the number of values in each row, for a column and for everything in it."""
-    yield _counts(values)
+    yield count(values)
     if pa.types.is_struct(values.type):
         for member in values.flatten():
-            yield from _nested_counts(member)
+            yield from _nested_counts(member, count)
     elif pa.types.is_list(values.type) or pa.types.is_map(values.type):
         offsets = values.offsets.to_numpy()
-        for counts in _nested_counts(values.values):
-            yield np.diff(np.append(0, counts.cumsum())[offsets]) * _counts(values)
+        for counts in _nested_counts(values.values, count):
+            yield np.diff(np.append(0, counts.cumsum())[offsets]) * count(values)

@@ -17,6 +17,7 @@ from forebay_spark.archive.columns import arrow_type, conform_array, utc_dates, 
 from forebay_spark.archive.kept_values import keep_values
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.bodies.parsing import ERROR_SEPARATOR, NOTHING_READ, parse_bodies
+from forebay_spark.bodies.protobuf import default_texts
 
 DEFAULT_MAX_EVENT_AGE = timedelta(days=365)
 DEFAULT_MAX_EVENT_LEAD = timedelta(days=1)
@@ -116,7 +117,7 @@ class TableRows:
             if name in self.completed:
                 new = pc.if_else(old.is_valid(), old, new)
             elif self.keeps_values:
-                new, lost = keep_values(old, new)
+                new, lost = keep_values(old, new, default_texts(self.message) if self.message else None)
                 kept |= lost
             columns[name] = new
         columns |= {STORED_PREFIX + name: rows[name] for name in self.restorable}

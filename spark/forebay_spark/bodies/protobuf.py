@@ -8,6 +8,7 @@ import math
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from decimal import Decimal
+from functools import lru_cache
 from itertools import chain, compress, islice, repeat
 from operator import attrgetter, methodcaller
 from typing import Any
@@ -59,6 +60,22 @@ def wrapped(message: Descriptor) -> FieldDescriptor | None:
 def choices(message: Descriptor) -> list[OneofDescriptor]:
     """Return the `oneof` groups, without those that the compiler makes for `optional` fields."""
     return [each for each in message.oneofs if len(each.fields) > 1 or not each.name.startswith(("_", "X_"))]
+
+
+@lru_cache(maxsize=16)
+def default_texts(message: MessageType) -> frozenset[str]:
+    """Return what a `STRING` column can get from a field that is not set, including the defaults of enums."""
+    texts = {"", "0", "0.0", "false", "[]", "{}"}
+    pending = [message.descriptor]
+    seen = {message.name}
+    while pending:
+        for field in pending.pop().fields:
+            if field.enum_type:
+                texts.add(field.enum_type.values[0].name)
+            elif field.message_type and field.message_type.full_name not in seen:
+                seen.add(field.message_type.full_name)
+                pending.append(field.message_type)
+    return frozenset(texts)
 
 
 def expand_bodies(

@@ -160,6 +160,17 @@ def test_table_remembers_its_protobuf_message_and_backfills_added_fields(spark, 
         table.archive("--schema", "notes STRING")
 
 
+def test_backfill_keeps_the_values_of_protobuf_fields_that_were_replaced(table, tmp_path):
+    renumbered = ORDER.replace("int64 id = 1", "int64 id = 20").replace("State state = 2", "State state = 21")
+    table.store.publish(table.queue, [encoded(id=100, state="PAID", card="x")])
+    table.archive(*protobuf(tmp_path, ORDER))
+
+    assert table.backfill(*protobuf(tmp_path, renumbered)).values["rowsWithKeptValues"] == 1
+    assert table.rows("id", "state") == [(100, "PAID")]
+    table.backfill("--allow-nulls")
+    assert table.rows("id", "state") == [(0, "NEW")]
+
+
 def test_preview_of_a_queue_decodes_protobuf_and_counts_what_it_has_not_read(table, tmp_path):
     table.store.publish(table.queue, [encoded(id=1), encoded(id=2)])
     result = run_job(None, "preview", *table.source, *protobuf(tmp_path, ORDER), "--sample", 1)

@@ -133,3 +133,25 @@ def test_no_nested_value_becomes_null(text, old, new, expected):
     before, after = (pa.array([each, None, each], arrow_type(kind(text)))[1:] for each in (old, new))
     values, lost = keep_values(before, after)
     assert (values.to_pylist(), lost.tolist()) == ([None, expected], [False, expected != new])
+
+
+@pytest.mark.parametrize(
+    ("text", "old", "new", "expected"),
+    [
+        ("INT", 1, 0, 1),
+        ("INT", 0, None, 0),
+        ("INT", 0, 2, 2),
+        ("DECIMAL(20,0)", 1, 0, 1),
+        ("BOOLEAN", True, False, True),
+        ("TIMESTAMP", 1, 0, 1),
+        ("DATE", 1, 0, 1),
+        ("STRING", "PAID", "NEW", "PAID"),
+        ("STRUCT<a: INT, b: INT>", {"a": 1}, {"a": 0, "b": 0}, {"a": 1, "b": 0}),
+        ("ARRAY<STRUCT<a: INT>>", [{"a": 1}], [{"a": 0}], [{"a": 1}]),
+        ("MAP<STRING, INT>", [("a", 1)], [("a", 0)], [("a", 1)]),
+    ],
+)
+def test_default_of_a_protobuf_field_replaces_no_value(text, old, new, expected):
+    before, after, wanted = (pa.array([each], arrow_type(kind(text))) for each in (old, new, expected))
+    values, lost = keep_values(before, after, {"", "NEW"})
+    assert (values, lost.tolist()) == (wanted, [expected != new])
