@@ -91,7 +91,7 @@ class SchemaHistory:
         stale = (
             text for part, text in _parts(given).items() if part not in current and any(part in old for old in own)
         )
-        return list(stale)
+        return list(dict.fromkeys(stale))
 
     def revised(self, given: BodySchema, queues: Sequence[str], known: Collection[str], *, may_revert: bool) -> Self:
         """Return the history after a run's options. Raises `OptionError`.
@@ -139,11 +139,26 @@ class SchemaHistory:
 def _parts(schema: BodySchema) -> dict[object, str]:
     """Return what a schema defines, each with its description."""
     parts: dict[object, str] = {column: str(column) for column in schema.columns}
+    parts |= {_source(column): str(column) for column in schema.columns}
     if schema.time_zone:
         parts[schema.time_zone] = f"the time zone {schema.time_zone}"
     if schema.message:
         parts[schema.message] = "this descriptor set"
     return parts
+
+
+def _source(column: Column) -> object:
+    """Return where a column's values come from. A new type must not bring back a source that was replaced."""
+    return column.name.lower(), column.path, column.expression
+
+
+def _without_reverts(column: Column, current: Column, replaced: Collection[Column]) -> Column:
+    if column in replaced:
+        return current
+    if _source(column) == _source(current) or _source(column) not in map(_source, replaced):
+        return column
+    retyped = replace(current, type=column.type)
+    return current if retyped in replaced else retyped
 
 
 def _revise(current: BodySchema, given: BodySchema, former: Sequence[BodySchema]) -> BodySchema:
@@ -152,7 +167,7 @@ def _revise(current: BodySchema, given: BodySchema, former: Sequence[BodySchema]
     defined = {column.name.lower(): column for column in current.columns}
     replaced = {column for schema in former for column in schema.columns}
     try:
-        wanted = [defined.get(each.name.lower(), each) if each in replaced else each for each in given.columns]
+        wanted = [_without_reverts(each, defined.get(each.name.lower(), each), replaced) for each in given.columns]
         if message and message != current.message and not wanted:
             wanted = follow_message(current.columns, current.message, message)
         columns = merge_schemas(current.columns, wanted)

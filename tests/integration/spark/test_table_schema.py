@@ -33,6 +33,14 @@ def test_backfill_fills_only_the_columns_that_it_is_given(renamed):
     assert renamed.rows("total", "region", "body_error") == [(10, "eu", None), (5, "us", None)]
 
 
+def test_wider_type_does_not_bring_back_a_replaced_path(renamed):
+    with pytest.raises(OptionError, match="--revert"):
+        renamed.backfill("--schema", "total BIGINT")
+    renamed.publish({"amount": 2**40})
+    renamed.archive("--schema", "total BIGINT")
+    assert renamed.rows("total") == [(10,), (5,), (2**40,)]
+
+
 def test_backfill_replaces_a_value_with_null_only_on_request(renamed):
     figures = renamed.backfill().values
     assert (figures["rowsWithKeptValues"], figures["filesRewritten"]) == (1, 0)
