@@ -88,7 +88,8 @@ def encode_rows(
     if "headers" in columns and len(columns["headers"].keys):
         fields.append(_encode_headers(columns["headers"]))
     for name, texts in (added_headers or {}).items():
-        fields.append(_encode_distinct(texts, partial(_encode_header, name)))
+        key = pa.scalar(proto_wire.repeated(_KEY, [name.encode()]), _BYTES)
+        fields += _delimited(_HEADERS, _join(key, *_delimited(_VALUE, texts.cast(_BYTES))))
     if "priority" in columns:
         fields.append(_encode_distinct(columns["priority"].fill_null(0), _encode_priority))
     # A row's own exchange comes later, and so replaces this one.
@@ -111,10 +112,6 @@ def _encode_properties(properties: pa.StructArray, *, with_exchange: bool) -> It
 
 def _encode_address(address: str) -> bytes:
     return pb.Message(address=address).SerializeToString()
-
-
-def _encode_header(name: str, value: str) -> bytes:
-    return pb.Message(headers={name: value}).SerializeToString()
 
 
 def _encode_priority(priority: int) -> bytes:

@@ -106,7 +106,7 @@ class Replay:
     def _encode(self, batch: pa.RecordBatch, queue: str) -> list[bytes]:
         host, _ = split(queue)
         route = self.target.route(host)
-        marks = mark_headers(self.run_id, batch["address"], route.address if route else None)
+        marks = mark_headers(self.run_id, batch, route.address if route else None)
         return encode_rows(batch, route, virtual_host=host, added_headers=marks)
 
 

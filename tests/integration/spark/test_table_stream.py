@@ -6,6 +6,7 @@ import time
 from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from zlib import crc32
 
 import pytest
 from deltalake import DeltaTable, write_deltalake
@@ -16,7 +17,7 @@ from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.connector import register
 from forebay_spark.connector.queue_lane import QueueLane
-from forebay_spark.connector.replay_marks import ADDRESS_HEADER
+from forebay_spark.connector.replay_marks import ADDRESS_HEADER, CHECKSUM_HEADER
 from forebay_spark.errors import OptionError, StorageError
 from forebay_spark.history import reader
 from forebay_spark.runtime.locations import Location
@@ -98,7 +99,8 @@ def test_rows_from_the_queue_equal_those_that_the_archive_writes_later(table, st
 def test_queued_replay_appears_only_if_the_archive_keeps_replays(table, start, options, expected):
     table.archive(*SCHEMA, *options)
     publish(table.store, table.queue, 0)
-    publish(table.store, table.queue, 1, headers={ADDRESS_HEADER: table.queue})
+    marks = {ADDRESS_HEADER: table.queue, CHECKSUM_HEADER: str(crc32(*bodies([1])))}
+    publish(table.store, table.queue, 1, headers=marks)
     assert start(table.path, **table.store.options).batches() == [expected]
 
 

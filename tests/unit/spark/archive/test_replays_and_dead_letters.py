@@ -43,11 +43,12 @@ def test_replay_is_marked_and_leaves_its_virtual_host_only_by_name(queue, archiv
 
 @pytest.mark.parametrize("kind", LEDGERS)
 async def test_replayed_message_is_not_archived_but_a_result_with_its_headers_is(store, tmp_path, kind):
-    result = pb.Message(address="orders", body=b"result", headers=replayed(address="jobs").headers)
-    await store.publish(replayed(), result)
+    forwarded = pb.Message(address="orders", body=b"copy", headers=replayed(address="jobs").headers)
+    result = pb.Message(address="orders", body=b"result", headers=replayed().headers)
+    await store.publish(replayed(), forwarded, result)
     run = await archive(tmp_path, kind)
     assert (run.failures, run.values["replaysSkipped"], run.values["messagesExpired"]) == ([], 1, 0)
-    assert (committed_bodies(tmp_path), await store.bodies("orders")) == (sorted([*BODIES, b"result"]), [])
+    assert (committed_bodies(tmp_path), await store.bodies("orders")) == (sorted([*BODIES, b"copy", b"result"]), [])
 
 
 async def test_replayed_message_is_archived_on_request(store, tmp_path):
