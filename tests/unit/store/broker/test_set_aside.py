@@ -140,6 +140,14 @@ async def test_resend_selects_a_source_and_follows_its_present_target(core):
     assert (await core.contents("dead"), await set_aside(core)) == ([b"jobs"], [b"other"])
 
 
+async def test_resend_keeps_letters_that_would_cycle(core):
+    await core.declare("jobs", TO_FANOUT | {"x-message-ttl": 0})
+    await core.publish("jobs", *BODIES, exchange="")
+    await idle(core)
+    await core.session().bind(pb.Binding(exchange="amq.fanout", destination="jobs"))
+    assert (await resend(core), await set_aside(core)) == (0, BODIES)
+
+
 async def test_letters_of_a_limited_queue_cannot_fill_the_disk(core):
     await core.declare("jobs", TO_FANOUT | {"x-max-length": 0})
     bodies = [body * 1000 for body in BODIES]

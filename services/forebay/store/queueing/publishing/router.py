@@ -172,7 +172,8 @@ class MessageRouter:
         routed = self._shares(incoming)
         shares = [(queue, _without_cycles(queue, incoming, positions)) for queue, positions in routed]
         before, after = fanouts(routed, len(letters)), fanouts(shares, len(letters))
-        cycling = {at for at in incoming.positions if before[at] and not after[at]}
+        is_resend = source is not None and source.sets_aside  # It drops nothing: a letter that would cycle stays.
+        cycling = {at for at in incoming.positions if before[at] and not after[at] and not is_resend}
         admitted = [(queue, queue.admit(incoming, positions)) for queue, positions in shares if positions]
         answers = [set_aside.Answer(queue.spec, admission) for queue, admission in admitted]
         refusal = next((admission.reason for _, admission in admitted if admission.refused), "")
