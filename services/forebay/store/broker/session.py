@@ -17,7 +17,7 @@ from forebay.store.broker.queue import Queue
 from forebay.store.queueing.publishing.router import DELAYED
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
 from forebay.store.queueing.set_aside import LIMITED, SET_ASIDE, is_set_aside_queue
-from forebay.util.qualified_names import qualify, split
+from forebay.util.qualified_names import SEPARATOR, qualify, split
 
 if TYPE_CHECKING:
     from forebay.store.broker.declared_queues import DeclaredQueue
@@ -123,20 +123,28 @@ class Session:
 
     def inspect(self, name: str) -> Queue:
         """Like `queue`. An unrestricted client also gets exclusive queues, and delayed or set-aside messages."""
+        if is_set_aside_queue(name):
+            return self._set_aside_queue(name)
         if self.principal.restricted:
             return self.queue(name)
-        own = self.broker.delayed.process if name == DELAYED else self.broker.set_aside.by_name.get(name)
-        return own or self.broker.queue(name)
+        return (name == DELAYED and self.broker.delayed.process) or self.broker.queue(name)
+
+    def _set_aside_queue(self, name: str) -> Queue:
+        if self.principal.restricted:  # The letters come from all queues of a virtual host, and go to any.
+            problem = f"user '{self.principal.name}' has no access to dead letters that are set aside"
+            raise PermissionDeniedError(f"{problem}: connect without a user's login", reason="ACCESS_DENIED")
+        if name not in self.broker.set_aside.by_name:
+            remedy = "see `forebay store queues`; outside the virtual host /, write HOST::NAME"
+            raise NotFoundError(f"no dead letter has been set aside in {name:.600}: {remedy}")
+        return self.broker.set_aside.by_name[name]
 
     async def resend(self, name: str, source: str, count: int) -> pb.ResendResponse:
-        """See `Broker.resend`."""
-        if self.principal.restricted:  # The letters come from all queues of a virtual host, and go to any.
-            problem = f"user '{self.principal.name}' may not resend dead letters: connect without a user's login"
-            raise PermissionDeniedError(problem, reason="ACCESS_DENIED")
+        """See `Broker.resend`. A `source` without a virtual host is in that of the letters."""
         if not is_set_aside_queue(name):
             raise arguments.invalid("queue", name, f"{SET_ASIDE} or {LIMITED}; for another queue, use `store replay`")
-        if name not in self.broker.set_aside.by_name:
-            raise NotFoundError(f"no dead letter has been set aside in {name:.600}: see `forebay store queues`")
+        self._set_aside_queue(name)
+        if source and SEPARATOR not in source:
+            source = qualify(split(name)[0], source)
         response = await self.broker.resend(name, source, count)
         if response.resent:
             self.record("dead letters resent", queue=name, messages=response.resent)

@@ -140,6 +140,16 @@ async def test_resend_selects_a_source_and_follows_its_present_target(core):
     assert (await core.contents("dead"), await set_aside(core)) == ([b"jobs"], [b"other"])
 
 
+async def test_resend_looks_for_its_source_in_the_virtual_host_of_the_letters(core):
+    core.broker.set_hosts(["shop"])
+    await core.declare("shop::jobs", TO_FANOUT | {"x-message-ttl": 0})
+    await core.publish("jobs", b"letter", exchange="shop::")
+    await idle(core, "shop::jobs")
+    await core.declare("shop::dead")
+    await core.session().bind(pb.Binding(exchange="shop::amq.fanout", destination="shop::dead"))
+    assert await resend(core, "jobs", f"shop::{SET_ASIDE}") == 1
+
+
 async def test_resend_keeps_letters_that_would_cycle(core):
     await core.declare("jobs", TO_FANOUT | {"x-message-ttl": 0})
     await core.publish("jobs", *BODIES, exchange="")
@@ -247,6 +257,8 @@ async def test_overflow_without_a_target_keeps_a_storequeue_at_its_limit(core, l
 async def test_only_an_unrestricted_client_reaches_the_letters(core):
     with pytest.raises(NotFoundError, match="no dead letter"):
         await resend(core)
+    with pytest.raises(NotFoundError, match="no dead letter"):
+        await set_aside(core)
     await core.declare("jobs", TO_FANOUT)
     await reject(core, b"private")
     await idle(core)
@@ -254,7 +266,7 @@ async def test_only_an_unrestricted_client_reaches_the_letters(core):
         await resend(core, name="jobs")
     with pytest.raises(PermissionDeniedError):
         await core.session(FakeUser()).resend(SET_ASIDE, "", 1)
-    with pytest.raises(NotFoundError):
+    with pytest.raises(PermissionDeniedError, match="without a user's login"):
         core.session(FakeUser()).inspect(SET_ASIDE)
     assert core.broker.route(pb.Message(exchange="", address=SET_ASIDE)) == ()
 

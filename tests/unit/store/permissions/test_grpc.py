@@ -183,7 +183,7 @@ async def test_store_status_has_only_the_usage_of_own_virtual_hosts(shared):
 
 
 async def test_no_user_may_resend_dead_letters(shared):
-    with pytest.raises(PermissionDeniedError, match="may not resend"):
+    with pytest.raises(PermissionDeniedError, match="no access to dead letters"):
         await shared.call("Resend", "foreign", queue="shop::amq.set-aside")
 
 
