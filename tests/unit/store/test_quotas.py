@@ -88,6 +88,19 @@ async def test_stored_owner_counts_only_if_it_created_the_binding(core, record, 
     assert bool(core.broker.binding_owners.suspended) == suspended
 
 
+@pytest.mark.parametrize(("presumed", "is_imported"), [(True, False), (False, True)])
+async def test_upgrade_resumes_no_binding_whose_grant_is_revoked(core, presumed, is_imported):
+    binding = pb.Binding(exchange="amq.topic", destination="orders", routing_key="news")
+    await core.session().bind(binding)
+    core.broker.exchanges.set_owners(binding_of(binding), json.dumps([["a", "red", True, presumed]]).encode())
+    core.broker.binding_owners.load(lambda _: is_imported)
+    suspended = []
+    for read in ([], ["news"], []):
+        core.broker.binding_owners.review(users({"a": "worker"}), [Grant(namespace="red", names=["orders"], read=read)])
+        suspended.append(bool(core.broker.binding_owners.suspended))
+    assert suspended == [True, False, False]
+
+
 async def test_invalid_user_keeps_a_binding_that_another_has_lost(core):
     for user in users({"a": "all", "b": "all"}).values():
         await core.session(user).bind(pb.Binding(exchange="amq.fanout", destination="orders"))

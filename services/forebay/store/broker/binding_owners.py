@@ -26,6 +26,7 @@ class Owner(NamedTuple):
     """A user that has created a binding, or has repeated one that a user created. A record is a JSON array of these."""
 
     user: str
+    """Empty for a team whose grant alone decides, until that covers the binding; see `BindingOwners.load`."""
     team: str
     permitted: bool = True
     """By the user's last valid permissions. Deleting a user, or losing its Secret, must not cost a queue messages."""
@@ -48,13 +49,17 @@ class BindingOwners:
     def load(self, is_imported: Callable[[Binding], bool]) -> None:
         """Convert the records of release 0.4.0, whose fourth field says whether an owner was only presumed.
 
-        That release also made an owner of any user that repeated an imported binding.
+        That release also made an owner of any user that repeated an imported binding. Such owners are forgotten, but
+        a binding that it has suspended for the lack of their grants must not resume through an upgrade.
         """
         for binding, record in self._exchanges.bindings.items():
             stored = json.loads(record) if record else []
             if any(len(each) > len(Owner._fields) for each in stored):
-                is_known = not is_imported(binding) and all(user and not presumed for user, *_, presumed in stored)
-                self._store(binding, [Owner(*each[:-1]) for each in stored if is_known])
+                owners = [Owner(*each[:-1]) for each in stored]
+                if is_imported(binding) or any(presumed or not user for user, *_, presumed in stored):
+                    teams = sorted({each.team for each in owners})
+                    owners = [Owner("", team) for team in teams] if all(teams) else []
+                self._store(binding, owners)
 
     def add(self, binding: Binding, principal: Principal, *, is_new: bool) -> None:
         """Record that a client was allowed to create a binding, which thereby resumes."""
@@ -80,7 +85,10 @@ class BindingOwners:
         before = set(self._suspended)
         self._suspended = []
         for binding in self._exchanges.bindings:
-            if (owners := self._judged(binding, changed)) != self._owners(binding):
+            owners = self._judged(binding, changed)
+            if any(not each.user and _granted(by_team.get(each.team), binding) for each in owners):
+                owners = ()
+            if owners != self._owners(binding):
                 self._store(binding, owners)
             is_revoked = _is_revoked(binding, owners, existing, by_team)
             self._topology.suspend(binding, is_revoked)
@@ -114,7 +122,7 @@ class BindingOwners:
             return ""
         named = [
             f"from {each.source!r} to {each.destination!r} with the key {each.key!r} "
-            f"(bound by {', '.join(repr(owner.user) for owner in self._owners(each))})"
+            f"(bound by {', '.join(repr(owner.user or owner.team) for owner in self._owners(each))})"
             for each in islice(bindings, MAX_NAMED)
         ]
         if len(bindings) > MAX_NAMED:
