@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.amqp_codec.copy_keys import copies_of, record_copies
-from forebay.store.queueing.limits import has_limit
+from forebay.store.queueing.limits import QueueDepth, has_limit, overshoot
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.spec import QueueSpec
 from forebay.util.qualified_names import qualify, split
@@ -29,6 +29,13 @@ def queue_for(source: QueueSpec, *, refused: bool) -> str:
         return source.name
     is_bounded = source.temporary or (source.overflow == "drop-head" and has_limit(source))
     return qualify(split(source.name)[0], LIMITED if is_bounded and not refused else SET_ASIDE)
+
+
+def room_for_letters(source: QueueSpec, depth: QueueDepth, letter_bytes: int) -> int:
+    """Return the bytes of letters of one size that a queue's limits leave room for; 0 if it has no limit."""
+    too_many, excess_bytes = overshoot(source, depth)
+    rooms = (source.max_length, -too_many * letter_bytes), (source.max_bytes, -excess_bytes)
+    return max(0, min((room for limit, room in rooms if limit is not None), default=0))
 
 
 class Answer(NamedTuple):

@@ -165,9 +165,24 @@ async def test_letters_of_a_limited_queue_cannot_fill_the_disk(core):
     await idle(core)
     assert await set_aside(core, LIMITED) == bodies
     assert core.hub.memory.queues.stored_bytes()["/"] > 6000
-    core.broker.set_aside.limit(lambda _: 25_000)
-    await until(core, lambda: core.session().inspect(LIMITED).ready_messages == 2)
-    assert await set_aside(core, LIMITED) == bodies[4:]
+    core.broker.set_aside.limit(lambda _: 0)
+    await core.publish("jobs", *bodies[:2], exchange="")
+    await idle(core)
+    assert await set_aside(core, LIMITED) == bodies[2:] + bodies[:2]
+
+
+@pytest.mark.parametrize("limit", [{"x-max-length": len(BODIES)}, {"x-max-length-bytes": 7000}])
+async def test_as_many_letters_are_kept_as_could_have_waited_in_their_queue(core, limit):
+    await core.declare("jobs", TO_FANOUT | limit)
+    bodies = [body * 1000 for body in BODIES]
+    for body in bodies:
+        await reject(core, body)
+        await idle(core)
+        core.broker.set_aside.limit(lambda _: 0)
+    await core.restart(clean=False)
+    core.broker.set_aside.limit(lambda _: 0)
+    await idle(core)
+    assert await set_aside(core, LIMITED) == bodies
 
 
 @pytest.mark.slow
