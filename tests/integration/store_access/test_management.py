@@ -2,6 +2,7 @@
 
 import asyncio
 import re
+from itertools import islice
 
 import aiohttp
 import pytest
@@ -34,6 +35,21 @@ async def test_queue_has_its_counts_and_rates(store):
         _, queue = await get(store, "queues/%2F/a%2Fb%20c")
     assert (queue["messages"], queue["messages_ready"], queue["messages_unacknowledged"]) == (3, 2, 1)
     assert queue["message_stats"]["publish_details"] == {"rate": 0}
+
+
+async def test_deliveries_are_counted_by_their_kind(store):
+    with connect(store) as connection:
+        channel = connection.channel()
+        channel.confirm_delivery()
+        for _ in range(6):
+            channel.basic_publish("", "orders", b"x")
+        channel.basic_get("orders", auto_ack=True)
+        channel.basic_get("orders")
+        channel.basic_ack(channel.basic_get("orders")[0].delivery_tag)
+        list(islice(channel.consume("orders"), 3))
+        assert channel.basic_get("orders")[0] is None
+        stats = (await get(store, "queues/%2F/orders"))[1]["message_stats"]
+    assert [stats[key] for key in ("deliver_get", "deliver", "get", "ack")] == [6, 3, 2, 1]
 
 
 async def test_consumer_names_its_channel_and_whether_it_acknowledges(store):

@@ -156,6 +156,7 @@ def test_telegraf_gathers_its_default_metrics_without_an_error(busy):
     assert found.keys() == {"overview", "node", "queue", "exchange"}
     assert [found["overview"][key] for key in ("messages", "connections", "amqp_listeners")] == [2, 1, 1]
     assert [found["queue"][key] for key in ("messages_ready", "messages_unack", "consumers")] == [1, 1, 1]
+    assert (found["queue"]["messages_deliver"], found["overview"]["messages_delivered"]) == (1, 1)
     assert found["queue"]["node"] == found["node"]["node"]
     assert all(found["node"][key] > 0 for key in ("running", "mem_total", "fd_used", "disk_free"))
 

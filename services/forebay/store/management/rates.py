@@ -10,8 +10,15 @@ from forebay.store.management.routes import Json
 RATE_SECONDS = 5.0
 """Minimum interval between the two samples of a rate."""
 MAX_SAMPLES = 20_000
-COUNTERS = {"publish": "published", "deliver_get": "delivered", "ack": "acked", "redeliver": "redelivered"}
-"""The fields of `QueueCounters`, by RabbitMQ's names."""
+COUNTERS: dict[str, Callable[[pb.QueueCounters], int]] = {
+    "publish": lambda counters: counters.published,
+    "deliver_get": lambda counters: counters.delivered,
+    "deliver": lambda counters: counters.delivered - counters.auto_acked - counters.polled,
+    "get": lambda counters: counters.polled,
+    "ack": lambda counters: counters.acked - counters.auto_acked,
+    "redeliver": lambda counters: counters.redelivered,
+}
+"""By RabbitMQ's names. Its `deliver`, `get` and `ack` leave out what needs no acknowledgement."""
 
 
 class Rates:
@@ -23,7 +30,7 @@ class Rates:
 
     def message_stats(self, queue: pb.QueueStatus) -> Json:
         """Return the counts and rates of a queue."""
-        counts = [getattr(queue.counters, field) for field in COUNTERS.values()]
+        counts = [count(queue.counters) for count in COUNTERS.values()]
         now = self._now()
         then, previous, rates = self._samples.setdefault(queue.name, (now, counts, [0.0] * len(counts)))
         if now - then >= RATE_SECONDS:

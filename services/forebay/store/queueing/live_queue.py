@@ -583,6 +583,7 @@ class LiveQueue:
             raise self._failure or UnavailableError(f"queue {core.spec.name} stopped: try again")
         core.counters.delivered += total(taken)
         core.counters.acked += total(taken)
+        core.counters.auto_acked += total(taken)
         core.ack(spans_of(taken))
         return taken
 

@@ -18,6 +18,8 @@ class QueueCounters:
     delivered: int = 0
     redelivered: int = 0
     acked: int = 0
+    auto_acked: int = 0
+    polled: int = 0
     requeued: int = 0
     rejected: int = 0
     expired: int = 0

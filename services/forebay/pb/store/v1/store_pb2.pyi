@@ -674,7 +674,7 @@ class EffectiveSetting(_message.Message):
     def __init__(self, name: _Optional[str] = ..., value: _Optional[str] = ..., source: _Optional[str] = ...) -> None: ...
 
 class QueueCounters(_message.Message):
-    __slots__ = ("published", "delivered", "redelivered", "acked", "requeued", "rejected", "expired", "dropped", "refused", "delivery_limited", "duplicates", "dead_lettered", "purged", "dead_letters_dropped", "timed_out", "lost", "index_damage", "dead_letters_set_aside")
+    __slots__ = ("published", "delivered", "redelivered", "acked", "requeued", "rejected", "expired", "dropped", "refused", "delivery_limited", "duplicates", "dead_lettered", "purged", "dead_letters_dropped", "timed_out", "lost", "index_damage", "dead_letters_set_aside", "auto_acked", "polled")
     PUBLISHED_FIELD_NUMBER: _ClassVar[int]
     DELIVERED_FIELD_NUMBER: _ClassVar[int]
     REDELIVERED_FIELD_NUMBER: _ClassVar[int]
@@ -693,6 +693,8 @@ class QueueCounters(_message.Message):
     LOST_FIELD_NUMBER: _ClassVar[int]
     INDEX_DAMAGE_FIELD_NUMBER: _ClassVar[int]
     DEAD_LETTERS_SET_ASIDE_FIELD_NUMBER: _ClassVar[int]
+    AUTO_ACKED_FIELD_NUMBER: _ClassVar[int]
+    POLLED_FIELD_NUMBER: _ClassVar[int]
     published: int
     delivered: int
     redelivered: int
@@ -711,7 +713,9 @@ class QueueCounters(_message.Message):
     lost: int
     index_damage: int
     dead_letters_set_aside: int
-    def __init__(self, published: _Optional[int] = ..., delivered: _Optional[int] = ..., redelivered: _Optional[int] = ..., acked: _Optional[int] = ..., requeued: _Optional[int] = ..., rejected: _Optional[int] = ..., expired: _Optional[int] = ..., dropped: _Optional[int] = ..., refused: _Optional[int] = ..., delivery_limited: _Optional[int] = ..., duplicates: _Optional[int] = ..., dead_lettered: _Optional[int] = ..., purged: _Optional[int] = ..., dead_letters_dropped: _Optional[int] = ..., timed_out: _Optional[int] = ..., lost: _Optional[int] = ..., index_damage: _Optional[int] = ..., dead_letters_set_aside: _Optional[int] = ...) -> None: ...
+    auto_acked: int
+    polled: int
+    def __init__(self, published: _Optional[int] = ..., delivered: _Optional[int] = ..., redelivered: _Optional[int] = ..., acked: _Optional[int] = ..., requeued: _Optional[int] = ..., rejected: _Optional[int] = ..., expired: _Optional[int] = ..., dropped: _Optional[int] = ..., refused: _Optional[int] = ..., delivery_limited: _Optional[int] = ..., duplicates: _Optional[int] = ..., dead_lettered: _Optional[int] = ..., purged: _Optional[int] = ..., dead_letters_dropped: _Optional[int] = ..., timed_out: _Optional[int] = ..., lost: _Optional[int] = ..., index_damage: _Optional[int] = ..., dead_letters_set_aside: _Optional[int] = ..., auto_acked: _Optional[int] = ..., polled: _Optional[int] = ...) -> None: ...
 
 class QueueInsides(_message.Message):
     __slots__ = ("priority", "q1", "q2", "delta", "q3", "q4", "next_seq", "target_ram_count", "ram_count", "ram_bytes", "ingress_rate", "egress_rate", "ack_ingress_rate", "ack_egress_rate")

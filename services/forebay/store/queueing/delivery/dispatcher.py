@@ -283,6 +283,7 @@ class DeliveryDispatcher:
         consumer.batch = arrivals.runs(_UNNUMBERED)
         core.counters.delivered += count
         core.counters.acked += count
+        core.counters.auto_acked += count
         self._send(consumer, size_bytes)
         return True
 
@@ -299,6 +300,8 @@ class DeliveryDispatcher:
                 await leading.wait()
             elif not self._deliver(holder, 1):
                 await backing.warm()
+        if holder.batch and not holder.no_ack:
+            self._core.counters.polled += 1
         self._core.wake()
 
     def _deliver(self, consumer: Consumer, count: int) -> bool:
@@ -352,6 +355,7 @@ class DeliveryDispatcher:
         counters.delivered += count
         if consumer.no_ack:
             counters.acked += count
+            counters.auto_acked += count
             core.ack(consumer.outstanding.take_all())
         else:
             core.grew(MESSAGE_OVERHEAD * count + RUN_OVERHEAD * len(runs))
