@@ -166,6 +166,7 @@ async def test_health_checks_fail_when_the_store_has_their_problem(store):
     async def failing():
         paths = ["aliveness-test/%2F", "healthchecks/node"]
         paths += (f"health/checks/{each}" for each in ("virtual-hosts", "below-node-connection-limit", "is-in-service"))
+        paths.append("health/checks/node-is-quorum-critical")
         answers = {path: await http(store, "app", "GET", path) for path in paths}
         assert {status for status, _ in answers.values()} <= {200, 503}
         return {path.rpartition("/")[2] for path, (status, _) in answers.items() if status == 503}
@@ -183,3 +184,8 @@ async def test_health_checks_fail_when_the_store_has_their_problem(store):
             assert await failing() == {"virtual-hosts"}
         with patch("forebay.store.listeners.connections.PLAIN_BYTES", 1 << 50):
             assert await failing() == {"below-node-connection-limit"}
+        with patch.object(type(broker), "blocked", "the disk is full"):
+            assert await failing() == {"node"}
+        fake_pod = Mock(members=Mock(side_effect=[("primary",), ("primary", "mirror")]))
+        with patch.object(type(store.service), "_replica", fake_pod):
+            assert [await failing(), await failing()] == [{"node-is-quorum-critical"}, set()]
