@@ -624,7 +624,7 @@ class Store(TopologyCalls, Closing):
 
         Raises:
             NotFoundError: No letter has been set aside in the queue.
-            PermissionDeniedError: The client has logged in as a user.
+            PermissionDeniedError: The client's user is not an administrator with full access to the virtual host.
         """
         request = pb.ResendRequest(queue=queue, source_queue=source)
         left = (await self.queue(queue)).status.ready

@@ -57,6 +57,10 @@ class Principal:
         """Return whether it may close the connections of other users in a virtual host."""
         return not self.restricted
 
+    def has_full_access(self, host: str) -> bool:
+        """Return whether it administers a virtual host, and may read and write all of its messages."""
+        return not self.restricted
+
     @property
     def administers_store(self) -> bool:
         """Whether it administers all virtual hosts and users."""

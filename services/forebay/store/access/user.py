@@ -258,6 +258,13 @@ class User(TopicAccess):
         """See `Principal`."""
         return self._has_tag(UserTag.ADMINISTRATOR, host)
 
+    def has_full_access(self, host: str) -> bool:
+        """See `Principal`."""
+        granted = self.hosts.get(host)
+        if granted is None or granted.topics or granted.mqtt or not self.may_administer(host):
+            return False
+        return includes(granted.read, ".*") and includes(granted.write, ".*")
+
 
 class MqttClient(TopicAccess):
     """One client of a user, possibly a device of its fleet. It has the user's permissions, with its own names."""

@@ -45,7 +45,7 @@ from forebay.store.queueing.publishing.router import DELAYED
 from forebay.store.queueing.set_aside import LIMITED, SET_ASIDE
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.store_snapshot import StoreSnapshot
-from forebay.util.qualified_names import DEFAULT_HOST
+from forebay.util.qualified_names import DEFAULT_HOST, split
 
 if TYPE_CHECKING:
     from forebay.store.queueing.publishing.topology import Binding
@@ -260,8 +260,7 @@ class Broker:
 
     def list_queues(self, principal: Principal) -> "Listing[QueueProcess, pb.QueueStatus]":
         """Return the queues on which a principal has any permission, by name."""
-        queues = (each for each in self._hub.served() if not (each.spec.internal and principal.restricted))
-        visible = (each for each in queues if principal.may_see(each.spec.name))
+        visible = (each for each in self._hub.served() if _is_listed(each.spec, principal))
         return Listing(visible, lambda each: (each.spec.name,), lambda each: self.with_declaration(each.status()))
 
     def list_exchanges(self, principal: Principal) -> Listing[str, pb.Exchange]:
@@ -305,3 +304,9 @@ class Broker:
         for cause in CAUSES:
             erased.add_metric([cause], self.queues.erased[cause])
         yield from (declared, erased)
+
+
+def _is_listed(queue: QueueSpec, principal: Principal) -> bool:
+    if queue.sets_aside:
+        return principal.has_full_access(split(queue.name)[0])
+    return not (queue.internal and principal.restricted) and principal.may_see(queue.name)

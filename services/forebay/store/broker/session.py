@@ -122,7 +122,7 @@ class Session:
         return queue
 
     def inspect(self, name: str) -> Queue:
-        """Like `queue`. An unrestricted client also gets exclusive queues, and delayed or set-aside messages."""
+        """Like `queue`, also for set-aside letters. Unrestricted clients also get exclusive and delay queues."""
         if is_set_aside_queue(name):
             return self._set_aside_queue(name)
         if self.principal.restricted:
@@ -130,9 +130,10 @@ class Session:
         return (name == DELAYED and self.broker.delayed.process) or self.broker.queue(name)
 
     def _set_aside_queue(self, name: str) -> Queue:
-        if self.principal.restricted:  # The letters come from all queues of a virtual host, and go to any.
+        if not self.principal.has_full_access(split(name)[0]):  # The letters come from any queue, and go to any.
             problem = f"user '{self.principal.name}' has no access to dead letters that are set aside"
-            raise PermissionDeniedError(f"{problem}: connect without a user's login", reason="ACCESS_DENIED")
+            remedy = "give it the tag administrator, and read and write on everything in that vhost"
+            raise PermissionDeniedError(f"{problem}: {remedy}", reason="ACCESS_DENIED")
         if name not in self.broker.set_aside.by_name:
             remedy = "see `forebay store queues`; outside the virtual host /, write HOST::NAME"
             raise NotFoundError(f"no dead letter has been set aside in {name:.600}: {remedy}")

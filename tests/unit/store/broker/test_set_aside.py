@@ -269,7 +269,7 @@ async def test_overflow_without_a_target_keeps_a_storequeue_at_its_limit(core, l
     assert (core.status("jobs").ready, core.status("jobs").dead_letters_pending) == (3, 0)
 
 
-async def test_only_an_unrestricted_client_reaches_the_letters(core):
+async def test_only_an_administrator_reaches_the_letters(core):
     with pytest.raises(NotFoundError, match="no dead letter"):
         await resend(core)
     with pytest.raises(NotFoundError, match="no dead letter"):
@@ -281,7 +281,7 @@ async def test_only_an_unrestricted_client_reaches_the_letters(core):
         await resend(core, name="jobs")
     with pytest.raises(PermissionDeniedError):
         await core.session(FakeUser()).resend(SET_ASIDE, "", 1)
-    with pytest.raises(PermissionDeniedError, match="without a user's login"):
+    with pytest.raises(PermissionDeniedError, match="administrator"):
         core.session(FakeUser()).inspect(SET_ASIDE)
     assert core.broker.route(pb.Message(exchange="", address=SET_ASIDE)) == ()
 

@@ -9,6 +9,8 @@ from pika.spec import BasicProperties, Queue
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import InvalidArgumentError, NotFoundError, PermissionDeniedError
 from forebay.store.amqp_codec.copy_keys import record_copies
+from forebay.store.queueing.set_aside import SET_ASIDE
+from support.common.eventually import eventually
 from support.store.socketless import EVERYTHING
 from unit.store.grpc.streams import Requests
 from unit.store.permissions import table
@@ -182,9 +184,31 @@ async def test_store_status_has_only_the_usage_of_own_virtual_hosts(shared):
     assert {each.virtual_host for each in usage} == {"shop"}
 
 
-async def test_no_user_may_resend_dead_letters(shared):
-    with pytest.raises(PermissionDeniedError, match="no access to dead letters"):
-        await shared.call("Resend", "foreign", queue="shop::amq.set-aside")
+async def test_letters_that_are_set_aside_need_an_administrator_with_full_access_to_their_host(store):
+    async def is_listed(user):
+        return SET_ASIDE in str(await store.call("ListQueues", user))
+
+    administrator = {"tags": ["administrator"], "rabbitmqTags": True}
+    lacking = {
+        "foreign": {"virtualHost": "shop"},
+        "reader": {"write": "^amq"},
+        "writer": {"read": "^amq"},
+        "topical": {"topics": [{"exchange": "amq.topic"}]},
+    }
+    store.spec = {"virtualHosts": [{"name": "shop"}]}
+    for name, change in lacking.items():
+        store.user(name, EVERYTHING | change, **administrator)
+    store.user("untagged", EVERYTHING)
+    store.user("admin", EVERYTHING, **administrator)
+    async with store.running():
+        store.session().broker.set_aside.prepare(SET_ASIDE)
+        await eventually(lambda: is_listed("admin"), every=0.001)
+        for rpc in ("GetQueue", "Browse", "Resend", "Purge"):
+            await store.call(rpc, "admin", queue=SET_ASIDE)
+            for user in (*lacking, "untagged"):
+                assert not await is_listed(user)
+                with pytest.raises(PermissionDeniedError, match="no access to dead letters"):
+                    await store.call(rpc, user, queue=SET_ASIDE)
 
 
 async def test_publisher_names_of_two_users_do_not_collide(shared):

@@ -241,7 +241,7 @@ class StoreServiceServicer:
 
     def Resend(self, request, context):
         """Sends dead letters that were set aside to the present target of the queue that they came from, atomically. Those
-        that it still does not take go to the end of the queue. Only for clients that no StoreUser restricts.
+        that it still does not take go to the end of the queue. A StoreUser must be an administrator with full access.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
