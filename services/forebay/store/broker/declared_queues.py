@@ -125,8 +125,9 @@ class DeclaredQueues:
             declaration = saved_declaration(record)
             if declaration and record["id"] in taken:  # a handover to a StoreQueue was interrupted
                 self._forget(arguments.declared_spec(declaration, record["id"]))
-            elif declaration and not is_set_aside_queue(declaration.name):
-                found.append((declaration, self._spec(declaration, record["id"])))
+            elif declaration:
+                if not is_set_aside_queue(declaration.name):
+                    found.append((declaration, self._spec(declaration, record["id"])))
                 if not self._hub.is_stored(record["id"]):
                     self._lifecycle.report.missing(CatalogEntry(record["id"], declaration.name), kind="")
         processes = await self._hub.add([spec for _, spec in found])

@@ -294,6 +294,18 @@ async def test_record_is_that_of_a_durable_declared_queue_for_an_older_pod(core)
     assert arguments.declared_spec(saved_declaration(record), record["id"]).durable
 
 
+async def test_letters_that_are_missing_at_a_start_are_reported(core):
+    await core.declare("jobs", TO_FANOUT)
+    await reject(core, b"letter")
+    await idle(core)
+    await core.restart(clean=False)
+    assert not core.lifecycle.report.missing_ids
+    record = json.loads(core.broker.table.values[QUEUE + SET_ASIDE])
+    core.broker.table.put(QUEUE + SET_ASIDE, json.dumps(record | {"id": "vanished"}).encode())
+    await core.restart(clean=True)
+    assert core.lifecycle.report.missing_ids == {"vanished"}
+
+
 def test_stored_declaration_with_an_invalid_strategy_still_opens():
     record = {"declaration": {"name": "jobs", "arguments": json.dumps({"x-dead-letter-strategy": ["any"]})}}
     assert not arguments.declared_spec(saved_declaration(record), "id").retains_dead_letters
