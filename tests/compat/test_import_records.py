@@ -10,8 +10,9 @@ RECORDS = {
     ),
     "imported/0236af8f4ae346f7c315e1a41f88a103": bytes.fromhex("0236af8f4ae346f7c315e1a41f88a103"),
     'binding/["amq.fanout", "jobs", "", false, ""]': b'[["app", "", false]]',
+    'binding/["amq.direct", "jobs", "", false, ""]': b'[["", "red", true]]',
 }
-"""Clients have deleted two imported direct exchanges, and the creator of a binding has lost its source."""
+"""Clients have deleted two imported direct exchanges. A binding's creator has lost its source, a team its grant."""
 
 
 async def test_stored_owners_and_entries_keep_their_effect(tmp_path):
@@ -27,6 +28,7 @@ async def test_stored_owners_and_entries_keep_their_effect(tmp_path):
         bindings = (await store.call("ListBindings", queue="jobs")).bindings
     assert (types["events"], "deleted" in types) == ("fanout", False)
     assert {each.exchange: each.suspended for each in bindings} == {
+        "amq.direct": True,
         "amq.fanout": True,
         "amq.topic": False,
         "events": False,
