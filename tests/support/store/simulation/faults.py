@@ -204,7 +204,7 @@ class Schedule:
         repaired = lost and lost.process and lost.process.pod.volume.verified and lost.name in world.api.members
         if lost not in (None, node) and not repaired:
             return False
-        states = [world.nodes[name].state for name in world.api.members if name != node.name]
+        states = [world.nodes[name].state for name in world.api.lasting_members if name != node.name]
         return any(state and not (state.incomplete or state.damaged) for state in states)
 
     def crash_queue(self, _):

@@ -194,8 +194,17 @@ class ApiServer:
         self.lease = None
         self.members = []
         """The last in-sync set that was written, even if the Lease has been deleted since."""
+        self.sent = []
+        """The bodies of the writes that were sent since the last one succeeded."""
         self._network = network
         self._version = 0
+
+    @property
+    def lasting_members(self):
+        """The members that no write on its way can remove."""
+        possible = [body for body in self.sent if body["metadata"].get("resourceVersion") == str(self._version)]
+        notes = [body["metadata"]["annotations"][NOTE] for body in possible]
+        return [name for name in self.members if all(name in note.split(",") for note in notes if note)]
 
     def answer(self, method, body):
         if method != "POST" and self.lease is None:
@@ -205,6 +214,7 @@ class ApiServer:
         if self.lease and body["metadata"].get("resourceVersion") != str(self._version):
             return ApiResponse(409, {})
         self._version += 1
+        self.sent = []
         self.lease = {**body, "metadata": {**body["metadata"], "resourceVersion": str(self._version)}}
         if note := body["metadata"]["annotations"][NOTE]:
             self.members = note.split(",")
@@ -225,6 +235,8 @@ class _ApiClient:
     async def request(self, method, path, body=None):
         up, down = Pipe(self._network, self._process.name, API), Pipe(self._network, API, self._process.name)
         if self._process.alive:
+            if body:
+                self._server.sent.append(body)
             up.send(lambda: down.put(self._server.answer(method, body)))
         with suppress(TimeoutError):
             async with asyncio.timeout(API_SECONDS):
