@@ -48,7 +48,7 @@ for benchmark in "$@"; do
     outfeed) $scripts/install-inn.sh ;;
     store)
       $scripts/install-debian.sh rabbitmq-server mosquitto
-      [[ -x $CACHE/rabbitmq/bin/rabbitmq-server ]] || conda_create "$CACHE/rabbitmq" rabbitmq-server=4.2
+      $scripts/install-rabbitmq.sh
       install_perftest
       debian_unless_found cc gcc libc6-dev
       build_go_program jetstreamload

@@ -61,7 +61,7 @@ async def run_rabbitmq(directory: Path) -> AsyncIterator[None]:
         "ssl_options.verify = verify_peer",
         "ssl_options.fail_if_no_peer_cert = false",
     ]
-    with rabbitmq.run_rabbitmq(parent=directory, settings=settings):
+    with rabbitmq.run_rabbitmq(rabbitmq.DEBIAN, parent=directory, settings=settings):
         yield
 
 

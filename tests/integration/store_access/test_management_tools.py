@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-import shutil
 import subprocess
 import sys
 from contextlib import suppress
@@ -16,11 +15,13 @@ from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.common.prerequisites import missing
 from support.common.processes import die_with_parent
+from support.peers.rabbitmq import CONDA_FORGE
 
 
 @pytest.fixture
 def admin(server):
-    program = shutil.which("rabbitmqadmin") or missing("rabbitmqadmin is not installed")
+    copies = CONDA_FORGE.server.parents[1].glob("plugins/rabbitmq_management-*/priv/www/cli/rabbitmqadmin")
+    program = next(copies, None) or missing(CONDA_FORGE.lacking())
     command = [sys.executable, program, "--host=127.0.0.1", f"--port={server.listen('management')}"]
 
     def run(*words, fails=False):

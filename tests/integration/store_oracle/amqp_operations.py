@@ -1,80 +1,118 @@
-"""Seeded random AMQP operations, and a client that reports what a broker answers to them.
+"""Generates seeded random operations of AMQP clients and of an administrator.
 
-The answers must not depend on timing. So one channel receives and settles all messages, a consumer lives for one
-operation, and dead letters go to a queue that is read only at the end.
+Their results must not depend on timing. So the consumers of a queue have different priorities, every dead letter that
+reaches a queue also reaches the queue `audit`, and only one queue at a time sends dead letters to the others.
 """
 
-import time
 from collections.abc import Iterator
-from contextlib import suppress
 from random import Random
-from typing import Any
+from typing import Any, NamedTuple
 
-import pika
-from pika.adapters.blocking_connection import BlockingChannel
-from pika.exceptions import ChannelClosedByBroker, NackError, UnroutableError
-
-Operation = tuple[str, dict[str, Any]]
-"""The name of a method of `Client` or of a pika channel, and its arguments."""
+from integration.store_oracle.differences import Difference, unless
 
 TYPES = ("direct", "fanout", "topic", "headers")
 KEYS = ("", "a", "b", "a.b", "a.b.c", "a..b")
 PATTERNS = (*KEYS, "#", "*", "a.*", "a.#", "#.b", "*.*.*", "#.b.#")
-HEADERS = ({}, {"k": "1"}, {"k": 2}, {"l": True}, {"k": "1", "l": True})
-"""Avoids a known difference: the Store matches header values as text, so that 1 equals "1"."""
-DELIVERY_SECONDS = 60
+HEADERS = ({}, {"k": "1"}, {"k": 1}, {"k": 2}, {"l": True}, {"k": "1", "l": True})
+HOUR_MS = 3_600_000
+QUORUM, CLASSIC = "quorum", "classic"
+LIMITED, RETRYING = "limited", "retrying"
+"""Parts of the names of queues. Only the first kind drops messages, and only the second sends its letters onwards."""
+GUEST, APP, ADMINISTRATOR = "guest", "app", "administrator"
+"""`APP` is the user whose permissions change."""
+
+
+class Operation(NamedTuple):
+    """A call of a method of `Client`, of a pika channel, or of `Administrator`."""
+
+    name: str
+    arguments: dict[str, Any]
+    user: str = GUEST
 
 
 class Scenario:
-    """Generates operations on a few names, so that they often meet, conflict or miss."""
+    """Uses a few names, so that operations often meet, conflict or miss."""
 
-    def __init__(self, seed: int) -> None:
+    def __init__(self, seed: int, prefix: str) -> None:
         self._random = Random(seed)
-        self.dead = f"s{seed}-dead"
-        self._exchange_names = [f"s{seed}-x{number}" for number in range(len(TYPES))]
+        self._prefix = prefix
+        self._has_high_priorities = seed % 2 == 1
+        self._count = 0
+        self._bindings: list[Operation] = []
+        self.audit, self.wait, self._dead, self._again = (prefix + each for each in ("audit", "wait", "dead", "again"))
+        self._exchange_names = [f"{prefix}x{number}" for number in range(len(TYPES))]
         self._exchanges = dict(zip(self._exchange_names, map(self._exchange, TYPES), strict=True))
-        self.queues = {f"s{seed}-q{number}": self._queue() for number in range(4)}
+        names = [f"{prefix}{kind}-{role}" for kind in (CLASSIC, QUORUM) for role in (LIMITED, RETRYING)]
+        self.queues = {name: self._queue(name) for name in (*names, f"{prefix}{CLASSIC}-{LIMITED}-2")}
+
+    def setup(self) -> Iterator[Operation]:
+        """Declare everything."""
+        pick = self._random.choice
+        yield Operation("queue_declare", {"queue": self.audit, "durable": True})
+        for name in (self._dead, self._again):
+            yield Operation("exchange_declare", {"exchange": name, "exchange_type": "fanout", "durable": True})
+            yield Operation("queue_bind", {"queue": self.audit, "exchange": name})
+        delay = {"x-message-ttl": 1, "x-dead-letter-exchange": self._again, "x-queue-type": pick([CLASSIC, QUORUM])}
+        delay |= self._some((0.7, {"x-dead-letter-routing-key": pick(KEYS)}))
+        yield Operation("queue_declare", {"queue": self.wait, "durable": True, "arguments": delay})
+        yield from (Operation("exchange_declare", {"exchange": name, **spec}) for name, spec in self._exchanges.items())
+        for name in self._exchange_names[:3]:
+            yield Operation("exchange_bind", {"destination": name, "source": self._again})
+        for name, spec in self.queues.items():
+            yield Operation("queue_declare", {"queue": name, **spec})
+            yield Operation("queue_bind", {"queue": name, "exchange": pick(self._exchange_names), **self._binding()})
 
     def operations(self, count: int) -> Iterator[Operation]:
-        yield "exchange_declare", {"exchange": self.dead, "exchange_type": "fanout"}
-        yield "queue_declare", {"queue": self.dead}
-        yield "queue_bind", {"queue": self.dead, "exchange": self.dead}
-        yield from (("exchange_declare", {"exchange": name, **spec}) for name, spec in self._exchanges.items())
-        yield from (("queue_declare", {"queue": name, **spec}) for name, spec in self.queues.items())
-        bindings: list[Operation] = []
-        for number in range(count):
-            if bindings and self._chance(0.04):
-                name, arguments = self._random.choice(bindings)
-                yield name.replace("bind", "unbind"), arguments
-            else:
-                operation = self._operation(number)
-                bindings += [operation] if operation[0].endswith("bind") else []
-                yield operation
+        """Continue the sequence."""
+        for _ in range(count):
+            self._count += 1
+            if self._bindings and self._chance(0.02):
+                name, arguments, _ = self._random.choice(self._bindings)
+                yield Operation(name.replace("bind", "unbind"), arguments)
+                continue
+            operation = self._operation()
+            if operation.name.endswith("bind"):
+                self._bindings.append(operation)
+            yield operation
 
-    def _operation(self, number: int) -> Operation:
+    def _operation(self) -> Operation:
         pick, chance = self._random.choice, self._chance
         queue, exchange = pick(list(self.queues)), pick(self._exchange_names)
         source = "" if chance(0.03) else exchange
-        binding = {"routing_key": pick(PATTERNS), "arguments": pick(HEADERS) | {"x-match": pick(["all", "any"])}}
-        queue_spec = self._queue() if chance(0.3) else self.queues[queue]
+        user = APP if chance(0.15) else GUEST
+        queue_spec = self._queue(queue) if chance(0.3) else self.queues[queue]
+        queue_spec = queue_spec | {"passive": chance(0.1), "exclusive": queue_spec["exclusive"] and user == GUEST}
         exchange_spec = self._exchange(pick(TYPES)) if chance(0.3) else self._exchanges[exchange]
-        message = {"body": b"%d" % number * pick([1, 1, 3000]), "mandatory": chance(0.5), **self._properties()}
+        message = {"body": b"%d " % self._count * pick([1, 1, 1500]), "mandatory": chance(0.5), **self._properties()}
+        instant = {"expiration": "0"} if chance(0.1) and not self._has_high_priorities and LIMITED in queue else {}
+        if_empty = chance(0.5) and unless(Difference.LENIENT, QUORUM in queue)
+        may_purge = unless(Difference.QUORUM_PURGE, QUORUM in queue and self._has_high_priorities)
+        is_passive = chance(0.1) and unless(Difference.DEFAULT_EXCHANGE, not source)
+        index = self._random.randrange(1000)
         choices = [
-            (6, "queue_declare", {"queue": "amq.q" if chance(0.05) else queue, "passive": chance(0.1), **queue_spec}),
-            (5, "exchange_declare", {"exchange": source, "passive": chance(0.1), **exchange_spec}),
-            (1, "queue_delete", {"queue": queue, "if_empty": chance(0.5)}),
-            (1, "exchange_delete", {"exchange": source, "if_unused": chance(0.5)}),
-            (1, "queue_purge", {"queue": queue}),
-            (10, "queue_bind", {"queue": queue, "exchange": source, **binding}),
-            (2, "exchange_bind", {"destination": pick(self._exchange_names), "source": source, **binding}),
-            (25, "publish", {"exchange": exchange, "key": pick(KEYS), **message}),
-            (10, "publish", {"exchange": "", "key": queue, **message}),
-            (14, "get", {"queue": queue, "auto_ack": chance(0.3)}),
-            (4, "consume", {"queue": queue, "prefetch": pick([1, 2, 5])}),
-            (12, "settle", {"index": number, "how": pick(["ack", "requeue", "reject"]), "multiple": chance(0.3)}),
-            (1, "recover", {}),
+            (5, "queue_declare", {"queue": "amq.q" if chance(0.05) else queue, **queue_spec}, user),
+            (3, "exchange_declare", {"exchange": source, "passive": is_passive, **exchange_spec}, user),
+            (0.7, "queue_delete", {"queue": queue, "if_empty": if_empty}, user),
+            (0.5, "exchange_delete", {"exchange": source, "if_unused": chance(0.5)}, user),
+            (may_purge, "queue_purge", {"queue": queue}, user),
+            (6, "queue_bind", {"queue": queue, "exchange": source, **self._binding()}, user),
+            (
+                2,
+                "exchange_bind",
+                {"destination": pick(self._exchange_names), "source": source, **self._binding()},
+                user,
+            ),
+            (18, "publish", {"exchange": exchange, "key": pick(KEYS), **message}, user),
+            (16, "publish", {"exchange": "", "key": queue, **message, **instant}, user),
+            (1, "publish", {"exchange": "", "key": self.wait, **message, "headers": {}}, user),
+            (12, "get", {"queue": queue, "auto_ack": user == APP or chance(0.3)}, user),
+            (4, "consume", {"queue": queue, "prefetch": pick([1, 2, 5]), "priority": index * 1000 + self._count}),
+            (22, "settle", {"index": index, "how": pick(["ack", "requeue", "reject"]), "multiple": chance(0.3)}),
+            (4, "leave", {"index": index, "how": pick(["cancel", "close", "close", "recover"])}),
+            (1.5, "set_policy", self._policy(), ADMINISTRATOR),
+            (0.7, "permit", self._permissions(), ADMINISTRATOR),
         ]
-        return self._random.choices(choices, [choice[0] for choice in choices])[0][1:]
+        return Operation(*self._random.choices(choices, [choice[0] for choice in choices])[0][1:])
 
     def _chance(self, probability: float) -> bool:
         return self._random.random() < probability
@@ -82,123 +120,76 @@ class Scenario:
     def _some(self, *options: tuple[float, dict[str, Any]]) -> dict[str, Any]:
         return {key: value for chance, fields in options if self._chance(chance) for key, value in fields.items()}
 
-    def _queue(self) -> dict[str, Any]:
+    def _binding(self) -> dict[str, Any]:
         pick = self._random.choice
-        limit = {"x-max-length": pick([0, 2, 5]), "x-overflow": pick(["drop-head", "reject-publish"])}
-        arguments = self._some(
-            (0.5, pick([limit, {"x-max-priority": 3}])),
-            (0.6, {"x-dead-letter-exchange": self.dead} | self._some((0.3, {"x-dead-letter-routing-key": "dead"}))),
-            (0.1, {"x-message-ttl": pick([3_600_000, 3_600_000, -1, "soon"])}),
+        return {"routing_key": pick(PATTERNS), "arguments": pick(HEADERS) | {"x-match": pick(["all", "any"])}}
+
+    def _settings(self, name: str) -> dict[str, Any]:
+        """Return what both a queue and a policy can state, for the queues that have this text in their names."""
+        pick = self._random.choice
+        key = self._some((0.3, {"dead-letter-routing-key": pick(KEYS)}))
+        # RabbitMQ drops what is sent to a missing exchange, and clients must not notice that a Store sets it aside.
+        targets = [{"dead-letter-exchange": each} | key for each in (self._dead, self._dead, self._prefix + "missing")]
+        if RETRYING in name:
+            delayed = {"dead-letter-exchange": "", "dead-letter-routing-key": self.wait}
+            targets = [targets[-1], delayed, delayed, *[{"dead-letter-exchange": self._again} | key] * 2]
+        refuses = unless(Difference.QUORUM_LIMIT, QUORUM in name)
+        overflow = pick(["drop-head", "reject-publish", "reject-publish-dlx"]) if refuses else "drop-head"
+        return self._some(
+            (0.7, pick(targets)),
+            (0.6 * (LIMITED in name), {"max-length": pick([0, 2, 5]), "overflow": overflow}),
+            (0.6 * (QUORUM in name), {"delivery-limit": pick([0, 1, 2])}),
+            (0.1, {"message-ttl": HOUR_MS}),
         )
-        return {"durable": self._chance(0.5), "exclusive": self._chance(0.2), "arguments": arguments}
+
+    def _queue(self, name: str) -> dict[str, Any]:
+        pick = self._random.choice
+        is_quorum = QUORUM in name
+        arguments = {f"x-{key}": value for key, value in self._settings(name).items()} | self._some(
+            (is_quorum, {"x-queue-type": QUORUM}),
+            (0.4 * (not is_quorum), {"x-max-priority": 3}),
+            (0.25, {"x-single-active-consumer": True}),
+            (0.15 * (LIMITED in name), {"x-message-ttl": 0, "x-dead-letter-exchange": self._dead}),
+            (0.03, {"x-message-ttl": pick([-1, "soon"])}),
+        )
+        if arguments.get("x-overflow") == "drop-head" and self._chance(0.5):  # A policy can then choose another.
+            del arguments["x-overflow"]
+        durable = is_quorum or self._chance(0.8)
+        return {"durable": durable, "exclusive": not is_quorum and self._chance(0.1), "arguments": arguments}
 
     def _exchange(self, kind: str) -> dict[str, Any]:
         alternate = {"arguments": {"alternate-exchange": self._random.choice(self._exchange_names)}}
-        flags = (0.5, {"durable": True}), (0.2, {"auto_delete": True}), (0.05, {"internal": True})
-        return {"exchange_type": kind, **self._some((0.3, alternate), *flags)}
+        flags = (0.1, {"auto_delete": True}), (0.05, {"internal": True})
+        return {"exchange_type": kind, "durable": self._chance(0.8), **self._some((0.3, alternate), *flags)}
+
+    def _policy(self) -> dict[str, Any]:
+        pick = self._random.choice
+        number = self._random.randrange(4)
+        pattern = f"{pick([CLASSIC, QUORUM])}-{pick([LIMITED, RETRYING])}"
+        definition = self._settings(pattern)
+        if not unless(Difference.NEW_LIMIT, definition.get("overflow", "drop-head") != "drop-head"):
+            del definition["max-length"]
+        if self._chance(0.2):
+            pattern, definition = "x", {"alternate-exchange": pick(self._exchange_names)}
+        target = "exchanges" if pattern == "x" else "queues"
+        policy = {"pattern": f"^{self._prefix}{pattern}", "apply-to": target, "priority": number}
+        removes = not definition or self._chance(0.2)
+        return {"name": f"{self._prefix}{number}", "policy": None if removes else policy | {"definition": definition}}
+
+    def _permissions(self) -> dict[str, str]:
+        patterns = (".*", ".*", "^$", CLASSIC, QUORUM, f"{LIMITED}|amq.default|dead", "-x[01]|again")
+        permissions = {kind: self._random.choice(patterns) for kind in ("configure", "write", "read")}
+        # Losing access to an exchange would suspend the user's bindings: see `Difference.REVOCATION`.
+        return permissions | {"read": permissions["read"] + "|-x"}
 
     def _properties(self) -> dict[str, Any]:
         pick = self._random.choice
-        extra = self._some((0.1, {pick(["CC", "BCC"]): [pick(KEYS)]}), (0.2, {"nested": {"list": [1 << 40, None]}}))
+        extra = self._some((0.2, {pick(["CC", "BCC"]): [pick(KEYS)]}), (0.2, {"nested": {"list": [1 << 40, None]}}))
         return self._some(
             (0.7, {"headers": pick(HEADERS) | extra}),
-            (0.6, {"delivery_mode": pick([1, 2])}),
-            (0.5, {"priority": pick([0, 1, 3, 9])}),
+            (0.8, {"delivery_mode": pick([1, 2, 2, 2])}),
+            (0.7, {"priority": pick([0, 1, 4, 5, 9] if self._has_high_priorities else [0, 1, 4])}),
             (0.2, {"content_type": "text/plain", "correlation_id": "é", "reply_to": "r", "timestamp": 5}),
-            (0.1, {"expiration": pick(["3600000", "3600000", "soon"])}),
-            (0.05, {"user_id": pick(["guest", "other"])}),
+            (0.1, {"expiration": pick([str(HOUR_MS), str(HOUR_MS), "soon"])}),
+            (0.05, {"user_id": pick([GUEST, APP])}),
         )
-
-
-class Client:
-    """Applies operations to one broker."""
-
-    def __init__(self, connection: pika.BlockingConnection) -> None:
-        self._connection = connection
-        self._receiver = connection.channel()
-        self._sender: BlockingChannel | None = None
-        self._unsettled: list[int] = []
-
-    @property
-    def _channel(self) -> BlockingChannel:
-        """The channel for operations that may fail."""
-        if not self._sender or self._sender.is_closed:
-            self._sender = self._connection.channel()
-            self._sender.confirm_delivery()
-        return self._sender
-
-    def apply(self, name: str, arguments: dict[str, Any]) -> object:
-        """Return the broker's answer, without the text of an error."""
-        try:
-            if hasattr(self, name):
-                return getattr(self, name)(**arguments)
-            reply = getattr(self._channel, name)(**arguments).method
-        except ChannelClosedByBroker as error:
-            return "closed", error.reply_code
-        # RabbitMQ's count for a declaration can overtake a requeue, so only other counts are compared.
-        return reply.NAME, reply.queue if name == "queue_declare" else vars(reply)
-
-    def depth(self, queue: str) -> int | None:
-        with suppress(ChannelClosedByBroker):
-            return self._channel.queue_declare(queue, passive=True).method.message_count
-        return None
-
-    def publish(self, exchange: str, key: str, body: bytes, mandatory: bool, **properties: Any) -> object:
-        try:
-            self._channel.basic_publish(exchange, key, body, pika.BasicProperties(**properties), mandatory)
-        except UnroutableError as error:
-            return [_describe(each.method, each.properties, each.body) for each in error.messages]
-        except NackError:
-            return "nack"
-        return "ack"
-
-    def get(self, queue: str, auto_ack: bool) -> dict[str, Any] | None:
-        channel = self._channel if self.depth(queue) is None else self._receiver
-        method, properties, body = channel.basic_get(queue, auto_ack)
-        if method and not auto_ack:
-            self._unsettled.append(method.delivery_tag)
-        return method and _describe(method, properties, body)
-
-    def consume(self, queue: str, prefetch: int) -> object:
-        # Unlike a declaration, a get reports an exact count.
-        if not (first := self.get(queue, auto_ack=False)):
-            return None
-        received = []
-        self._receiver.basic_qos(prefetch_count=prefetch)
-        self._receiver.basic_consume(queue, lambda _, *each: received.append(_describe(*each)), consumer_tag="tag")
-        deadline = time.monotonic() + DELIVERY_SECONDS
-        while len(received) < min(prefetch, first["message_count"]) and time.monotonic() < deadline:
-            self._connection.process_data_events(0.1)
-        self._receiver.basic_cancel("tag")
-        self._unsettled += [each["delivery_tag"] for each in received]
-        return [first, *received]
-
-    def settle(self, index: int, how: str, multiple: bool) -> None:
-        if self._unsettled:
-            channel, index = self._receiver, index % len(self._unsettled)
-            tag = self._unsettled[index]
-            del self._unsettled[0 if multiple else index : index + 1]
-        else:
-            channel, tag = self._channel, 99
-        if how == "ack":
-            channel.basic_ack(tag, multiple)
-        else:
-            channel.basic_nack(tag, multiple, requeue=how == "requeue")
-        channel.basic_qos()  # A round trip, since settlements have no reply.
-
-    def recover(self) -> None:
-        self._receiver.basic_recover(requeue=True)
-        self._unsettled.clear()
-
-    def drain(self, queue: str) -> list[dict[str, Any]]:
-        return list(iter(lambda: self.get(queue, auto_ack=True), None))
-
-
-def _describe(method: object, properties: pika.BasicProperties, body: bytes) -> dict[str, Any]:
-    fields = {name: value for name, value in vars(properties).items() if value is not None}
-    if headers := properties.headers:
-        # RabbitMQ 3.10 does not have these yet.
-        fields["headers"] = {name: value for name, value in headers.items() if not name.startswith("x-last-death-")}
-        for death in headers.get("x-death", ()):
-            del death["time"]
-    return vars(method) | fields | {"body": (body[:12], len(body), hash(body))}

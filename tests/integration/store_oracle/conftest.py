@@ -14,9 +14,10 @@ from support.store.server import StoreServer
 @pytest.fixture(scope="package")
 def rabbit() -> Iterator[RabbitMq]:
     """One RabbitMQ for all cases."""
-    if reason := rabbitmq.DEBIAN.lacking():
+    if reason := rabbitmq.CONDA_FORGE.lacking():
         missing(reason)
-    with rabbitmq.run_rabbitmq() as broker:
+    settings = ["management_agent.disable_metrics_collector = true", "management.disable_stats = true"]
+    with rabbitmq.run_rabbitmq(settings=settings, management=True, variables=rabbitmq.ONE_SCHEDULER) as broker:
         yield broker
 
 

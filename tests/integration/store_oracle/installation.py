@@ -132,9 +132,7 @@ def prioritize(channel):
     channel.queue_declare("urgent", durable=True, arguments=QUORUM)
     for priority in (0, 4, 5, 9):
         publish(channel, "", "urgent", str(priority), priority=priority)
-    # RabbitMQ 4 mixes normal messages in, so only the first one and the order within each level are the same.
-    first, *others = drain(channel, "urgent")
-    return [first, *sorted(others, key=lambda body: int(body) < 5)]
+    return drain(channel, "urgent")
 
 
 def shard(channel):

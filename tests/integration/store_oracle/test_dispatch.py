@@ -8,7 +8,7 @@ from uuid import uuid4
 import pika
 import pytest
 
-from integration.store_oracle.amqp_operations import DELIVERY_SECONDS
+from integration.store_oracle.comparison import SECONDS
 from support.common.environment import SEED, examples
 
 pytestmark = pytest.mark.external
@@ -53,7 +53,7 @@ class Worker:
         self.channel.basic_consume(queue, receive, consumer_tag=tag, arguments={"x-priority": priority})
 
     def wait_for(self, count):
-        deadline = time.monotonic() + DELIVERY_SECONDS
+        deadline = time.monotonic() + SECONDS
         while len(self.received) < count:
             assert time.monotonic() < deadline, self.received
             self._connection.process_data_events(0.1)

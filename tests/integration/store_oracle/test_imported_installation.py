@@ -1,10 +1,6 @@
-"""An application sees the same in RabbitMQ and in a Store that was imported from the same definitions.
-
-`RABBITMQ=4` compares with conda-forge's RabbitMQ instead of Debian's.
-"""
+"""An application sees the same in RabbitMQ and in a Store that was imported from the same definitions."""
 
 import json
-import os
 from copy import deepcopy
 
 import pytest
@@ -16,10 +12,9 @@ from support.peers import rabbitmq
 from support.store.server import StoreServer
 
 
-def export(*, version_4):
-    definitions = deepcopy(DEFINITIONS) | {"rabbit_version": "4.2.0" if version_4 else "3.10.8"}
-    if version_4:
-        definitions["vhosts"][-1]["metadata"]["default_queue_type"] = "quorum"
+def export():
+    definitions = deepcopy(DEFINITIONS) | {"rabbit_version": "4.2.0"}
+    definitions["vhosts"][-1]["metadata"]["default_queue_type"] = "quorum"
     return json.dumps(definitions)
 
 
@@ -47,15 +42,15 @@ async def import_store(tmp_path):
 @pytest.mark.external
 @pytest.mark.timeout(900)
 async def test_application_sees_the_same_before_and_after_a_restart(tmp_path, import_store):
-    version_4 = os.environ.get("RABBITMQ") == "4"
-    installation = rabbitmq.CONDA_FORGE if version_4 else rabbitmq.DEBIAN
-    if reason := installation.lacking():
+    if reason := rabbitmq.CONDA_FORGE.lacking():
         missing(reason)
     file = tmp_path / "definitions.json"
-    file.write_text(export(version_4=version_4))
+    file.write_text(export())
     server = await import_store(file.read_text())
     with rabbitmq.run_rabbitmq(
-        installation, settings=[f"load_definitions = {file}"], plugins=["rabbitmq_consistent_hash_exchange"]
+        settings=[f"load_definitions = {file}"],
+        plugins=["rabbitmq_consistent_hash_exchange"],
+        variables=rabbitmq.ONE_SCHEDULER,
     ) as rabbit:
         theirs = Application(rabbit.port)
         expected = [theirs.observe(), theirs.change()]
@@ -76,7 +71,7 @@ async def test_application_sees_the_same_before_and_after_a_restart(tmp_path, im
 
 
 async def test_new_quorum_queues_have_the_defaults_of_rabbitmq_4(import_store):
-    application = Application((await import_store(export(version_4=True))).amqp_port)
+    application = Application((await import_store(export())).amqp_port)
     assert application.run(count_deliveries, "retried") == 21
     assert application.run(prioritize) == ["5", "9", "0", "4"]
     assert application.run(fill, "untyped", {}, host="safe") == application.run(fill, "untyped", QUORUM, host="safe")

@@ -1,45 +1,59 @@
-"""The same seeded random AMQP operations go to RabbitMQ and to a Store. A failure prints the operations so far."""
+"""The same seeded random operations go to RabbitMQ 4.2 and to a Store. A failure prints the operations so far."""
 
-import json
+import re
+from contextlib import ExitStack, closing, contextmanager
 
-import pika
 import pytest
 
-from integration.store_oracle.amqp_operations import Client, Scenario
-from support.common.environment import SEED, examples
-from support.common.eventually import eventually
+from integration.store_oracle.amqp_operations import Scenario
+from integration.store_oracle.comparison import EVERYTHING, Administrator, Comparison
+from integration.store_oracle.differences import Difference
+from support.common.environment import CHECKOUT, SEED, examples
 
-pytestmark = pytest.mark.external
-
-OPERATIONS = 400
-
-
-def without_position(message: dict) -> str:
-    return json.dumps(message | {"delivery_tag": 0, "message_count": 0}, sort_keys=True, default=repr)
+SEEDS = 4
+"""Scenarios that share a restart, which costs more than all of their operations."""
+BEFORE_RESTART, AFTER_RESTART = 250, 80
 
 
-@pytest.mark.parametrize("seed", range(SEED, SEED + examples(8)))
-async def test_store_replies_and_delivers_like_rabbitmq(rabbit, store, seed):
-    scenario = Scenario(seed)
-    with (
-        pika.BlockingConnection(pika.URLParameters(store.amqp_url)) as to_store,
-        pika.BlockingConnection(pika.URLParameters(rabbit.uri)) as to_rabbitmq,
-    ):
-        ours, theirs = Client(to_store), Client(to_rabbitmq)
-        ending = [("recover", {}), *(("drain", {"queue": queue}) for queue in scenario.queues)]
-        for name, arguments in [*scenario.operations(OPERATIONS), *ending]:
-            expected = theirs.apply(name, arguments)
-            shown = {key: value[:12] if key == "body" else value for key, value in arguments.items()}
-            print(name, shown, "->", expected)  # noqa: T201
-            assert ours.apply(name, arguments) == expected
+@contextmanager
+def reported(seed, comparison):
+    try:
+        yield
+    except Exception as error:
+        error.add_note("\n".join([f"Repeat it with SEED={seed}. Its operations:", *comparison.history]))
+        raise
 
-        # Dead letters move in the background, and those of different queues in any order.
-        dead = {ours: [], theirs: []}
 
-        def have_same_dead_letters() -> bool:
-            for client, messages in dead.items():
-                messages.extend(map(without_position, client.drain(scenario.dead)))
-            assert sorted(dead[ours]) == sorted(dead[theirs])
-            return True
+@pytest.mark.external
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("first", range(SEED, SEED + SEEDS * examples(1), SEEDS))
+async def test_store_replies_and_delivers_like_rabbitmq(rabbit, store, first):
+    administrator = Administrator(rabbit, store)
+    await administrator.start()
+    with ExitStack() as stack:
+        runs = []
+        for seed in range(first, first + SEEDS):
+            scenario = Scenario(seed, f"s{seed}-")
+            comparison = stack.enter_context(closing(Comparison(scenario, administrator)))
+            runs.append((seed, scenario, comparison))
+            with reported(seed, comparison):
+                await administrator.permit(**EVERYTHING)
+                await comparison.run([*scenario.setup(), *scenario.operations(BEFORE_RESTART)])
+                await comparison.prepare_restart()
 
-        await eventually(have_same_dead_letters, within=30)
+        rabbit.restart()
+        await store.stop()
+        await store.start()
+
+        for seed, scenario, comparison in runs:
+            with reported(seed, comparison):
+                await administrator.permit(**EVERYTHING)
+                await comparison.resume()
+                await comparison.run(scenario.operations(AFTER_RESTART))
+                await comparison.finish()
+
+
+def test_manual_lists_exactly_the_allowed_differences():
+    section = (CHECKOUT / "docs/store/amqp.md").read_text().partition("## Differences from RabbitMQ")[2]
+    listed = [" ".join(each.split()) for each in re.split(r"^- ", section, flags=re.MULTILINE)[1:]]
+    assert listed == [each.value for each in Difference]

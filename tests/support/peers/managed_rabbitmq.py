@@ -9,7 +9,6 @@ from http.client import HTTPConnection
 from pathlib import Path
 from urllib.parse import quote
 
-from support.common.ports import free_port
 from support.peers.rabbitmq import CONDA_FORGE, RabbitMq, run_rabbitmq
 
 USER, PASSWORD = "admin", "s3cret/w@rd"
@@ -51,10 +50,6 @@ class ManagedRabbitMq:
 def run_managed_rabbitmq(
     parent: Path | None = None, settings: Sequence[str] = (), plugins: Sequence[str] = ()
 ) -> Iterator[ManagedRabbitMq]:
-    port = free_port()
-    own = ["management.tcp.ip = 127.0.0.1", f"management.tcp.port = {port}"]
-    own += [f"default_user = {USER}", f"default_pass = {PASSWORD}"]
-    with run_rabbitmq(
-        CONDA_FORGE, parent, settings=[*own, *settings], plugins=["rabbitmq_management", *plugins]
-    ) as broker:
-        yield ManagedRabbitMq(broker, port)
+    own = [f"default_user = {USER}", f"default_pass = {PASSWORD}"]
+    with run_rabbitmq(CONDA_FORGE, parent, settings=[*own, *settings], plugins=plugins, management=True) as broker:
+        yield ManagedRabbitMq(broker, broker.management_port)

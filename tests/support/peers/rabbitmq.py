@@ -40,8 +40,10 @@ DEBIAN = Installation(
 CONDA_FORGE = Installation(
     CACHE / "rabbitmq/lib/rabbitmq/sbin/rabbitmq-server",
     CACHE / "rabbitmq/bin",
-    "tests/bench/install.sh store",
+    "tests/support/peers/scripts/install-rabbitmq.sh",
 )
+ONE_SCHEDULER = {"ERL_FLAGS": "+S 1:1 +SDcpu 1:1"}
+"""Variables that save CPU time, and keep the broker's processes from overtaking each other on different cores."""
 
 
 @dataclass(frozen=True)
@@ -53,6 +55,7 @@ class RabbitMq:
     """The process of each node."""
     restart: Callable[[], None]
     """Stops the last node in order, and starts it again with its data."""
+    management_port: int = 0
 
     @property
     def uri(self) -> str:
@@ -66,19 +69,25 @@ class RabbitMq:
 
 @contextmanager
 def run_rabbitmq(
-    installation: Installation = DEBIAN,
+    installation: Installation = CONDA_FORGE,
     parent: Path | None = None,
     nodes: int = 1,
     settings: Sequence[str] = (),
     plugins: Sequence[str] = (),
     first_settings: Sequence[str] = (),
     variables: Mapping[str, str] | None = None,
+    *,
+    management: bool = False,
 ) -> Iterator[RabbitMq]:
     """Run a cluster of `nodes` brokers with their data below `parent`, and yield the first.
 
     `settings` are further lines of rabbitmq.conf, and `first_settings` those for the first node only. `variables` are
-    added to the environment.
+    added to the environment. With `management`, a single node serves the HTTP API.
     """
+    management_port = free_port() if management else 0
+    if management:
+        plugins = [*plugins, "rabbitmq_management"]
+        settings = [*settings, f"management.tcp.port = {management_port}", "management.tcp.ip = 127.0.0.1"]
     with ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="rabbitmq-", dir=parent)))
         epmd_port = free_port()
@@ -113,7 +122,7 @@ def run_rabbitmq(
             pids[-1] = node.process.pid
             _wait_until_ready(node)
 
-        yield RabbitMq(next(iter(ports.values())), pids, restart)
+        yield RabbitMq(next(iter(ports.values())), pids, restart, management_port)
 
 
 def _configure(directory: Path, name: str, port: int, cluster: Sequence[str], extra: Sequence[str]) -> dict[str, str]:

@@ -24,6 +24,7 @@ GROUPS = {
     },
     "tests/integration/operator/": "node",
     "tests/integration/spark/": "spark",
+    "tests/integration/store_oracle/": "rabbitmq",
     "tests/integration/chart/": "apiserver",
     "tests/integration/crds/": "apiserver",
     "tests/integration/kubectl/": "apiserver",

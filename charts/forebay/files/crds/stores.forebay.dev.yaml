@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:7165a2a9613cceebdf0c77ab748b16342abd663b033887ea05142de171c2a55f
+    forebay.dev/checksum: sha256:c0c9ad901ecb06d0a1bf66d5c4f6c3358a0d8227601350feb10c87e08aa6928a
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1876,8 +1876,8 @@ spec:
                     minimum: 1
                     maximum: 65535
                   quorumPriorities:
-                    description: Whether quorum queues that are declared from now on deliver messages with a priority above
-                      4 first.
+                    description: Whether quorum queues that are declared from now on prefer messages with a priority above
+                      4, two to one.
                     type: boolean
                     default: false
                 default:

@@ -257,7 +257,7 @@ class QueueDefaults(Model):
     quorum_delivery_limit: Annotated[int, Integer(1, 65_535, "deliveries")] | None = None
     """Maximum number of deliveries of a message in a quorum queue. No limit if omitted."""
     quorum_priorities: Flag = False
-    """Whether quorum queues that are declared from now on deliver messages with a priority above 4 first."""
+    """Whether quorum queues that are declared from now on prefer messages with a priority above 4, two to one."""
 
 
 class VirtualHost(Model):

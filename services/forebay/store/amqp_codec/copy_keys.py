@@ -33,3 +33,13 @@ def copies_of(message: pb.Message) -> Sequence[str]:
     except (ValueError, TypeError, RecursionError):
         return ()
     return keys if is_valid and (exchange, address) == (message.exchange, message.address) else ()
+
+
+def visible_copies(message: pb.Message) -> Sequence[str]:
+    """Like `copies_of`, without the keys from `BCC`, which come last."""
+    keys = copies_of(message)
+    try:
+        named = json.loads(message.headers["CC"]) if keys and "CC" in message.headers else []
+    except (ValueError, RecursionError):
+        return ()
+    return keys[: sum(isinstance(key, str) for key in named)] if isinstance(named, list) else ()

@@ -33,6 +33,7 @@ def _death(entry: dict[str, Any], first: tuple[object, object], virtual_host: st
         first_ms=time_ms,
         last_ms=time_ms,
         address=entry["routing-keys"][0],
+        copies=entry["routing-keys"][1:],
         original_ttl_ms=None if ttl is None else int(ttl),
         exchange=qualify(virtual_host, entry["exchange"]),
     )

@@ -1,6 +1,6 @@
 """Edits the properties of an AMQP message, and builds those of a stored message. No I/O."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from typing import Any
 
 from forebay.api.queue_settings import MAX_DELAY_MS, TOPIC_EXCHANGE
@@ -108,10 +108,9 @@ def for_delivery(message: pb.Message, delivery_count: int, max_bytes: int) -> by
     if message.deaths:
         if not message.HasField("ttl_ms"):  # A migrated message can have both a history and a TTL.
             found.pop("expiration", None)
-        added |= _death_headers(message, found.headers().get("CC"))
+        added |= _death_headers(message.deaths)
     if added:
-        readdressed = any(death.address != message.address for death in message.deaths)
-        found.change_headers(added, ["CC"] * readdressed)
+        found.change_headers(added)
     encoded = found.encode()
     if len(encoded) > max_bytes and not message.amqp_properties:
         # gRPC allows headers that no frame holds, and the client would close its connection at each delivery.
@@ -124,26 +123,26 @@ def _sender_headers(origin: pb.MqttOrigin) -> dict[str, Any]:
     return {header: value for header, field in _SENDER_HEADERS.items() if (value := getattr(origin, field))}
 
 
-def _death_headers(message: pb.Message, copies: object) -> dict[str, Any]:
-    headers: dict[str, Any] = {"x-death": list(map(_death, message.deaths))}
-    if isinstance(copies, list):
-        for death in headers["x-death"]:
-            death["routing-keys"] += [key for key in copies if isinstance(key, str)]
-    earliest = min(reversed(message.deaths), key=lambda death: death.first_ms)
-    for which, death in (("first", _death(earliest)), ("last", headers["x-death"][0])):
+def _death_headers(deaths: Sequence[pb.Death]) -> dict[str, Any]:
+    entries = list(map(_death, deaths))
+    earliest = min(reversed(range(len(deaths))), key=lambda at: deaths[at].first_ms)
+    headers: dict[str, Any] = {"x-death": entries}
+    for which, death in (("first", entries[earliest]), ("last", entries[0] | {"exchange": exchange_of(deaths[0])})):
         headers |= {f"x-{which}-death-{key}": death[key] for key in ("exchange", "queue", "reason")}
     return headers
 
 
 def _death(death: pb.Death) -> dict[str, Any]:
+    """As in RabbitMQ, an entry describes its first occurrence."""
+    first = death.first if death.HasField("first") else death
     entry = {
         "count": death.count,
         "reason": _REASONS[death.reason],
         "queue": split(death.queue)[1],
         "time": Timestamp(death.first_ms // 1000),
-        "exchange": exchange_of(death),
-        "routing-keys": [death.address],
+        "exchange": exchange_of(first),
+        "routing-keys": [first.address, *first.copies],
     }
-    if death.HasField("original_ttl_ms"):
-        entry["original-expiration"] = str(death.original_ttl_ms)
+    if first.HasField("original_ttl_ms"):
+        entry["original-expiration"] = str(first.original_ttl_ms)
     return entry

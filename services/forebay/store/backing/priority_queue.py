@@ -1,6 +1,6 @@
 """A priority queue built from one backing queue per priority level."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack
 from itertools import groupby, repeat
 from math import inf
@@ -9,6 +9,7 @@ from typing import TypeVar
 
 from forebay.msgstore.queue_index.shared_marks import common_marks
 from forebay.store.backing.arrivals import Arrivals
+from forebay.store.backing.level_order import LevelOrder, next_quorum_level
 from forebay.store.backing.positions import Level, get_levels
 from forebay.store.backing.protocol import (
     BackingQueue,
@@ -25,10 +26,12 @@ T = TypeVar("T")
 
 RANK = 48
 """Bit offset of the level's rank in a position. The highest priority has rank 0."""
+MAX_DROPPED_IN_TURNS = 10_000
+"""Beyond this many messages, a queue that is emptied is dropped level by level, which is much faster."""
 
 
 class PriorityQueue:
-    """A `BackingQueue` that delivers from the highest non-empty level and drops from the lowest.
+    """A `BackingQueue` that delivers and drops from its levels in a `LevelOrder`.
 
     `levels` is ordered by priority, 0 first. Priorities above the top level are clamped. Runs and spans carry their
     level, and counts are sums over all levels. Only the levels that are in use are visited for a message or a commit.
@@ -36,7 +39,14 @@ class PriorityQueue:
     `shared_marks` says that the levels' indexes share their marks. Otherwise each level has to store every mark.
     """
 
-    def __init__(self, levels: Sequence[BackingQueue], *, shared_marks: bool = False) -> None:
+    def __init__(
+        self,
+        levels: Sequence[BackingQueue],
+        *,
+        shared_marks: bool = False,
+        order: Callable[[], LevelOrder] = lambda: LevelOrder.DROP_LOWEST,
+    ) -> None:
+        self._order = order
         self._levels = list(levels)
         self._top = len(levels) - 1
         self._shared_marks = shared_marks
@@ -104,6 +114,15 @@ class PriorityQueue:
     def fetch(self, count: int, octets: int, *, counted: bool = True) -> list[Run]:
         """See `BackingQueue`."""
         fetched: list[Run] = []
+        while count > 0 and self._takes_turns:
+            level = next_quorum_level(*self._levels)
+            queue = self._levels[level]
+            fits = not fetched or ((head := queue.head()) and head.size_bytes <= octets)
+            if not (fits and (runs := queue.fetch(1, max(octets, 0), counted=counted))):
+                return fetched
+            fetched.append(runs[0].at_level(level))
+            count -= 1
+            octets -= runs[0].size_bytes
         for level, queue in self._highest_first():
             while count > 0 and (not fetched or ((head := queue.head()) and head.size_bytes <= octets)):
                 runs = queue.fetch(count, max(octets, 0), counted=counted)
@@ -119,19 +138,16 @@ class PriorityQueue:
     @property
     def cold(self) -> bool:
         """See `BackingQueue`."""
-        queue = self._highest()
-        return queue is not None and queue.cold
+        return any(queue.cold for queue in self._next_levels())
 
     @property
     def cooling(self) -> bool:
         """See `BackingQueue`."""
-        queue = self._highest()
-        return queue is not None and queue.cooling
+        return any(queue.cooling for queue in self._next_levels())
 
     async def warm(self) -> None:
         """See `BackingQueue`."""
-        queue = self._highest()
-        if queue is not None:
+        for queue in self._next_levels():
             await queue.warm()
 
     def ack(self, spans: Sequence[Span]) -> None:
@@ -165,7 +181,13 @@ class PriorityQueue:
     def drop(self, count: int) -> list[Run]:
         """See `BackingQueue`."""
         dropped: list[Run] = []
-        for level, queue in self._in_use.items():
+        in_turns = count < max(len(self), MAX_DROPPED_IN_TURNS)
+        while in_turns and len(dropped) < count and self._takes_turns:
+            level = next_quorum_level(*self._levels)
+            if not (runs := self._levels[level].drop(1)):
+                return dropped
+            dropped.append(runs[0].at_level(level))
+        for level, queue in self._victims_first() if len(dropped) < count else ():
             runs = queue.drop(count - total(dropped))
             dropped += [run.at_level(level) for run in runs]
             if total(dropped) == count or len(queue):
@@ -174,10 +196,11 @@ class PriorityQueue:
 
     async def warm_victims(self) -> None:
         """See `BackingQueue`."""
-        for queue in self._in_use.values():
+        for _, queue in self._victims_first():
             if len(queue):
                 await queue.warm_victims()
-                return
+                if not self._takes_turns:
+                    return
 
     def expire(self, now_ms: int) -> list[Run]:
         """See `BackingQueue`."""
@@ -203,6 +226,8 @@ class PriorityQueue:
 
     def head(self) -> Run | None:
         """See `BackingQueue`."""
+        if self._takes_turns and (head := self._levels[level := next_quorum_level(*self._levels)].head()):
+            return head.at_level(level)
         for level, queue in self._highest_first():
             if head := queue.head():
                 return head.at_level(level)
@@ -344,9 +369,20 @@ class PriorityQueue:
     def _highest_first(self) -> Iterator[tuple[int, BackingQueue]]:
         return reversed(self._in_use.items())
 
-    def _highest(self) -> BackingQueue | None:
-        """Return the highest level that has ready messages."""
-        return next(filter(len, reversed(self._in_use.values())), None)
+    def _victims_first(self) -> Iterator[tuple[int, BackingQueue]]:
+        return iter(self._in_use.items()) if self._order() is LevelOrder.DROP_LOWEST else self._highest_first()
+
+    @property
+    def _takes_turns(self) -> bool:
+        """Whether the next message may come from either of two levels."""
+        return self._top == 1 and self._order() is LevelOrder.QUORUM and all(map(len, self._levels))
+
+    def _next_levels(self) -> Sequence[BackingQueue]:
+        """Return the levels that must be in memory for the next delivery."""
+        highest = next(filter(len, reversed(self._in_use.values())), None)
+        if highest is None:
+            return ()
+        return self._levels if self._takes_turns else (highest,)
 
     def _by_level(self, spans: Sequence[Span]) -> Iterator[tuple[BackingQueue, list[Span]]]:
         for level, group in groupby(spans, key=attrgetter("level")):

@@ -1,7 +1,7 @@
 """Looks up backing queue implementations by entry point, so that other packages can add their own."""
 
 from collections.abc import Callable, Coroutine
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cache
 from importlib.metadata import entry_points
 from typing import Any
@@ -11,6 +11,7 @@ from forebay.msgstore.queue_index.shared_marks import share_marks
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import FieldError
 from forebay.runtime.tasks import in_thread
+from forebay.store.backing.level_order import LevelOrder
 from forebay.store.backing.priority_queue import PriorityQueue
 from forebay.store.backing.protocol import BackingQueue, Bodies
 from forebay.util.aliases import renamed
@@ -39,6 +40,8 @@ class QueueEnvironment:
     """Opens the index in a directory, and blocks. Only a queue whose indexes are opened this way can be mirrored."""
     preload: int | None = None
     """Maximum number of messages to load while opening, if the store has too many queues for the usual number."""
+    level_order: Callable[[], LevelOrder] = field(default=lambda: LevelOrder.DROP_LOWEST)
+    """Returns the present order of the priority levels."""
 
 
 Opener = Callable[[QueueEnvironment], Coroutine[Any, Any, BackingQueue]]
@@ -84,4 +87,4 @@ async def open_queue(name: str, environment: QueueEnvironment, max_priority: int
         for queue in levels:
             queue.close()
         raise
-    return PriorityQueue(levels, shared_marks=shared_marks)
+    return PriorityQueue(levels, shared_marks=shared_marks, order=environment.level_order)

@@ -340,6 +340,9 @@ class DeclaredQueues:
         messages = len(core.backing) + core.backing.unacked + core.uncommitted if core else 0
         valuable = not core or core.dead_lettering or (cause == "deleted" and (messages or process.unhealthy))
         retained = spec.durable and bool(valuable)
+        if core and core.backing.unacked:  # What its consumers return now must not overflow as dead letters.
+            with suppress(UnavailableError):
+                process.change(replace(process.spec, max_length=None, max_bytes=None))
         await self._hub.remove(process)
         if retained:
             retained = await self._retain(queue, key, cause)

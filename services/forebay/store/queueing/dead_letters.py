@@ -1,9 +1,9 @@
 """Builds dead letters and detects dead-letter cycles."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.amqp_codec.copy_keys import copies_of, record_copies
+from forebay.store.amqp_codec.copy_keys import copies_of, record_copies, visible_copies
 
 REJECTED = pb.DEATH_REASON_REJECTED
 EXPIRED = pb.DEATH_REASON_EXPIRED
@@ -28,20 +28,10 @@ def make_dead_letter(
     message.retain = False
     if message.mqtt.retain:
         message.mqtt.retain = False
-    death = _death(message.deaths, queue, reason, now_ms)
-    death.ClearField("refused_by")
-    death.count += 1
-    death.last_ms = now_ms
-    death.address = message.address
-    death.ClearField("original_ttl_ms")
-    if message.HasField("ttl_ms"):
-        death.original_ttl_ms = message.ttl_ms
-        message.ClearField("ttl_ms")
+    death = _death(message, queue, reason, now_ms)
     others = [each for each in message.deaths if (each.queue, each.reason) != (queue, reason)]
-    death.ClearField("exchange")
-    if message.HasField("exchange"):
-        death.exchange = message.exchange
-        message.ClearField("exchange")
+    message.ClearField("ttl_ms")
+    message.ClearField("exchange")
     message.MergeFrom(pb.Message(exchange=exchange))
     if address is not None:
         message.address = address
@@ -59,13 +49,31 @@ def end_delay(content: bytes) -> pb.Message:
     return message
 
 
-def _death(deaths: Iterable[pb.Death], queue: str, reason: Reason, now_ms: int) -> pb.Death:
-    """Return a copy of the history entry for this queue and reason, or a new entry."""
-    death = pb.Death(queue=queue, reason=reason, first_ms=now_ms)
-    for each in deaths:
-        if (each.queue, each.reason) == (queue, reason):
-            death.CopyFrom(each)
+def _death(message: pb.Message, queue: str, reason: Reason, now_ms: int) -> pb.Death:
+    """Return the new history entry for this queue and reason, which continues an earlier one."""
+    death = pb.Death(address=message.address, copies=visible_copies(message))
+    if message.HasField("exchange"):
+        death.exchange = message.exchange
+    if message.HasField("ttl_ms"):
+        death.original_ttl_ms = message.ttl_ms
+    earlier = next((each for each in message.deaths if (each.queue, each.reason) == (queue, reason)), None)
+    if earlier and (first := _origin(earlier.first if earlier.HasField("first") else earlier)) != death:
+        death.first.CopyFrom(first)
+    death.queue = queue
+    death.reason = reason
+    death.count = earlier.count + 1 if earlier else 1
+    death.first_ms = earlier.first_ms if earlier else now_ms
+    death.last_ms = now_ms
     return death
+
+
+def _origin(death: pb.Death) -> pb.Death:
+    """Return only the fields that say how the message had reached the queue."""
+    origin = pb.Death()
+    origin.CopyFrom(death)
+    for name in ("queue", "reason", "count", "first_ms", "last_ms", "refused_by"):
+        origin.ClearField(name)
+    return origin
 
 
 def would_cycle(deaths: Sequence[pb.Death], queue: str) -> bool:

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
 from contextlib import asynccontextmanager, contextmanager, suppress
+from dataclasses import replace
 from math import inf
 from typing import TYPE_CHECKING
 
@@ -130,7 +131,8 @@ class QueueProcess:
         exists = await in_thread(lambda: self._environment.disk.exists(queue_directory.queue_path(self.spec.uid)))
         role = prequeue.decide(self.spec, exists=exists)
         (log.debug if self.spec.temporary else log.info)("starting queue", queue=self.spec.name, role=role.value)
-        self.backing = await prequeue.open_backing(role, self.spec, self._environment, self._followers)
+        environment = replace(self._environment, level_order=lambda: self.spec.level_order)
+        self.backing = await prequeue.open_backing(role, self.spec, environment, self._followers)
 
     async def _work(self) -> None:
         if self._start_gate:

@@ -34,6 +34,8 @@ class RouteWatch:
         """Note a letter that has no route now."""
         origin = letter.exchange if letter.HasField("exchange") else TOPIC_EXCHANGE
         for exchange in letter.held.exchanges or (origin,):
+            if copies_of(letter):  # A route may need several of its keys.
+                self._uncertain.add(exchange)
             for key in (letter.address, *copies_of(letter)):
                 if (exchange, key) not in self._probes:
                     route = self._topology.fixed_route(exchange, key) if len(self._probes) < MAX_PROBES else None

@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
+from forebay.store.backing.level_order import LevelOrder
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Binding
 
 Overflow = Literal["drop-head", "reject-publish", "reject-publish-dead-letter"]
@@ -75,6 +76,13 @@ class QueueSpec:
     """The attributes that differ while it is claimed, because a policy's value would remove messages."""
     high_priority: int = 0
     """If not 0, the queue has two levels, and this is the lowest message priority of the upper one."""
+
+    @property
+    def level_order(self) -> LevelOrder:
+        """The order of its priority levels."""
+        if self.high_priority:
+            return LevelOrder.QUORUM
+        return LevelOrder.CLASSIC if self.declared else LevelOrder.DROP_LOWEST
 
     @property
     def dead_letter_target(self) -> tuple[str | None, str | None]:

@@ -4,7 +4,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../../.."
 
 mapfile -t packages < cluster/packages.txt
-packages+=(aria2 ca-certificates curl git make opentracker prometheus python3-venv rabbitmq-server)
+packages+=(aria2 ca-certificates curl git make opentracker prometheus python3-venv)
 packages+=(chromium docker-registry lua5.1 mosquitto mosquitto-clients transmission-cli transmission-daemon wrk)
 command -v npm >/dev/null || packages+=(nodejs npm)
 
@@ -12,6 +12,7 @@ support/peers/scripts/install-inn.sh
 support/peers/scripts/install-debian.sh "${packages[@]}"
 npm ci --prefix support/peers/npm --ignore-scripts --no-audit --no-fund --loglevel=error
 cluster/binaries.sh
+support/peers/scripts/install-rabbitmq.sh
 support/peers/scripts/install-redis.sh
 support/peers/scripts/install-seaweedfs.sh
 support/peers/scripts/install-actionlint.sh

@@ -152,7 +152,7 @@ class MqttOrigin(_message.Message):
     def __init__(self, client_id: _Optional[str] = ..., user: _Optional[str] = ..., device: _Optional[str] = ..., qos: _Optional[int] = ..., retain: _Optional[bool] = ..., properties: _Optional[bytes] = ..., forwarded: _Optional[bool] = ...) -> None: ...
 
 class Death(_message.Message):
-    __slots__ = ("queue", "reason", "count", "first_ms", "last_ms", "address", "original_ttl_ms", "exchange", "refused_by")
+    __slots__ = ("queue", "reason", "count", "first_ms", "last_ms", "address", "original_ttl_ms", "exchange", "refused_by", "copies", "first")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
@@ -162,6 +162,8 @@ class Death(_message.Message):
     ORIGINAL_TTL_MS_FIELD_NUMBER: _ClassVar[int]
     EXCHANGE_FIELD_NUMBER: _ClassVar[int]
     REFUSED_BY_FIELD_NUMBER: _ClassVar[int]
+    COPIES_FIELD_NUMBER: _ClassVar[int]
+    FIRST_FIELD_NUMBER: _ClassVar[int]
     queue: str
     reason: DeathReason
     count: int
@@ -171,7 +173,9 @@ class Death(_message.Message):
     original_ttl_ms: int
     exchange: str
     refused_by: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, queue: _Optional[str] = ..., reason: _Optional[_Union[DeathReason, str]] = ..., count: _Optional[int] = ..., first_ms: _Optional[int] = ..., last_ms: _Optional[int] = ..., address: _Optional[str] = ..., original_ttl_ms: _Optional[int] = ..., exchange: _Optional[str] = ..., refused_by: _Optional[_Iterable[str]] = ...) -> None: ...
+    copies: _containers.RepeatedScalarFieldContainer[str]
+    first: Death
+    def __init__(self, queue: _Optional[str] = ..., reason: _Optional[_Union[DeathReason, str]] = ..., count: _Optional[int] = ..., first_ms: _Optional[int] = ..., last_ms: _Optional[int] = ..., address: _Optional[str] = ..., original_ttl_ms: _Optional[int] = ..., exchange: _Optional[str] = ..., refused_by: _Optional[_Iterable[str]] = ..., copies: _Optional[_Iterable[str]] = ..., first: _Optional[_Union[Death, _Mapping]] = ...) -> None: ...
 
 class PublishRequest(_message.Message):
     __slots__ = ("publisher", "first", "messages", "origin", "owner", "acquire", "isolate_faults", "migration")

@@ -149,8 +149,11 @@ class Consumer:
 class ConsumerSet:
     """All consumers of a queue, in connection order. With one priority, a delivery visits no other consumer."""
 
-    def __init__(self, *, single: bool = False) -> None:
-        """`single` enables single active consumer mode."""
+    def __init__(self, *, single: bool = False, preempts: bool = False) -> None:
+        """`single` enables single active consumer mode. If it `preempts`, a higher priority then takes over."""
+        self._preempts = preempts
+        self._yielding: Consumer | None = None
+        """The consumer that has been preempted. Nobody is active until it has settled what it holds."""
         self._single = single
         self._all: dict[Consumer, None] = {}
         self._active: dict[Consumer, None] = {}
@@ -187,8 +190,12 @@ class ConsumerSet:
         self.check(exclusive=consumer.exclusive)
         self._all[consumer] = None
         self._count_priority(consumer, 1)
-        if not (self._single and self._active):
+        if not (self._single and (self._active or self._yielding)):
             self._set_active(consumer, True)
+        elif self._preempts and (active := next(iter(self._active), None)) and consumer.priority > active.priority:
+            self._set_active(active, False)
+            self._yielding = active
+            self.refresh(active)
 
     def remove(self, consumer: Consumer) -> None:
         """Remove a consumer. If it was the single active consumer, the next one takes over."""
@@ -198,10 +205,15 @@ class ConsumerSet:
             self._sending[consumer.priority].pop(consumer, None)
             self._count_priority(consumer, -1)
         self._set_active(consumer, False)
-        if self._all and not self._active:
-            self._set_active(max(self._all, key=lambda each: each.priority), True)
+        if self._yielding in (None, consumer):
+            self._activate_next()
         if len(self._heap) > 2 * len(self._all):
             self._heap = sorted((-each.priority, order, each) for each, order in self._able.items())
+
+    def _activate_next(self) -> None:
+        self._yielding = None
+        if self._all and not self._active:
+            self._set_active(max(self._all, key=lambda each: each.priority), True)
 
     def _count_priority(self, consumer: Consumer, change: int) -> None:
         self._priorities[consumer.priority] += change
@@ -216,6 +228,7 @@ class ConsumerSet:
         """Enable or disable single active consumer mode. The earliest consumer stays active."""
         if single != self._single:
             self._single = single
+            self._yielding = None
             for at, consumer in enumerate(self._all):
                 self._set_active(consumer, not (single and at))
 
@@ -233,6 +246,8 @@ class ConsumerSet:
 
     def refresh(self, consumer: Consumer) -> None:
         """Note that a consumer may have gained capacity."""
+        if consumer is self._yielding and not consumer.outstanding.count:
+            self._activate_next()
         if consumer not in self._waiting or consumer in self._able:
             return
         if consumer.shared and len(consumer.shared.waiting) == 1:  # If it waits alone, the next turn is its own.

@@ -111,7 +111,8 @@ class DeliveryDispatcher:
         """When to dispatch and trim again, since messages wait for a consumer that may never ask for them."""
         self.limited = False
         """Whether the queue holds more messages than its share of memory allows."""
-        self.consumers = ConsumerSet(single=core.spec.single_active_consumer)
+        is_quorum = core.spec.declared and core.spec.always_persistent
+        self.consumers = ConsumerSet(single=core.spec.single_active_consumer, preempts=is_quorum)
         self.redelivery = Redelivery(core, dead_letters, returned, lambda: bool(self.consumers) and not self.limited)
         self.holders: dict[Consumer, None] = {}
         """Consumers that get no more batches, but may still settle what they have."""

@@ -58,6 +58,8 @@ class Redelivery:
         self._dead_letters = dead_letters
         self._is_delivering = is_delivering
         self._returned = returned
+        self._loosest_limit: float = core.spec.delivery_limit or inf
+        """The highest delivery limit since the queue started."""
         self._schedule: list[tuple[float, Span, int]] = []
         """A heap of due time, messages and their bytes."""
         self._backing_off: list[tuple[float, Span, int]] = []
@@ -185,12 +187,16 @@ class Redelivery:
         """Return the fetched messages that may be delivered, and dead-letter or delay the others."""
         if self.stored and self.stored.due:
             runs = list(self._without_postponed(runs, self.stored.due))
-        limit = self._core.spec.delivery_limit
+        spec = self._core.spec
+        limit = spec.delivery_limit
         if not limit:
+            self._loosest_limit = inf
             return list(runs)
+        self._loosest_limit = max(self._loosest_limit, limit)
         allowed = []
         for run, before in _by_count(runs):
-            if before < limit:
+            # As in RabbitMQ, a message gets one more delivery after a policy has lowered the limit.
+            if before < (self._loosest_limit if spec.declared else limit):
                 allowed.append(run)
             else:
                 self._dead_letter(run)

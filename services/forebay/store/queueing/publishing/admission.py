@@ -62,14 +62,17 @@ def admit(
         admission.duplicates = [position for position in positions if position in known]
         admission.kept = [position for position in positions if position not in known]
     zero_ttl = with_zero_ttl(spec.ttl_ms, incoming.ttls, admission.kept)
-    if zero_ttl and not spec.internal:
+    overflows_first = spec.max_length == 0 and spec.declared  # RabbitMQ gives that as the reason.
+    if zero_ttl and not (spec.internal or overflows_first):
         late = zero_ttl[max(0, demand - depth.ready) :]
         if spec.has_dead_letter_target:
             admission.overdue = set(late)
         else:
             _expire(admission, late)
     if spec.overflow != "drop-head" and limits.has_limit(spec):
-        _refuse(admission, spec, incoming, depth, 0 if spec.count_unacked else demand)
+        # A classic queue of RabbitMQ checks its limit before it tries its consumers, which matters only at 0.
+        is_closed = spec.max_length == 0 and spec.declared and not spec.always_persistent
+        _refuse(admission, spec, incoming, depth, 0 if spec.count_unacked or is_closed else demand)
     return admission
 
 

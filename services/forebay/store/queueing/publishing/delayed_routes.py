@@ -15,7 +15,7 @@ def hold(topology: Topology, message: pb.Message, is_resource: Callable[[str], b
     origin = message.exchange if message.HasField("exchange") else None
     if not (delay_ms := delays.requested_ms(message)):
         return
-    exchanges = {name for key in _keys(message) for name in topology.trace(origin, key, message).delayed_by}
+    exchanges = set(topology.trace(origin, message.address, message, copies=copies_of(message)).delayed_by)
     if message.delay_ms and origin not in exchanges:
         return  # Its own delay comes first.
     message.delay_ms = delay_ms
@@ -39,11 +39,8 @@ def release(topology: Topology, message: pb.Message) -> tuple[str, ...] | None:
 
 
 def _targets(topology: Topology, message: pb.Message) -> tuple[str, ...]:
+    copies = copies_of(message)
     traces = (
-        topology.trace(name, key, message, delay=False) for name in message.held.exchanges for key in _keys(message)
+        topology.trace(name, message.address, message, delay=False, copies=copies) for name in message.held.exchanges
     )
     return tuple(dict.fromkeys(name for trace in traces for name in trace.queues))
-
-
-def _keys(message: pb.Message) -> tuple[str, ...]:
-    return message.address, *copies_of(message)

@@ -330,10 +330,10 @@ class MessageRouter:
     def route(self, message: pb.Message, *, watched: bool = False) -> tuple[str, ...]:
         """Return the names of the queues that take a message now. If `watched`, MQTT alone may take a dead letter."""
         exchange = message.exchange if message.HasField("exchange") else None
-        targets = self.topology.route(exchange, message.address, message)
         if exchange is not None and (copies := copies_of(message)):
-            further = (name for key in copies for name in self.topology.route(exchange, key, message))
-            targets = tuple(dict.fromkeys((*targets, *further)))
+            targets = self.topology.trace(exchange, message.address, message, copies=copies).queues
+        else:
+            targets = self.topology.route(exchange, message.address, message)
         if subscribers := self.topology.subscribers:
             if message.retain:
                 return targets if subscribers.log in targets else (*targets, subscribers.log)

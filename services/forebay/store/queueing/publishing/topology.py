@@ -1,13 +1,13 @@
 """Exchanges and bindings, and the queues that they select for a message. No I/O."""
 
 from collections import Counter
-from collections.abc import Callable, Container, Iterable, Mapping
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from forebay.api.queue_settings import TOPIC_EXCHANGE as TOPIC_EXCHANGE
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing.publishing import delays
-from forebay.store.queueing.publishing.exchange_types import TYPES, Matcher, discard
+from forebay.store.queueing.publishing.exchange_types import CONSISTENT_HASH, TYPES, Matcher, discard
 from forebay.store.queueing.publishing.exchange_types import Binding as Binding
 from forebay.store.queueing.publishing.exchange_types import ExchangeSpec as ExchangeSpec
 from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
@@ -190,8 +190,13 @@ class Topology:
     def _alternate(self, spec: ExchangeSpec) -> str | None:
         return self._default_alternate(spec.name) if spec.alternate is None else spec.alternate
 
-    def trace(self, exchange: str | None, key: str, message: pb.Message, *, delay: bool = True) -> Trace:
-        """Like `route`, with details and without the cache. Without `delay`, no exchange holds the message back."""
+    def trace(
+        self, exchange: str | None, key: str, message: pb.Message, *, delay: bool = True, copies: Sequence[str] = ()
+    ) -> Trace:
+        """Like `route`, with details and without the cache. Without `delay`, no exchange holds the message back.
+
+        Each exchange on the way matches the further routing keys in `copies` together with `key`.
+        """
         delayed_by = []
         queues: dict[str, None] = {}
         pending, seen = [TOPIC_EXCHANGE if exchange is None else exchange], set()
@@ -207,17 +212,28 @@ class Topology:
                 continue
             host, local = split(name)
             # An empty address has always matched `*`; an empty routing key of AMQP does not.
-            matches = self._matchers[name].match(key, message, empty_is_word=exchange is None)
+            matches = self._match(spec, key, message, empty_is_word=exchange is None)
+            if copies and spec.type != CONSISTENT_HASH:
+                matches = [*matches, *(each for copy in copies for each in self._match(spec, copy, message))]
             bindings = [
                 each
-                for each in (matches if local else [Binding(name, qualify(host, key))])
+                for each in matches
                 if each.destination in (self.exchanges if each.to_exchange else self._queues)
                 and not (self._suspended and self.is_suspended(each))
             ]
             pending += [each.destination for each in bindings if each.to_exchange]
             queues.update({each.destination: None for each in bindings if not each.to_exchange})
             if local == TOPIC_EXCHANGE and self.subscribers:
-                queues.update(dict.fromkeys(self.subscribers.targets(host, key)))
+                for each_key in (key, *copies):
+                    queues.update(dict.fromkeys(self.subscribers.targets(host, each_key)))
             if not bindings and (alternate := self._alternate(spec)) is not None:
                 pending.append(alternate)
         return Trace(tuple(queues), delayed_by, cacheable)
+
+    def _match(
+        self, exchange: ExchangeSpec, key: str, message: pb.Message, *, empty_is_word: bool = False
+    ) -> Iterable[Binding]:
+        host, local = split(exchange.name)
+        if not local:
+            return [Binding(exchange.name, qualify(host, key))]
+        return self._matchers[exchange.name].match(key, message, empty_is_word=empty_is_word)
