@@ -1,10 +1,11 @@
 """Finds the messages that Stores hold and the archive has not committed yet."""
 
+import logging
 from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError
+from forebay.runtime.errors import FailedPreconditionError, NotFoundError
 from forebay_spark.archive.columns import LEVEL_BITS
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
@@ -13,6 +14,8 @@ from forebay_spark.connector.queue_lane import QueueLane
 from forebay_spark.errors import OptionError
 from forebay_spark.history.offsets import Offset, Series
 from forebay_spark.history.snapshot import Snapshot
+
+log = logging.getLogger(__name__)
 
 
 class Archived(NamedTuple):
@@ -53,6 +56,8 @@ class Tails:
     def __init__(self, endpoints: Mapping[str, StoreEndpoint]) -> None:
         self._endpoints = endpoints
         self._connections: dict[str, StoreConnection] = {}
+        self._missing: set[tuple[str, str]] = set()
+        """The Stores and queues that were not found at the last look."""
 
     def check_names(self, snapshot: Snapshot, queues: Collection[str]) -> None:
         """Raise `OptionError` unless the archive reads one of the queues from each Store."""
@@ -66,6 +71,8 @@ class Tails:
     def observe(self, snapshot: Snapshot, queues: Collection[str], reached: Offset) -> dict[Series, Tail]:
         """Return what the queues hold. After a failover, none of these positions is given to another message."""
         tails = {}
+        found: set[str] = set()
+        missing: set[tuple[str, str]] = set()
         for queue in queues:
             archived = archived_series(snapshot, queue)
             for store in sorted(self._endpoints.keys() & {each.store for each in archived.values()}):
@@ -73,8 +80,15 @@ class Tails:
                 origin = next(iter(ends)).origin
                 # The Store knows only of those positions that a query has not taken from the table.
                 observed = [reached.end_of(series) for series, end in ends.items() if reached.end_of(series) > end]
-                for level in self._positions(store, queue, origin, observed).levels:
+                try:
+                    levels = self._positions(store, queue, origin, observed).levels
+                except NotFoundError:
+                    missing.add((store, queue))
+                    continue
+                found.add(store)
+                for level in levels:
                     tails[Series(queue, origin, level.next >> LEVEL_BITS)] = Tail(store, range(level.first, level.next))
+        self._report_missing(missing, found)
         return tails
 
     def lane(self, series: Series, tail: Tail) -> QueueLane:
@@ -85,6 +99,19 @@ class Tails:
         """Disconnect."""
         while self._connections:
             self._connections.popitem()[1].close()
+
+    def _report_missing(self, missing: set[tuple[str, str]], found: Collection[str]) -> None:
+        """Warn of retired queues, whose rows stay in the table. A Store without any of the queues is the wrong one."""
+        for store, queue in sorted(missing):
+            address = self._endpoints[store].address
+            if store not in found:
+                raise OptionError(
+                    f"the Store at {address} has no queue {queue}, nor any other of this query: "
+                    "correct the option store, or omit that Store to read only its archived messages"
+                )
+            if (store, queue) not in self._missing:
+                log.warning("the Store at %s has no queue %s, so only its archived messages are read", address, queue)
+        self._missing = missing
 
     def _positions(self, store: str, queue: str, incarnation: str, reached: list[int]) -> pb.GetPositionsResponse:
         try:

@@ -25,6 +25,7 @@ from support.spark.archives import committed_files, run_archive
 from support.spark.jobs import run_job
 from support.spark.queues import blocking_store
 from support.spark.table_streams import TableQuery
+from support.spark.tables import QueueTable
 from support.store.server import StoreServer
 
 SCHEMA = "--schema", "id BIGINT"
@@ -270,6 +271,20 @@ def test_recreated_queue_stops_the_query_until_the_archive_has_accepted_it(table
     table.archive("--allow-data-loss")
     publish(table.store, table.queue, 3)
     assert query.batches() == [[2, 3]]
+
+
+def test_deleted_queue_keeps_its_history_and_stops_no_other(table, start, caplog):
+    retired = QueueTable(table.store, table.path)
+    add(table, 0)
+    add(retired, 1)
+    table.store.server.forget(retired.queue)
+    table.store.run(table.store.server.applied())
+    publish(table.store, table.queue, 2)
+
+    assert start(table.path, **table.store.options).batches() == [[0, 1, 2]]
+    assert caplog.text.count(f"has no queue {retired.queue}") == 1
+    with pytest.raises(OptionError, match="correct the option store"):
+        start(table.path, queues=retired.queue, **table.store.options).batch()
 
 
 def test_converted_archive_is_read_before_the_later_rows(table, start):
