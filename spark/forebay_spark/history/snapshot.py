@@ -3,14 +3,14 @@
 from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Self
+from typing import NamedTuple, Self
 
 import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable
 
 from forebay_spark.archive.delta_records import Record, read_record, record_number
 from forebay_spark.archive.progress import WORK, QueueLayout
-from forebay_spark.archive.table import TableFile, check_table, delta_errors, table_files, table_schema
+from forebay_spark.archive.table import LOG, TableFile, check_table, delta_errors, table_files, table_schema
 from forebay_spark.connector.ranges import overlap
 from forebay_spark.errors import OptionError
 from forebay_spark.history.offsets import Series
@@ -34,6 +34,14 @@ class TableAccess:
         return cls(root, *delta_location(root), arrow_files(root))
 
 
+class _Commit(NamedTuple):
+    """The file of a version in the log. Its size and time are None if it is missing."""
+
+    version: int
+    size: int | None
+    modified: int | None
+
+
 class Snapshot:
     """One version at a time. Methods raise `ForebayError` and `OSError`."""
 
@@ -52,13 +60,10 @@ class Snapshot:
 
     def refresh(self, access: TableAccess) -> bool:
         """Load the latest version, and return whether it is another."""
-        before = self.table.version()
-        if access == self.access:
-            with delta_errors(f"read the table {access.root}"):
-                self.table.update_incremental()
-        else:  # credentials may be temporary
+        before = self._commit
+        if access != self.access or not self._advance():  # credentials may be temporary
             self._open(access)
-        if self.table.version() == before:
+        if self._commit == before:
             return False
         check_table(self.table, access.root)
         self._files, self._series, self._records = None, {}, {}
@@ -115,6 +120,25 @@ class Snapshot:
         check_table(self.table, access.root)
         self.access = access
         self.reader = PieceReader(access.files)
+        self._file_system = access.files.open()
+        self._commit = self._find_commit(self.table.version())
+
+    def _advance(self) -> bool:
+        """Apply the later commits, and return False if the log no longer has the one that they must follow.
+
+        A table that is restored or created again reuses its versions, which deltalake does not notice.
+        """
+        if self._find_commit(self._commit.version) != self._commit:
+            return False
+        with delta_errors(f"read the table {self.access.root}"):
+            self.table.update_incremental()
+        if self.table.version() != self._commit.version:
+            self._commit = self._find_commit(self.table.version())
+        return True
+
+    def _find_commit(self, version: int) -> _Commit:
+        file = self._file_system.get_file_info(self.access.files.path(self.access.root / LOG / f"{version:020}.json"))
+        return _Commit(version, file.size, file.mtime_ns)
 
     def _files_by_queue(self) -> dict[str, list[TableFile]]:
         if self._files is None:

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import shutil
 import time
 from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
@@ -285,6 +286,20 @@ def test_deleted_queue_keeps_its_history_and_stops_no_other(table, start, caplog
     assert caplog.text.count(f"has no queue {retired.queue}") == 1
     with pytest.raises(OptionError, match="correct the option store"):
         start(table.path, queues=retired.queue, **table.store.options).batch()
+
+
+@pytest.mark.parametrize("commits", [1, 4])
+def test_running_query_follows_a_table_that_is_created_again(table, start, commits):
+    add(table, 0)
+    add(table, 1)
+    query = start(table.path)
+    assert query.batch() == [0, 1]
+    shutil.rmtree(table.path)
+    table.store.call(lambda store: store.release(table.queue))
+    ids = list(range(2, 2 + commits))
+    publish(table.store, table.queue, *ids)
+    table.archive(*SCHEMA, "--max-rows-per-batch", 1, "--file-size", "1B")
+    assert query.batches() == [ids]
 
 
 def test_converted_archive_is_read_before_the_later_rows(table, start):
