@@ -25,7 +25,8 @@ _TIME = rf"{_DAY}[T ]([01]\d|2[0-3]):[0-5]\d:[0-5]\d"
 _OFFSET = r"(Z|[-+][01]\d:?[0-5]\d)"
 _EPOCH_FORMS = {"SECONDS": (11, "s"), "MILLISECONDS": (14, "ms"), "MICROSECONDS": (17, "us")}
 """The digits with which a time stays below the year 9999, and Arrow's name of the unit."""
-_NO_TEXT = pa.scalar(None, pa.binary())
+_NO_TEXT = pa.nulls(1, pa.binary())[0]
+"""`pa.scalar` would import pandas into every process that plans a query."""
 
 
 def convert_scalars(texts: Sequence[Any], kind: ColumnType, zone: tzinfo) -> tuple[pa.Array, dict[int, str]]:

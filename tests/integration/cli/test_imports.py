@@ -36,8 +36,9 @@ async def test_client_commands_import_no_server_library_and_no_model(tmp_path):
         ("forebay.cli.manifests.apply", SERVER | REDIS),
         ("forebay.cli.hosting.run, forebay.cli.hosting.serve, forebay.store.service", REDIS | {"cryptography"}),
         ("forebay.spill", MODELS | {"aiohttp"}),
+        ("forebay_spark.history.reader", {"pandas"}),
     ],
-    ids=["apply", "store", "spark-worker"],
+    ids=["apply", "store", "spark-worker", "table-planner"],
 )
 def test_entry_point_does_not_import_libraries_that_it_does_not_need(modules, unwanted):
     assert not imported_by(f"import {modules}") & unwanted
