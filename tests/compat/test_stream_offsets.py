@@ -21,6 +21,13 @@ def test_table_offset_has_an_end_for_each_series():
     assert (Offset.from_json(STORED["forebay.table"]), offset.to_json()) == (offset, STORED["forebay.table"])
 
 
+def test_table_offset_has_the_borders_of_its_tasks():
+    stored = STORED["forebay.table with cuts"]
+    offset = Offset.from_json(stored)
+    tasks = [offset.task_ranges(series, span) for series, span in offset.spans_after(Offset()).items()]
+    assert ([[len(each) for each in ranges] for ranges in tasks], offset.to_json()) == ([[3, 3, 3], [2, 2]], stored)
+
+
 def test_offset_of_another_source_or_a_later_release_is_refused():
     with pytest.raises(OptionError, match="use a new checkpoint"):
         Offset.from_json(STORED["forebay.store"])

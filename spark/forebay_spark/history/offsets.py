@@ -4,14 +4,18 @@ Merges, backfills and deletions replace files, and a vacuum removes versions, so
 appends each series in the order of its positions, and nothing changes a row's series or position afterwards.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import pairwise
 from typing import Any, NamedTuple, Self
 
 from forebay_spark.archive.columns import LEVEL_BITS
 from forebay_spark.errors import OptionError
 
 VERSION = 1
+
+_Ends = dict[str, dict[str, list[int]]]
+"""The exclusive ends of ranges, by queue and origin. Each implies its level."""
 
 
 class Series(NamedTuple):
@@ -36,6 +40,8 @@ class Offset:
     """The position after the last one that was read, for each series that has been read."""
     since: int | None = None
     """The time at which the query began to read. A repeated batch must select the same rows."""
+    cuts: Mapping[Series, Sequence[int]] = field(default_factory=dict, compare=False)
+    """The positions between the batch's tasks. A sink recognizes a repeated task only if it has the same rows."""
 
     def end_of(self, series: Series) -> int:
         """Return the position at which a series continues."""
@@ -46,12 +52,16 @@ class Offset:
         spans = {series: range(start.end_of(series), end) for series, end in sorted(self.ends.items())}
         return {series: positions for series, positions in spans.items() if positions}
 
+    def task_ranges(self, series: Series, span: range) -> list[range]:
+        """Divide the positions that the batch has in a series among its tasks."""
+        cuts = (cut for cut in self.cuts.get(series, ()) if span.start < cut < span.stop)
+        return [range(start, stop) for start, stop in pairwise([span.start, *cuts, span.stop])]
+
     def to_json(self) -> dict[str, Any]:
         """Return the form that is stored in checkpoints."""
-        ends: dict[str, dict[str, list[int]]] = {}
-        for series, end in sorted(self.ends.items()):
-            ends.setdefault(series.queue, {}).setdefault(series.origin, []).append(end)
-        return {"tableOffset": VERSION, "since": self.since, "ends": ends}
+        ends = _nested({series: [end] for series, end in self.ends.items()})
+        cuts = _nested(self.cuts)
+        return {"tableOffset": VERSION, "since": self.since, "ends": ends, **({"cuts": cuts} if cuts else {})}
 
     @classmethod
     def from_json(cls, value: Mapping[str, Any]) -> Self:
@@ -60,10 +70,21 @@ class Offset:
             raise OptionError("the checkpoint was not written by forebay.table: use a new checkpoint")
         if value["tableOffset"] != VERSION:
             raise OptionError(f"the checkpoint has offsets of version {value['tableOffset']}: upgrade Forebay")
-        ends = {
-            Series(queue, origin, (end - 1) >> LEVEL_BITS): end
-            for queue, origins in value["ends"].items()
-            for origin, levels in origins.items()
-            for end in levels
-        }
-        return cls(ends, value["since"])
+        cuts: dict[Series, list[int]] = {}
+        for series, cut in _flattened(value.get("cuts", {})):
+            cuts.setdefault(series, []).append(cut)
+        return cls(dict(_flattened(value["ends"])), value["since"], cuts)
+
+
+def _nested(ends: Mapping[Series, Sequence[int]]) -> _Ends:
+    nested: _Ends = {}
+    for series in sorted(ends):
+        for end in ends[series]:
+            nested.setdefault(series.queue, {}).setdefault(series.origin, []).append(end)
+    return nested
+
+
+def _flattened(nested: _Ends) -> Iterator[tuple[Series, int]]:
+    for queue, origins in nested.items():
+        for origin, ends in origins.items():
+            yield from ((Series(queue, origin, (end - 1) >> LEVEL_BITS), end) for end in ends)

@@ -1,6 +1,7 @@
 """Decides where a batch ends, and divides it among tasks."""
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import NamedTuple, TypeVar
 
 import pyarrow as pa  # type: ignore[import-untyped]
@@ -21,7 +22,7 @@ from forebay_spark.history.settings import Settings
 from forebay_spark.history.snapshot import Snapshot, TableAccess, select_pieces
 from forebay_spark.history.table_columns import check_columns, check_followable
 from forebay_spark.history.tails import Archived, Tail, Tails, archived_series
-from forebay_spark.history.tasks import QueueTask, TableTask, divide, estimate_rows
+from forebay_spark.history.tasks import QueueStep, TableStep, Task, estimate_rows, task_starts
 
 T = TypeVar("T")
 
@@ -45,6 +46,15 @@ class _Unread(NamedTuple):
     def most_rows(self) -> int:
         """A number of rows that is not exceeded."""
         return (len(self.tail.positions) if self.tail else 0) + sum(piece.rows for piece in self.pieces)
+
+
+class _Span(NamedTuple):
+    """Where a batch's positions in one series are now."""
+
+    stored: range
+    pieces: list[Piece]
+    queued: range
+    archived: Archived | None
 
 
 class _MovedError(Exception):
@@ -81,13 +91,17 @@ class Planner:
                 ends = self._bounded_ends(unread, start.since, max_rows)
             end = Offset({**start.ends, **ends}, start.since)
             self.lag = sum(each.rows_from(end.end_of(series)) for series, each in unread.items())
-            return end
+            return replace(end, cuts=self._cuts(self._locate(start, end)))
 
         return self._latest(plan)
 
-    def tasks(self, start: Offset, end: Offset) -> list[TableTask]:
+    def tasks(self, start: Offset, end: Offset) -> list[Task]:
         """Return the tasks of a batch. They read the latest version, so a repeated batch has no deleted row."""
-        return self._latest(lambda: self._tasks(end.spans_after(start), end.since))
+        return [
+            self._task(series, span, positions, end.since)
+            for series, span in self._latest(lambda: self._locate(start, end)).items()
+            for positions in end.task_ranges(series, range(span.stored.start, span.queued.stop))
+        ]
 
     def _latest(self, plan: Callable[[], T]) -> T:
         """Plan with the latest version, and again if what that relies on has moved meanwhile."""
@@ -155,35 +169,42 @@ class Planner:
             raise _MovedError
         return {series: prefix.end for series, prefix in taken.items() if prefix.rows}
 
-    def _tasks(self, spans: Mapping[Series, range], since: int | None) -> list[TableTask]:
-        settings, access = self._settings, self._snapshot.access
+    def _locate(self, start: Offset, end: Offset) -> dict[Series, _Span]:
+        batch = end.spans_after(start)
         archived: dict[Series, Archived] = {}
-        for queue in {series.queue for series in spans}:
+        for queue in {series.queue for series in batch}:
             archived |= archived_series(self._snapshot, queue)
-        stored, queued = {}, {}
-        for series, span in spans.items():
+        spans = {}
+        for series, span in batch.items():
             border = min(max(archived[series].end, span.start), span.stop) if series in archived else span.stop
-            stored[series] = range(span.start, border)
-            if border < span.stop:
-                queued[series] = range(border, span.stop)
+            stored = range(span.start, border)
+            pieces = self._snapshot.pieces(series, stored, end.since)
+            spans[series] = _Span(stored, pieces, range(border, span.stop), archived.get(series))
+        return spans
 
-        pieces = {series: self._snapshot.pieces(series, span, since) for series, span in stored.items()}
-        rows = sum(estimate_rows(piece, span) for series, span in stored.items() for piece in pieces[series])
-        size = rows_per_task(rows, settings.cores, settings.partition_rows)
-        tasks = [
-            TableTask(access, series, part, since, select_pieces(pieces[series], part, since))
-            for series, span in stored.items()
-            for part in divide(pieces[series], span, size)
-        ]
+    def _cuts(self, spans: Mapping[Series, _Span]) -> dict[Series, list[int]]:
+        cores, max_rows = self._settings.cores, self._settings.partition_rows
+        stored_rows = sum(estimate_rows(piece, span.stored) for span in spans.values() for piece in span.pieces)
+        stored_size = rows_per_task(stored_rows, cores, max_rows)
+        queued_rows = sum(len(span.queued) for span in spans.values())
+        queued_size = rows_per_task(queued_rows, cores, min(max_rows, DEFAULT_PARTITION_ROWS))
+        cuts = {}
+        for series, span in spans.items():
+            starts = task_starts(span.pieces, span.stored, stored_size)
+            starts += (part.start for part in QueueRanges("", (span.queued,)).split(queued_size))
+            cuts[series] = starts[1:]
+        return cuts
 
-        rows = sum(map(len, queued.values()))
-        size = rows_per_task(rows, settings.cores, min(settings.partition_rows, DEFAULT_PARTITION_ROWS))
-        for series, span in queued.items():
-            source, rules = self._source(series.queue, archived[series].store), self._rules(series.queue)
-            replays = archived[series].includes_replays
-            parts = QueueRanges("", (span,)).split(size)
-            tasks += (QueueTask(access, series, part, since, (), source, rules, replays) for part in parts)
-        return tasks
+    def _task(self, series: Series, span: _Span, positions: range, since: int | None) -> Task:
+        access = self._snapshot.access
+        steps = []
+        stored = overlap(span.stored, positions)
+        if pieces := select_pieces(span.pieces, stored, since):
+            steps.append(TableStep(access, series, stored, since, pieces))
+        if span.archived and (queued := overlap(span.queued, positions)):
+            source, rules = self._source(series.queue, span.archived.store), self._rules(series.queue)
+            steps.append(QueueStep(access, series, queued, since, (), source, rules, span.archived.includes_replays))
+        return Task(steps)
 
     def _source(self, queue: str, store: str) -> Source:
         if store not in self._settings.stores:

@@ -16,7 +16,7 @@ from forebay_spark.history.offsets import Offset, Series
 from forebay_spark.history.planner import Planner
 from forebay_spark.history.settings import Settings
 from forebay_spark.history.tails import Tails
-from forebay_spark.history.tasks import TableTask
+from forebay_spark.history.tasks import Task
 
 Json = dict[str, Any]
 
@@ -73,7 +73,7 @@ class TableReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
 
     def read(self, partition: InputPartition | None) -> Iterator[pa.RecordBatch]:
         """Yield the rows of a task."""
-        if isinstance(partition, TableTask):
+        if isinstance(partition, Task):
             yield from partition.read(self._schema)
 
     def stop(self) -> None:

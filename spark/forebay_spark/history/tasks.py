@@ -3,7 +3,6 @@
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from itertools import pairwise
 
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
@@ -23,7 +22,7 @@ from forebay_spark.runtime.locations import missing_file_problem
 
 
 @dataclass
-class TableTask(InputPartition):
+class TableStep:
     """Reads positions that the archive has committed."""
 
     access: TableAccess
@@ -59,7 +58,7 @@ class TableTask(InputPartition):
 
 
 @dataclass
-class QueueTask(TableTask):
+class QueueStep(TableStep):
     """Reads positions that were still in a queue when the batch was planned."""
 
     source: Source
@@ -87,6 +86,18 @@ class QueueTask(TableTask):
                 yield from message_rows(wanted, self.rules, self.source.store, incarnation)
 
 
+@dataclass
+class Task(InputPartition):
+    """Reads one range of a series: the archived part, and then the queued one."""
+
+    steps: Sequence[TableStep]
+
+    def read(self, schema: pa.Schema) -> Iterator[pa.RecordBatch]:
+        """Yield the rows. Raises `ForebayError` or `OSError`."""
+        for step in self.steps:
+            yield from step.read(schema)
+
+
 def _with_partition(rows: pa.RecordBatch, piece: Piece, schema: pa.Schema) -> pa.RecordBatch:
     values = {"queue": piece.file.queue, "date": piece.file.date}
     return with_columns(
@@ -99,8 +110,8 @@ def estimate_rows(piece: Piece, positions: range) -> int:
     return -(-piece.rows * len(overlap(piece.positions, positions)) // len(piece.positions))
 
 
-def divide(pieces: Sequence[Piece], positions: range, task_rows: int) -> list[range]:
-    """Divide a range into parts of about `task_rows` rows, if possible between files, which are then read only once."""
+def task_starts(pieces: Sequence[Piece], positions: range, task_rows: int) -> list[int]:
+    """Return where tasks of about `task_rows` rows begin, if possible between files, which are then read only once."""
     slices = []
     for piece in pieces:
         span, rows = overlap(piece.positions, positions), estimate_rows(piece, positions)
@@ -113,4 +124,4 @@ def divide(pieces: Sequence[Piece], positions: range, task_rows: int) -> list[ra
             starts.append(start)
             size = 0
         size += share
-    return [range(start, stop) for start, stop in pairwise([*starts, positions.stop])]
+    return starts

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import shutil
+import threading
 import time
 from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
@@ -16,6 +17,7 @@ from forebay.client import make_message
 from forebay_spark.archive.conversion import convert_archive
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.progress import ArchiveError
+from forebay_spark.archive.tasks import run_here
 from forebay_spark.connector import register
 from forebay_spark.connector.queue_lane import QueueLane
 from forebay_spark.connector.replay_marks import ADDRESS_HEADER, CHECKSUM_HEADER
@@ -151,6 +153,28 @@ def test_repeated_batch_has_the_same_messages_apart_from_deleted_ones(table, sta
     add(table, 4)
     table.delta.delete("id = 3")
     assert (query.ids(query.tasks()), query.batch()) == ([0, 1, 2], [4])
+
+
+def test_repeated_batch_has_the_same_tasks_wherever_its_messages_are_by_then(table, start):
+    """A sink recognizes a repeated task by its number and its rows."""
+
+    def run_and_stop(tasks):
+        stop.set()
+        return run_here(tasks)
+
+    stop = threading.Event()
+    add(table, 0)
+    publish(table.store, table.queue, 1, 2, 3, 4, 5, 6)
+    query = start(table.path, maxRowsPerPartition=3, **table.store.options)
+    expected = [[0], [1, 2, 3], [4, 5, 6]]
+    assert [query.ids([task]) for task in query.plan()] == expected
+
+    table.archive("--max-rows-per-batch", 4, run_tasks=run_and_stop, stop=stop)
+    assert len(table.rows("id")) == 5
+    assert [query.ids([task]) for task in query.tasks()] == expected
+    add(table, 7)
+    query.restart(maxRowsPerPartition=None)
+    assert [query.ids([task]) for task in query.tasks()] == expected
 
 
 def test_bounded_batches_advance_by_time_through_stores_priorities_and_queued_messages(store, tmp_path, start):
