@@ -65,11 +65,9 @@ class Client:
         self._arguments[queue] = arguments
 
     def resume(self, earlier: "Client") -> None:
-        """Continue after a restart, which has requeued what the earlier client held."""
+        """Continue the work of an earlier client after a restart."""
         self._has_restarted = True
         self._returned = earlier._returned
-        for reader in earlier._readers.values():
-            self._note_returned(reader.queue, len(reader.unsettled))
 
     # Observation
     def receive(self) -> None:
@@ -177,8 +175,9 @@ class Client:
                 reader.channel.basic_cancel(tag)
                 return True
         for reader in self._readers.values():
-            others = self.count_unsettled(reader.queue) > len(reader.unsettled) and QUORUM in reader.queue
-            if reader.unsettled and (others or not self._may_requeue(reader.queue, reader.unsettled, closing=True)):
+            # RabbitMQ can lose the dead letter of a delivery that reaches its limit through the restart.
+            may_stay = unless(Difference.SET_ASIDE, QUORUM in reader.queue)
+            if reader.unsettled and not (may_stay and self._may_requeue(reader.queue, reader.unsettled)):
                 self._settle(reader, reader.unsettled[:1], "ack", multiple=False)
                 return True
         return False
