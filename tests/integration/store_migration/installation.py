@@ -26,6 +26,11 @@ def acknowledge(self, tags):
     original(self, tags)
 SourceConnection.acknowledge = acknowledge
 """
+KILL_BEFORE_SENDING = """
+import os, signal
+from forebay.cli.migrate.destination import QueueWriter
+QueueWriter.send = lambda *_: os.kill(os.getpid(), signal.SIGKILL)
+"""
 
 
 def signal_before_acknowledgement(number: int, signal: str) -> str:

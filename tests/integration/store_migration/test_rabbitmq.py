@@ -16,6 +16,7 @@ from cryptography import x509
 
 from integration.store_migration.installation import (
     ENVIRONMENT,
+    KILL_BEFORE_SENDING,
     Installation,
     bodies,
     drain,
@@ -287,6 +288,42 @@ async def test_a_killed_run_resumes_in_order_and_names_each_duplicate(site, argu
     assert {each[2]["headers"] for each in messages} == {None}
     assert [each["message_id"].encode() for each in site.named_duplicates()] == numbered(repeated, first - repeated)
     assert pick(counts, "possible_duplicates", "left", "in_store") == (repeated, 0, len(messages))
+
+
+async def test_a_message_at_its_delivery_limit_outlasts_a_kill_a_full_queue_and_a_refusal(site):
+    large = b"large..." * 1000
+    site.fill("killed", numbered(3), QUORUM | {"x-delivery-limit": 1})
+    site.fill("full", numbered(2), QUORUM | {"x-delivery-limit": 0, "x-max-length": 5, "x-overflow": "reject-publish"})
+    site.fill("large", [large], QUORUM | {"x-delivery-limit": 0})
+    site.store.spec["messages"] = {"maxSize": "4KB"}
+    await site.import_definitions()
+    with site.target() as channel:
+        channel.confirm_delivery()
+        for _ in range(5):
+            channel.basic_publish("", "full", b"new")
+    assert "a message at its delivery limit is dropped if" in (await site.migrate("--dry-run")).out
+
+    for left in (3, 2):
+        killed = await site.migrate("--move", "--queue", "*::killed", patch=KILL_BEFORE_SENDING)
+        assert killed.status == -signal.SIGKILL
+        with site.source() as channel:
+            await eventually(lambda left=left: ready(channel, "killed") == left)
+    counts = await site.move("--retry-timeout", "0", status=1)
+    assert {name: pick(each, "before", "removed", "moved", "left") for name, each in counts.items()} == {
+        "killed": (3, 0, 3, 0),
+        "full": (2, 0, 0, 2),
+        "large": (1, 0, 0, 1),
+    }
+    assert "are saved in" in counts["large"]["problem"]
+
+    site.store.spec["messages"] = {"maxSize": "1MB"}
+    await site.store.applied()
+    with site.target() as channel:
+        assert bodies(channel, "full") == [b"new"] * 5
+    await site.move()
+    with site.target() as channel:
+        assert [bodies(channel, name) for name in ("killed", "full", "large")] == [numbered(3), numbered(2), [large]]
+    assert not (site.directory / "unconfirmed-messages").exists()
 
 
 async def test_a_run_outlasts_a_kill_of_the_store_and_of_rabbitmq(site):

@@ -11,6 +11,7 @@ from forebay.cli.migrate.rabbitmq.connection import Depth
 from forebay.cli.migrate.rabbitmq.deliveries import Delivery
 from forebay.cli.migrate.rabbitmq.management import SourceQueue
 from forebay.cli.migrate.rabbitmq.queue_mover import QueueMover, Shared
+from forebay.cli.migrate.saved_messages import SavedMessages
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import SystemClock
 from forebay.runtime.errors import NotFoundError, UnavailableError
@@ -72,6 +73,12 @@ class FakeStore:
         return confirms
 
 
+def mover(rabbit, store, counts, directory, retry_seconds=0):
+    files = directory / "duplicates", SavedMessages(directory / "saved", "rabbit")
+    shared = Shared(rabbit, asyncio.Semaphore(), asyncio.Event(), SystemClock(), retry_seconds, *files)
+    return QueueMover(SourceQueue(name="orders", vhost="/"), counts, QueueWriter(store, "orders"), shared)
+
+
 @pytest.mark.parametrize(
     ("answers", "retry_seconds", "numbers", "acknowledged"),
     [
@@ -88,8 +95,6 @@ async def test_only_confirmed_messages_are_acknowledged(
 ):
     monkeypatch.setattr(queue_mover, "RETRY_SECONDS", 0)
     rabbit, store, counts = FakeRabbitMq(), FakeStore(answers), QueueCounts("orders")
-    shared = Shared(rabbit, asyncio.Semaphore(), asyncio.Event(), SystemClock(), retry_seconds, tmp_path / "duplicates")
-    queue = SourceQueue(name="orders", vhost="/")
-    await QueueMover(queue, counts, QueueWriter(store, "orders"), shared).move(3)
+    await mover(rabbit, store, counts, tmp_path, retry_seconds).move(3)
     assert (store.numbers, rabbit.acknowledged, counts.moved) == (numbers, acknowledged, len(acknowledged))
     assert bool(counts.problem) == (len(acknowledged) < 3)

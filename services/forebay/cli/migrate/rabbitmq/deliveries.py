@@ -31,6 +31,8 @@ class Delivery(NamedTuple):
     redelivered: bool
     content: bytes
     """A serialized `Message`."""
+    failures: int = 0
+    """The earlier deliveries that a quorum queue has counted against its limit."""
 
 
 class DeliveryAssembler:
@@ -48,6 +50,7 @@ class DeliveryAssembler:
         self._deliveries: list[Delivery] = []
         self._tag = 0
         self._redelivered = False
+        self._failures = 0
         self._encoded_route = b""
         self._route = b""
         self._parts: list[bytes] = []
@@ -67,8 +70,9 @@ class DeliveryAssembler:
         if kind == HEADER:
             self._missing_bytes = size = CONTENT.unpack_from(payload)[2]
             properties = payload[CONTENT.size :]
+            self._failures = 0
             if self.strips_counts and b"-count" in properties:
-                properties = _without_counts(properties)
+                properties, self._failures = _split_counts(properties)
             length = len(properties)
             self._parts = [self._route, field_header(_PROPERTIES, length), properties, field_header(_BODY, size)]
         elif kind == BODY:
@@ -79,7 +83,7 @@ class DeliveryAssembler:
         if self._missing_bytes <= 0:
             content = b"".join(self._parts)
             self._parts = []
-            self._deliveries.append(Delivery(self._tag, self._redelivered, content))
+            self._deliveries.append(Delivery(self._tag, self._redelivered, content, self._failures))
             self.size_bytes += len(content)
             self.received += 1
         return True
@@ -112,14 +116,16 @@ class DeliveryAssembler:
         return b"".join(field_header(number, len(value)) + value for number, value in values.items())
 
 
-def _without_counts(encoded: bytes) -> bytes:
+def _split_counts(encoded: bytes) -> tuple[bytes, int]:
+    """Return the properties without the counts, and the number of failed deliveries."""
     try:
         properties = Properties.decode(encoded)
         if properties.headers().keys().isdisjoint(COUNT_HEADERS):
-            return encoded
+            return encoded, 0
+        failures = properties.headers().get("x-delivery-count")
         properties.change_headers({}, COUNT_HEADERS)
     except AmqpError:
-        return encoded  # The Store refuses it, and says why.
+        return encoded, 0  # The Store refuses it, and says why.
     if not properties.headers():
         del properties["headers"]
-    return properties.encode()
+    return properties.encode(), failures if isinstance(failures, int) else 0

@@ -6,13 +6,16 @@ from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
 from forebay.cli.errors import UnreachableError
+from forebay.cli.migrate.counts import QueueCounts
 from forebay.cli.migrate.destination import TEMPORARY_ERRORS, QueueWriter
 from forebay.cli.migrate.rabbitmq.connection import QueueDownError
+from forebay.cli.migrate.rabbitmq.management import SourceQueue
 from forebay.cli.migrate.rabbitmq.queue_mover import RETRY_SECONDS, QueueMover, Shared
 from forebay.cli.migrate.rabbitmq.survey import Survey
 from forebay.cli.terminal import echo
 from forebay.client.store.client import Store
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.util.qualified_names import split
 
 T = TypeVar("T")
 
@@ -26,6 +29,7 @@ STOP_SECONDS = 10.0
 """Time for the batches in flight after a stop."""
 UNACKNOWLEDGED = "a client of RabbitMQ has not acknowledged them: stop it, and run the command again"
 ARRIVED = "they arrived late, or the run was stopped: run the command again, or use --follow"
+SAVED = "{count:,} reached RabbitMQ's delivery limit and are saved in {directory}, from where the next run moves them"
 
 
 class Migration:
@@ -47,6 +51,9 @@ class Migration:
         await self._list_store()
         await self._survey.measure(self._store_queues)
         self._first_status = self._store_queues
+        for name, files in self._shared.saved.files.items():
+            if self._survey.is_selected(name):
+                self._survey.counts.setdefault(name, QueueCounts(name)).before += len(files)
 
     async def move_waiting(self) -> None:
         """Move the messages that are there."""
@@ -86,7 +93,8 @@ class Migration:
     async def reconcile(self) -> None:
         """After `finish`: ask both brokers what they hold now."""
         survey = self._survey
-        problems = {name: mover.counts.problem for name, mover in self._movers.items()}
+        saved = self._shared.saved
+        problems = {name: mover.counts.problem or mover.saved_rejection for name, mover in self._movers.items()}
         await self._wait_for_statistics()
         await self._list_store()
         await survey.measure(self._store_queues)
@@ -94,7 +102,10 @@ class Migration:
             ready = survey.ready.get(name)
             if name in survey.queues and ready is not None:
                 counts.left = ready + survey.queues[name].messages_unacknowledged
-            problem = counts.problem or problems.get(name) or (ARRIVED if ready else UNACKNOWLEDGED)
+            problem = counts.problem or problems.get(name) or (ARRIVED if ready else UNACKNOWLEDGED * bool(counts.left))
+            if count := saved.count(name):
+                counts.left += count
+                problem = "; ".join(filter(None, (problem, SAVED.format(count=count, directory=saved.directory))))
             counts.problem = problem if counts.may_have_messages else ""
             if status := self._store_queues.get(name):
                 counts.in_store = status.ready + status.unacked + status.delayed
@@ -115,9 +126,16 @@ class Migration:
     async def _start_movers(self) -> bool:
         """Start a task for each queue that can move, and return whether there was any."""
         names = await self._retrying(self._find_movable) or []
-        for name in names:
-            self._tasks[name] = asyncio.create_task(self._move(self._mover(name), self._survey.ready[name]))
-        return bool(names)
+        wanted = dict.fromkeys(self._queues_with_saved_messages(), 0)
+        wanted |= {name: self._survey.ready[name] for name in names}
+        for name, count in wanted.items():
+            self._tasks[name] = asyncio.create_task(self._move(self._mover(name), count))
+        return bool(wanted)
+
+    def _queues_with_saved_messages(self) -> list[str]:
+        names = self._shared.saved.files.keys() & self._survey.counts.keys() & self._store_queues.keys()
+        movers = {name: self._mover(name) for name in names - self._tasks.keys()}
+        return [name for name, mover in movers.items() if mover.waiting_files and not mover.has_given_up]
 
     async def _find_movable(self) -> list[str]:
         now = self._shared.clock.monotonic()
@@ -136,7 +154,9 @@ class Migration:
         return names
 
     def _mover(self, name: str) -> QueueMover:
-        queue = self._survey.queues[name]
+        host, own_name = split(name)
+        # Saved messages can outlast their queue.
+        queue = self._survey.queues.get(name) or SourceQueue.model_validate({"name": own_name, "vhost": host})
         if name not in self._movers:
             writer = QueueWriter(self._store, name)
             self._movers[name] = QueueMover(queue, self._survey.counts[name], writer, self._shared)

@@ -1,5 +1,6 @@
 """Decides which queues can move now, and how many messages at a time. No I/O."""
 
+import math
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
@@ -14,6 +15,8 @@ FIRST_BATCH = 16
 MAX_BATCH = 2000
 """The highest prefetch of a quorum queue."""
 LOW_DELIVERY_LIMIT = 3
+DEFAULT_DELIVERY_LIMIT = 20
+"""That of RabbitMQ 4."""
 EXCLUSIVE = "an exclusive queue belongs to its connection, and its application declares a new one"
 CONSUMED = "it has consumers in RabbitMQ: move them to the Store"
 
@@ -23,10 +26,23 @@ def is_readable(queue: SourceQueue) -> bool:
     return queue.type in ("classic", "quorum") and not queue.exclusive
 
 
+def delivery_limit(queue: SourceQueue) -> float:
+    """Return how often a message may be returned before RabbitMQ discards it."""
+    if queue.type != "quorum":
+        return math.inf
+    values = queue.arguments.get("x-delivery-limit"), queue.effective_policy_definition.get("delivery-limit")
+    limits = [math.inf if each < 0 else each for each in values if type(each) is int]
+    return min(limits, default=DEFAULT_DELIVERY_LIMIT)
+
+
 def has_low_delivery_limit(queue: SourceQueue) -> bool:
     """Return whether a few interruptions would make RabbitMQ discard the messages in flight."""
-    limits = queue.arguments.get("x-delivery-limit"), queue.effective_policy_definition.get("delivery-limit")
-    return queue.type == "quorum" and any(type(each) is int and 0 <= each < LOW_DELIVERY_LIMIT for each in limits)
+    return delivery_limit(queue) < LOW_DELIVERY_LIMIT
+
+
+def may_drop_returns(queue: SourceQueue) -> bool:
+    """Return whether a message at the delivery limit would be dropped, rather than dead-lettered."""
+    return delivery_limit(queue) < math.inf and queue.setting("dead-letter-exchange") is None
 
 
 def batch_size(queue: SourceQueue, previous: int, average_bytes: int) -> int:

@@ -17,6 +17,8 @@ from forebay.cli.migrate.rabbitmq.connection import QueueError, SourceConnection
 from forebay.cli.migrate.rabbitmq.deliveries import Delivery
 from forebay.cli.migrate.rabbitmq.management import SourceQueue
 from forebay.cli.migrate.rabbitmq.pool import ConnectionPool
+from forebay.cli.migrate.saved_messages import SavedMessages
+from forebay.cli.terminal import echo
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import Clock
 from forebay.runtime.errors import NotFoundError, ServiceError
@@ -37,6 +39,7 @@ class Shared:
     clock: Clock
     retry_seconds: float
     duplicates: Path
+    saved: SavedMessages
 
     async def pause(self, seconds: float) -> None:
         """Wait, unless the run is stopping."""
@@ -49,7 +52,10 @@ class GivenUpError(Exception):
 
 
 class QueueMover:
-    """A message that the Store refuses stays unacknowledged, since each return would use up its delivery limit."""
+    """A message that the Store refuses stays unacknowledged, since each return would use up its delivery limit.
+
+    One that is at that limit would not survive a return, so it is saved on disk until the Store has confirmed it.
+    """
 
     def __init__(self, queue: SourceQueue, counts: QueueCounts, writer: QueueWriter, shared: Shared) -> None:
         self.queue = queue
@@ -64,6 +70,9 @@ class QueueMover:
         self._connection: SourceConnection | None = None
         self._pending: dict[int, Delivery] = {}
         """The messages without a final outcome, by their number."""
+        self._files: dict[int, Path] = {}
+        """Where those of them that are at their delivery limit are saved."""
+        self._refused_files: set[Path] = set()
         self._stored_tags: list[int] = []
         self._consumers = 0
         """Number of consumers that it has started."""
@@ -77,14 +86,26 @@ class QueueMover:
         """How many of the consumers that RabbitMQ reports between two batches are its own."""
         return len(self._holding) if self.queue.type == "quorum" else 0
 
+    @property
+    def waiting_files(self) -> list[Path]:
+        """Between two moves: the saved messages that the Store may still accept."""
+        return [each for each in self._shared.saved.files.get(self.counts.queue, ()) if each not in self._refused_files]
+
+    @property
+    def saved_rejection(self) -> str:
+        """Why the Store refuses a saved message; empty if it has refused none."""
+        return self.rejection if self._refused_files else ""
+
     async def move(self, count: int) -> None:
         """Move about this many messages. Raises `UnreachableError` if RabbitMQ fails; it can then be repeated."""
         self._note_problem("")
-        goal = self.counts.moved + count
         try:
             if not self.counts.moved:
                 async with self._shared.slots:
                     await self._writer.check()
+            for file in self.waiting_files:
+                await self._move_saved(file)
+            goal = self.counts.moved + count
             while await self._move_batch(goal - self.counts.moved):
                 pass
         except UnreachableError:
@@ -103,6 +124,25 @@ class QueueMover:
     def _give_up(self, problem: str) -> None:
         self.has_given_up = True
         self.counts.problem = problem
+
+    async def _move_saved(self, file: Path) -> None:
+        """Send a message that RabbitMQ has discarded. It was ahead of those that are still there."""
+        shared = self._shared
+        content = shared.saved.read(file)
+        contents = dict.fromkeys(self._writer.number(1), content)
+        deadline = shared.clock.monotonic() + shared.retry_seconds
+        while (outcome := await self._publish(contents, deadline)).problem or outcome.is_store_down:
+            self._note_problem(outcome.problem)
+            await self._wait_to_retry(deadline)
+        self._note_problem("")
+        if not outcome.stored:
+            self._refused_files.add(file)
+            self.rejection = self.rejection or _describe_rejection(content, *outcome.rejected.values())
+            return
+        record_duplicates(shared.duplicates, self.counts.queue, [_parse(content)])
+        shared.saved.remove(self.counts.queue, file)
+        self.counts.moved += 1
+        self.counts.possible_duplicates += 1
 
     async def _move_batch(self, wanted: int) -> bool:
         """Return whether to continue."""
@@ -145,22 +185,42 @@ class QueueMover:
         if not deliveries:
             return False
         self._pending = dict(zip(self._writer.number(len(deliveries)), deliveries, strict=True))
+        self._save_last_attempts()
         self._previous_count = len(deliveries)
         self._average_bytes = sum(len(each.content) for each in deliveries) // len(deliveries)
-        if redelivered := [_parse(each) for each in deliveries if each.redelivered]:
+        if redelivered := [_parse(each.content) for each in deliveries if each.redelivered]:
             record_duplicates(self._shared.duplicates, self.counts.queue, redelivered)
         return True
+
+    def _save_last_attempts(self) -> None:
+        saved = self._shared.saved
+        limit = plan.delivery_limit(self.queue)
+        try:
+            for number, delivery in self._pending.items():
+                if delivery.failures >= limit:
+                    self._files[number] = saved.add(self.counts.queue, delivery.content)
+        except OSError as error:
+            # To stop now would return the message, which is what loses it.
+            risk = f"a message of {self.counts.queue!r} is at its delivery limit, and is lost unless the Store takes it"
+            echo(f"Warning: cannot write to {saved.directory}: {error.strerror}; {risk}", err=True)
+
+    async def _publish(self, contents: dict[int, bytes], deadline: float) -> Outcome:
+        try:
+            # An attempt gets some time even if the deadline has passed.
+            async with asyncio.timeout(min(max(deadline - self._shared.clock.monotonic(), 30), 86_400)):
+                return await self._writer.send(contents, self._note_problem)
+        except TimeoutError:
+            return Outcome(problem=self.counts.problem, is_store_down=True)
 
     async def _send(self, deadline: float) -> Outcome:
         if not self._pending:
             return Outcome()
         contents = {number: delivery.content for number, delivery in self._pending.items()}
-        try:
-            # An attempt gets some time even if the deadline has passed.
-            async with asyncio.timeout(min(max(deadline - self._shared.clock.monotonic(), 30), 86_400)):
-                outcome = await self._writer.send(contents, self._note_problem)
-        except TimeoutError:
-            outcome = Outcome(problem=self.counts.problem, is_store_down=True)
+        outcome = await self._publish(contents, deadline)
+        for number in self._files.keys() & outcome.stored:
+            self._shared.saved.remove(self.counts.queue, self._files.pop(number))
+        for number in self._files.keys() & outcome.rejected.keys():
+            self._refused_files.add(self._files.pop(number))
         self._count_stored([self._pending.pop(number) for number in outcome.stored])
         for number, reason in outcome.rejected.items():
             self._reject(self._pending.pop(number), reason)
@@ -175,8 +235,7 @@ class QueueMover:
 
     def _reject(self, delivery: Delivery, reason: str) -> None:
         if not self.rejected:
-            names = ", ".join(f"{key} {value!r}" for key, value in identify(_parse(delivery)).items() if value)
-            self.rejection = f"the Store refuses a message ({names}): {reason}"
+            self.rejection = _describe_rejection(delivery.content, reason)
         self.rejected += 1
         self._holding.add(self._consumers)
 
@@ -207,10 +266,11 @@ class QueueMover:
         pool = self._shared.pool
         connection = self._connection
         tags = self._stored_tags
-        returned = len(self._pending) + self.rejected
+        returned = len(self._pending) + self.rejected - self._shared.saved.count(self.counts.queue)
         self._connection = None
         self._stored_tags = []
         self._pending = {}
+        self._files = {}
         self._holding = set()
         self.rejected = 0
         if connection is None or not connection.is_open:
@@ -225,8 +285,13 @@ class QueueMover:
             await pool.give_back(connection)
 
 
-def _parse(delivery: Delivery) -> pb.Message:
+def _describe_rejection(content: bytes, reason: str) -> str:
+    names = ", ".join(f"{key} {value!r}" for key, value in identify(_parse(content)).items() if value)
+    return f"the Store refuses a message ({names}): {reason}"
+
+
+def _parse(content: bytes) -> pb.Message:
     try:
-        return pb.Message.FromString(delivery.content)
+        return pb.Message.FromString(content)
     except DecodeError:
         return pb.Message(address="(not UTF-8)")

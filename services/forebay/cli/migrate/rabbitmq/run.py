@@ -21,6 +21,7 @@ from forebay.cli.migrate.rabbitmq.migration import Migration
 from forebay.cli.migrate.rabbitmq.pool import ConnectionPool
 from forebay.cli.migrate.rabbitmq.queue_mover import Shared
 from forebay.cli.migrate.rabbitmq.survey import Survey
+from forebay.cli.migrate.saved_messages import DIRECTORY, SavedMessages
 from forebay.cli.options import Output
 from forebay.cli.output import print_json
 from forebay.cli.store.login import connect
@@ -34,7 +35,12 @@ from forebay.util.qualified_names import qualify
 
 CONCURRENT_BATCHES = 4
 STORE_PROBE_SECONDS = 3.0
+NAMED_QUEUES = 10
 DELAYED = "the messages that it delays cannot be seen, and move only when they are due: follow until then"
+AT_LIMIT = (
+    "a message at its delivery limit is dropped if this command is killed or disconnected just as RabbitMQ sends it. "
+    "To rule that out, first give the queue a dead-letter-exchange that leads to a queue, with a policy in RabbitMQ"
+)
 
 
 @dataclass(frozen=True)
@@ -71,12 +77,16 @@ async def migrate_rabbitmq(endpoint: Endpoint, address: str, tls: Path | None, j
         survey.check_patterns()
         if not job.moves:
             await survey.measure(await _queues_if_running(store))
+            report["warnings"] += _risks(survey)
             _show(report, survey, job)
             return
         slots = asyncio.Semaphore(CONCURRENT_BATCHES)
-        shared = Shared(pool, slots, asyncio.Event(), SystemClock(), job.retry_seconds, job.duplicates)
+        saved = SavedMessages(job.duplicates.with_name(DIRECTORY), overview.cluster_name)
+        shared = Shared(pool, slots, asyncio.Event(), SystemClock(), job.retry_seconds, job.duplicates, saved)
         migration = Migration(survey, store, shared)
         await migration.start()
+        for risk in _risks(survey):
+            echo(f"Warning: {risk}", err=True)
         try:
             await _move(migration, survey, shared.stopping, job)
         finally:
@@ -100,6 +110,14 @@ def _import(export: str, job: Job) -> dict[str, Any]:
 def _warnings(definitions: Definitions) -> list[str]:
     delayed = (each for each in definitions.exchanges if each.type == "x-delayed-message")
     return [f"exchange {qualify(each.vhost, each.name)}: {DELAYED}" for each in delayed]
+
+
+def _risks(survey: Survey) -> list[str]:
+    """Name the quorum queues for which saving a message can come too late."""
+    waiting = (name for name, counts in sorted(survey.counts.items()) if counts.left and name in survey.queues)
+    names = [name for name in waiting if plan.may_drop_returns(survey.queues[name])]
+    others = f" and {len(names) - NAMED_QUEUES:,} more" * (len(names) > NAMED_QUEUES)
+    return [f"quorum queues {', '.join(map(repr, names[:NAMED_QUEUES]))}{others}: {AT_LIMIT}"] if names else []
 
 
 async def _queues_if_running(store: Store) -> dict[str, pb.QueueStatus] | None:

@@ -49,7 +49,7 @@ class Survey:
         own_consumers: Mapping[str, int] | None = None,
     ) -> list[str]:
         """Update the counts of all queues but the `busy` ones, and return those that have messages to move."""
-        selected = {name: queue for name, queue in self.queues.items() if self._is_selected(name)}
+        selected = {name: queue for name, queue in self.queues.items() if self.is_selected(name)}
         targets = {target for queue in selected.values() for target in self._planner.retry_targets(queue)}
         needed = selected.keys() | targets
         idle = {name: queue for name, queue in self.queues.items() if name in needed and name not in busy}
@@ -87,7 +87,8 @@ class Survey:
             and not queue.messages_ready
         }
 
-    def _is_selected(self, name: str) -> bool:
+    def is_selected(self, name: str) -> bool:
+        """Return whether a queue is one of those to move."""
         return not self._patterns or any(_matches(name, pattern) for pattern in self._patterns)
 
     async def _ask_all(self, queues: dict[str, SourceQueue]) -> dict[str, str]:
