@@ -237,6 +237,18 @@ async def test_what_cannot_move_is_named_and_stays_while_the_rest_moves(site):
         assert bodies(target, "full")[5:] + bodies(source, "full") == numbered(8)
 
 
+async def test_a_full_queue_does_not_dead_letter_the_messages_that_wait_for_it(site):
+    overflow = {"x-overflow": "reject-publish-dlx", "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"}
+    site.fill("full", numbered(2), {"x-max-length": 2} | overflow)
+    site.fill("dead", [])
+    await site.import_definitions()
+    with site.target() as channel:
+        channel.confirm_delivery()
+        channel.basic_publish("", "full", b"new")
+    counts = await site.move("--retry-timeout", "0", status=1)
+    assert (*pick(counts["full"], "moved", "left"), await site.stored("dead")) == (1, 1, 0)
+
+
 async def test_several_virtual_hosts_move_and_one_without_permissions_is_named(site):
     site.fill("orders", numbered(2))
     with site.source(host="/") as channel:

@@ -47,6 +47,7 @@ def prepare_migrated(messages: Iterable[bytes], queue: str, target_of: DeadLette
         attributes.append(fields)
     batch = Messages.routed(contents, attributes, [(queue,)] * len(contents))
     batch.faults = faults
+    batch.stays_at_source = True
     return batch
 
 

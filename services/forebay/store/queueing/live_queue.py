@@ -285,7 +285,8 @@ class LiveQueue:
         for position in admitted.oversized:
             confirm.note([position], TOO_LARGE, limits.oversize_reason(core.spec, incoming.sizes[position]))
         confirm.note(admitted.refused, REFUSED, admitted.reason)
-        if core.spec.overflow == "reject-publish-dead-letter" and not admitted.host_full:
+        is_final = not (admitted.host_full or incoming.messages.stays_at_source)
+        if core.spec.overflow == "reject-publish-dead-letter" and is_final:
             self._dead_letter_refused(incoming, admitted.refused, confirm)
 
     def _enter_uncommitted(self, arrivals: Arrivals, incoming: IncomingBatch) -> None:

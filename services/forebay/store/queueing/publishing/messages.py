@@ -35,6 +35,8 @@ class Messages:
         """The messages of named streams, in order. No name has two runs."""
         self.verified = False
         """Whether a message is a duplicate only if its content is the same too. With `runs`: whether any asks so."""
+        self.stays_at_source = False
+        """Whether a refused message remains in another broker, which sends it again. It is then no dead letter."""
         self.faults: dict[int, Fault] = {}
         """The reasons for refusing some messages, by position. Empty messages stand in for those."""
 
