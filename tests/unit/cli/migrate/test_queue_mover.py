@@ -30,7 +30,7 @@ class FakeRabbitMq:
     is_consuming = False
 
     def __init__(self):
-        self.ready = [Delivery(tag, False, b"") for tag in (1, 2, 3)]
+        self.ready = [Delivery(tag, False, pb.Message(body=b"job").SerializeToString()) for tag in (1, 2, 3)]
         self.acknowledged = []
 
     async def run(self, function, *arguments):
@@ -60,8 +60,11 @@ class FakeStore:
     def __init__(self, answers):
         self.answers = list(answers)
         self.numbers = []
+        self.has_queue = True
 
     async def migrate_batch(self, _queue, messages, origin=None, _on_blocked=None):
+        if not self.has_queue:
+            raise NotFoundError("gone")
         if not messages:
             return []
         self.numbers.append(list(origin.numbers))
@@ -98,3 +101,13 @@ async def test_only_confirmed_messages_are_acknowledged(
     await mover(rabbit, store, counts, tmp_path, retry_seconds).move(3)
     assert (store.numbers, rabbit.acknowledged, counts.moved) == (numbers, acknowledged, len(acknowledged))
     assert bool(counts.problem) == (len(acknowledged) < 3)
+
+
+async def test_a_queue_that_the_store_has_lost_costs_only_one_delivery_attempt(tmp_path):
+    rabbit, store = FakeRabbitMq(), FakeStore([[STORED]])
+    orders = mover(rabbit, store, QueueCounts("orders"), tmp_path)
+    await orders.move(1)
+    store.has_queue = False
+    await orders.move(1)
+    await orders.move(1)
+    assert [each.tag for each in rabbit.ready] == [3]

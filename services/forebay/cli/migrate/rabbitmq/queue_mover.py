@@ -78,6 +78,8 @@ class QueueMover:
         """Number of consumers that it has started."""
         self._holding: set[int] = set()
         """The numbers of those with rejected messages."""
+        self._is_checked = False
+        """Whether the Store is known to have the queue, so that messages are not taken only to be returned."""
         self._previous_count = 0
         self._average_bytes = 0
 
@@ -100,9 +102,10 @@ class QueueMover:
         """Move about this many messages. Raises `UnreachableError` if RabbitMQ fails; it can then be repeated."""
         self._note_problem("")
         try:
-            if not self.counts.moved:
+            if not self._is_checked:
                 async with self._shared.slots:
                     await self._writer.check()
+                self._is_checked = True
             for file in self.waiting_files:
                 await self._move_saved(file)
             goal = self.counts.moved + count
@@ -115,6 +118,7 @@ class QueueMover:
                 self._give_up(self.rejection)
             raise
         except (QueueError, NotFoundError) as error:
+            self._is_checked = False
             await self.disconnect()
             self.counts.problem = error.message
         except (GivenUpError, ServiceError) as error:
