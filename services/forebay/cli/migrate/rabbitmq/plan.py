@@ -59,6 +59,9 @@ def notice(queue: SourceQueue) -> str:
     notices = []
     if queue.setting("message-ttl") is not None:
         notices.append("their TTL starts again")
+    is_limited = any(queue.setting(key) is not None for key in ("max-length", "max-length-bytes"))
+    if is_limited and queue.setting("overflow") in (None, "drop-head"):
+        notices.append("at its length limit, they push out messages that the Store has already: switch publishers last")
     if not queue.durable:
         notices.append("the queue is not durable, so a restart of the Store loses them")
     if has_low_delivery_limit(queue):
