@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from pydantic import BaseModel, ValidationError
 
+from forebay.api.password_file import parse_password_file
 from forebay.cli.errors import InputError
 from forebay.cli.manifests.directory import Manifest, ManifestDirectory, title_of, write_file
 from forebay.cli.manifests.store_merge import SettingChange, merge_store
@@ -16,6 +17,7 @@ from forebay.util.qualified_names import DEFAULT_HOST, qualify
 RECORD_FILE = ".forebay-imports"
 """Without a suffix, so that neither kubectl nor Forebay takes it for a manifest."""
 ADDED, CHANGED, REMOVED, KEPT = "added", "changed", "removed", "kept"
+CONFLICT = "conflict"
 STORE_IMPORT = "StoreImport/"
 
 
@@ -73,6 +75,7 @@ class Merge:
         self.changes += (Change(ADDED, name, "list it in the kustomization") for name in self.directory.unlisted_files)
         if self.directory.changed_files and not self.directory.was_empty:
             self.directory.check()
+        self._note_shared_logins()
 
     def write(self) -> None:
         """Change the directory."""
@@ -129,6 +132,19 @@ class Merge:
         self._present.digests[title] = self._previous.digests[title]
         remedy = f"remove it from {self.directory.file_of(title)} unless the Store needs it"
         self.changes.append(Change(KEPT, title, f"the broker no longer has it; {remedy}"))
+
+    def _note_shared_logins(self) -> None:
+        """Two brokers can each have an `admin`, but a Store gives a login to the user and locks the device out."""
+        titles = {title for each in self._imports.values() for title in each.digests}
+        manifests = {title: each for title in sorted(titles) if (each := self.directory.get(title))}
+        specs = [each.get("spec") for each in manifests.values()]
+        users = {str(spec.get("username")) for spec in specs if isinstance(spec, dict) and "passwordFrom" in spec}
+        for title, manifest in manifests.items():
+            data = manifest.get("stringData")
+            passwords = data.get("passwords") if isinstance(data, dict) else None
+            for name in sorted(users & parse_password_file(str(passwords or "")).hashes.keys()):
+                remedy = f"remove its line from {title} in {self.directory.file_of(title)}, or rename the StoreUser's"
+                self.changes.append(Change(CONFLICT, f"login {name}", f"a user and a device both have it; {remedy}"))
 
     def _note(self, action: str, title: str, detail: str = "") -> None:
         if not title.startswith(STORE_IMPORT):

@@ -114,6 +114,15 @@ def test_a_store_that_a_person_wrote_keeps_its_settings_namespace_and_a_copy_of_
     assert not (to / "store.yaml").exists()
 
 
+@pytest.mark.parametrize("step", [1, -1], ids=["rabbitmq", "mosquitto"])
+def test_a_login_of_both_brokers_is_named(run, tmp_path, step):
+    hashed = f"$7$101${'A' * 16}${'A' * 86}=="
+    (tmp_path / "passwords").write_text(f"shop:{hashed}\nmeter:{hashed}\n")
+    first, second = (export(), "listener 1883\npassword_file passwords\n")[::step]
+    run(first)
+    assert [subject for action, subject in run(second) if action == "conflict"] == ["login shop"]
+
+
 def test_logins_that_collide_change_nothing(run, to):
     run(MOSQUITTO)
     before = contents(to)
