@@ -40,7 +40,10 @@ log = structlog.stdlib.get_logger(__name__)
 QUEUE = "queue/"
 """Prefix of the table's keys. A value is a JSON object with `id`, `declaration` and perhaps `OWN_ID`."""
 OWN_ID = "ownId"
-"""True if the ID was created for the queue. That of adopted data may be the UID of a StoreQueue, which can return."""
+"""True if the ID was created for the queue. That of adopted data may be the UID of a StoreQueue, which can return.
+
+Only the records of releases before 0.5.0 lack it.
+"""
 DEAD_LETTER_POLL_SECONDS = 0.01
 Cause = Literal["deleted", "auto-delete", "exclusive", "expired"]
 CAUSES: tuple[Cause, ...] = ("deleted", "auto-delete", "exclusive", "expired")
@@ -127,7 +130,8 @@ class DeclaredQueues:
                 self._forget(arguments.declared_spec(declaration, record["id"]))
             elif declaration:
                 if not is_set_aside_queue(declaration.name):
-                    found.append((declaration, self._spec(declaration, record["id"])))
+                    spec = self._spec(declaration, record["id"])
+                    found.append((declaration, replace(spec, keeps_former_rules=OWN_ID not in record)))
                 if not self._hub.is_stored(record["id"]):
                     self._lifecycle.report.missing(CatalogEntry(record["id"], declaration.name), kind="")
         processes = await self._hub.add([spec for _, spec in found])

@@ -66,6 +66,8 @@ class QueueSpec:
     """What its own arguments or fields state, by attribute. The attributes include policies and defaults."""
     declared: bool = False
     """Whether a client has created it."""
+    keeps_former_rules: bool = False
+    """Whether it was declared before release 0.5.0. An upgrade must not change which messages its limits keep."""
     delete_after_ms: int | None = None
     """Idle time after which a declared queue is deleted; None for never."""
     policy: str = ""
@@ -80,6 +82,8 @@ class QueueSpec:
     @property
     def level_order(self) -> LevelOrder:
         """The order of its priority levels."""
+        if self.keeps_former_rules:
+            return LevelOrder.DROP_LOWEST
         if self.high_priority:
             return LevelOrder.QUORUM
         return LevelOrder.CLASSIC if self.declared else LevelOrder.DROP_LOWEST

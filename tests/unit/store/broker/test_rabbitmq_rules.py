@@ -1,5 +1,6 @@
 """Routing, priorities, limits and single active consumers of declared queues, as in RabbitMQ."""
 
+import json
 from dataclasses import replace
 
 import pytest
@@ -7,11 +8,12 @@ import pytest
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.amqp_codec.copy_keys import record_copies
 from forebay.store.amqp_codec.properties import Properties, for_delivery
+from forebay.store.broker.declared_queues import OWN_ID, QUEUE
 from forebay.store.queueing import dead_letters
 from forebay.store.queueing.delivery.consumers import Consumer, ConsumerSet
 from support.common.fake_clock import FakeClock
 from support.store.broker import BrokerHarness
-from support.store.hub import REFUSED, REQUEUE, RecordingConsumer
+from support.store.hub import CONFIRMED, REFUSED, REQUEUE, RecordingConsumer
 
 QUORUM = {"x-queue-type": "quorum", "x-forebay-high-priority": 5}
 
@@ -56,6 +58,29 @@ async def test_classic_queue_without_room_refuses_although_a_consumer_waits(core
     await core.declare("jobs", {"x-max-length": 0, "x-overflow": "reject-publish"})
     RecordingConsumer(core.hub, "jobs")
     assert await core.publish("jobs", b"job", exchange="") == [REFUSED]
+
+
+async def declare_before_upgrade(core, arguments):
+    """Leave `jobs` with the record that release 0.4.0 wrote."""
+    await core.declare("jobs", arguments)
+    record = json.loads(core.broker.table.values[QUEUE + "jobs"])
+    del record[OWN_ID]
+    core.broker.table.put(QUEUE + "jobs", json.dumps(record).encode())
+    await core.broker.table.flush()
+    await core.restart(clean=True)
+
+
+@pytest.mark.parametrize("arguments", [QUORUM, {"x-max-priority": 9}])
+async def test_queue_of_an_earlier_release_still_drops_its_lowest_priority(core, arguments):
+    await declare_before_upgrade(core, arguments | {"x-max-length": 2})
+    await publish(core, "aAb")
+    assert await receive(core, 2) == "Ab"
+
+
+async def test_queue_of_an_earlier_release_without_room_still_serves_a_waiting_consumer(core):
+    await declare_before_upgrade(core, {"x-max-length": 0, "x-overflow": "reject-publish"})
+    RecordingConsumer(core.hub, "jobs")
+    assert await core.publish("jobs", b"job", exchange="") == [CONFIRMED]
 
 
 async def test_deliveries_of_a_deleted_queue_do_not_overflow(core):

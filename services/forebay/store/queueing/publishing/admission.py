@@ -71,7 +71,7 @@ def admit(
             _expire(admission, late)
     if spec.overflow != "drop-head" and limits.has_limit(spec):
         # A classic queue of RabbitMQ checks its limit before it tries its consumers, which matters only at 0.
-        is_closed = spec.max_length == 0 and spec.declared and not spec.always_persistent
+        is_closed = spec.max_length == 0 and spec.declared and not (spec.always_persistent or spec.keeps_former_rules)
         _refuse(admission, spec, incoming, depth, 0 if spec.count_unacked or is_closed else demand)
     return admission
 
