@@ -174,13 +174,20 @@ class Comparison:
         """Stop the consumers, which leaves some deliveries unsettled, and compare the dead letters so far."""
         while await self._apply(Operation("finish", {})):
             pass
+        lasting = self._exchanges_with_durable_bindings()
         for exchange in self._stub.ListExchanges(pb.ListExchangesRequest()).exchanges:
-            if not unless(Difference.TRANSIENT_EXCHANGE, not exchange.durable):
+            if not unless(Difference.TRANSIENT_EXCHANGE, not (exchange.durable or exchange.name in lasting)):
                 await self._apply(Operation("exchange_delete", {"exchange": exchange.name}))
         ours, theirs = (_by_source(client.drain(self._scenario.audit)) for client in self._pair(GUEST))
         for source in ours.keys() | theirs.keys():
             for letter, expected in zip(ours[source], theirs[source], strict=True):
                 assert letter == expected, f"the Store's dead letter is\n{letter}\nRabbitMQ's is\n{expected}"
+
+    def _exchanges_with_durable_bindings(self) -> set[str]:
+        durable = {each.name for each in self._stub.ListQueues(pb.ListQueuesRequest()).queues if each.durable}
+        bindings = self._stub.ListBindings(pb.ListBindingsRequest()).bindings
+        sources = {each.exchange for each in bindings if each.to_exchange or each.destination in durable}
+        return sources | {each.destination for each in bindings if each.to_exchange}
 
     async def resume(self) -> None:
         """Connect again after a restart of both brokers."""

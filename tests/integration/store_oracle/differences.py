@@ -18,7 +18,9 @@ class Difference(StrEnum):
         "deleting with `if-empty`, and `basic.get` beside a single active consumer."
     )
     DEFAULT_EXCHANGE = "A passive declaration of the default exchange succeeds."
-    TRANSIENT_EXCHANGE = "An exchange that is not durable ends with a restart, as in AMQP's specification."
+    TRANSIENT_EXCHANGE = (
+        "An exchange that is not durable ends with a restart if it was only ever bound to temporary queues."
+    )
     EXPIRY = "Messages expire anywhere in a queue, not only at its head."
     ZERO_TTL = "A message with a TTL of 0 that is requeued within a second can be delivered again."
     FULL_REQUEUE = "A full classic queue offers a requeued message to its consumers before it drops any."

@@ -85,7 +85,7 @@ class TopologyCalls(ABC):
         Args:
             name: Name of the exchange; `HOST::NAME` outside the virtual host `/`.
             type: `direct`, `fanout`, `topic`, `headers` or `x-delayed-message`.
-            durable: Whether it survives a restart.
+            durable: Whether it survives a restart even without a binding to a durable queue or another exchange.
             auto_delete: Delete the exchange when its last binding is removed.
             internal: Accept messages only from other exchanges.
             arguments: `alternate-exchange` and `x-delayed-type`.

@@ -83,18 +83,27 @@ class Exchanges:
         self._check_limit(spec.name, RECORD_BYTES)
         self._add_exchange(spec)
         if spec.durable:
-            self._table.put(_exchange_key(spec), arguments.exchange_message(spec).SerializeToString())
+            self._store(spec)
+
+    def _store(self, spec: ExchangeSpec) -> None:
+        self._table.put(_exchange_key(spec), arguments.exchange_message(spec).SerializeToString())
 
     def delete(self, name: str) -> None:
         """Remove a declared exchange and its declared bindings."""
         self.unbind(self._remove_exchange(name))
 
     def bind(self, binding: Binding, *, durable: bool) -> None:
-        """Add a binding, unless a client has already."""
+        """Add a binding, unless a client has already. A durable one also stores the exchanges at its ends.
+
+        RabbitMQ 4.2 keeps exchanges that are not durable, so applications expect their routes to outlast a restart.
+        """
         if binding not in self.bindings:
             self._check_limit(binding.source, _size(binding))
             self._add_binding(binding)
         if durable:
+            for name in (binding.source, binding.destination) if binding.to_exchange else (binding.source,):
+                if (spec := self.declared.get(name)) and not spec.durable:
+                    self._store(spec)
             self._table.put(_key(binding), self.bindings[binding])
 
     def set_owners(self, binding: Binding, record: bytes) -> None:

@@ -273,7 +273,7 @@ class Session:
 
     # Bindings
     async def bind(self, request: pb.Binding) -> None:
-        """Create a binding. It is durable if both of its ends are."""
+        """Create a binding. It is durable unless it leads to a temporary queue."""
         binding = self._checked_binding(request)
         exchanges = self.broker.exchanges
         source = exchanges.get(binding.source)
@@ -281,15 +281,16 @@ class Session:
         is_new = binding not in exchanges.bindings
         if binding.to_exchange:
             self._check_forwarding(binding.destination)
-            durable = exchanges.get(binding.destination).durable
+            exchanges.get(binding.destination)
+            durable = True
         else:
             queue = self.queue(binding.destination, None)
             durable = not queue.spec.temporary
             if is_new:
                 queue.bindings_changed()
-        exchanges.bind(binding, durable=durable and source.durable)
+        exchanges.bind(binding, durable=durable)
         self.broker.binding_owners.add(binding, self.principal, is_new=is_new)
-        if durable and source.durable:
+        if durable:
             await self.broker.table.flush()
 
     async def unbind(self, request: pb.Binding) -> None:

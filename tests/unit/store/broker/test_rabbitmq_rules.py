@@ -83,6 +83,21 @@ async def test_queue_of_an_earlier_release_without_room_still_serves_a_waiting_c
     assert await core.publish("jobs", b"job", exchange="") == [CONFIRMED]
 
 
+async def test_exchange_that_is_not_durable_outlasts_a_crash_if_it_leads_to_a_durable_queue(core):
+    session = core.session()
+    for name in ("outer", "inner", "unused"):
+        await session.declare_exchange(pb.Exchange(name=name, type="fanout"))
+    await core.declare("jobs")
+    await session.bind(pb.Binding(exchange="outer", destination="inner", to_exchange=True))
+    await session.bind(pb.Binding(exchange="inner", destination="jobs"))
+    await core.restart(clean=False)
+    assert {name: each.durable for name, each in core.broker.exchanges.declared.items()} == {
+        "outer": False,
+        "inner": False,
+    }
+    assert core.broker.route(pb.Message(exchange="outer")) == ("jobs",)
+
+
 async def test_deliveries_of_a_deleted_queue_do_not_overflow(core):
     await core.declare("dead")
     await core.declare("jobs", {"x-max-length": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"})
