@@ -119,6 +119,13 @@ class Client:
     def drain(self, queue: str) -> list[Message]:
         return list(iter(lambda: self.get(queue, auto_ack=True), None))
 
+    def empty(self, queue: str) -> list[Message]:
+        """Acknowledge what is held of a queue without consumers, and take the rest."""
+        for reader in self._readers.values():
+            if reader.queue == queue and reader.unsettled:
+                self._settle(reader, list(reader.unsettled), "ack", multiple=True)
+        return self.drain(queue)
+
     def consume(self, queue: str, prefetch: int, priority: int) -> None:
         """The priority is also the tag, and so differs from all others: see `Difference.TURNS`."""
         if self.counts(queue) is None:

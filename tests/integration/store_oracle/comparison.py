@@ -174,6 +174,9 @@ class Comparison:
         """Stop the consumers, which leaves some deliveries unsettled, and compare the dead letters so far."""
         while await self._apply(Operation("finish", {})):
             pass
+        for name in self._scenario.queues:
+            if name in self._existing and not unless(Difference.NEW_LIMIT, self._exceeds_refusing_limit(name)):
+                await self._apply(Operation("empty", {"queue": name}))
         lasting = self._exchanges_with_durable_bindings()
         for exchange in self._stub.ListExchanges(pb.ListExchangesRequest()).exchanges:
             if not unless(Difference.TRANSIENT_EXCHANGE, not (exchange.durable or exchange.name in lasting)):
@@ -182,6 +185,12 @@ class Comparison:
         for source in ours.keys() | theirs.keys():
             for letter, expected in zip(ours[source], theirs[source], strict=True):
                 assert letter == expected, f"the Store's dead letter is\n{letter}\nRabbitMQ's is\n{expected}"
+
+    def _exceeds_refusing_limit(self, queue: str) -> bool:
+        status = self._stub.GetQueue(pb.GetQueueRequest(queue=queue)).status
+        settings = {each.name: each.value for each in status.settings}
+        refuses = settings.get("overflow", "").startswith("RejectPublish") and "maxLength" in settings
+        return refuses and status.ready + status.unacked > int(settings["maxLength"])
 
     def _exchanges_with_durable_bindings(self) -> set[str]:
         durable = {each.name for each in self._stub.ListQueues(pb.ListQueuesRequest()).queues if each.durable}

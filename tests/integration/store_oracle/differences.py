@@ -28,7 +28,9 @@ class Difference(StrEnum):
         "Messages that are rejected together are dead-lettered in the order of delivery, and enter their target "
         "together, before it sorts them by priority."
     )
-    NEW_LIMIT = "A policy that sets both a length limit and `reject-publish` drops nothing that the queue already has."
+    NEW_LIMIT = (
+        "A queue with `reject-publish` drops nothing that it already has, when a policy limits it or after a restart."
+    )
     REDELIVERED = "After a clean restart, `redelivered` is exact also in a classic queue."
     QUORUM_LIMIT = "A quorum queue with `reject-publish` refuses messages exactly while it is at its limit."
     QUORUM_REQUEUE = "A quorum queue redelivers requeued messages in their original order, not in that of their return."
