@@ -6,7 +6,7 @@ from inspect import isawaitable, isfunction
 import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ServiceError
+from forebay.runtime.errors import PermissionDeniedError, ServiceError
 from forebay.store.broker.session import Session
 from support.store.socketless import EVERYTHING
 from unit.store.permissions import table
@@ -70,6 +70,8 @@ ROWS = [
 ]
 STEPS = {"check", "check_topic", "close", "prepare_delay", "publisher_name", "purge", "record"}
 """Parts of other operations. `purge` takes its queue from `queue` or `inspect`, so the protocols have its rows."""
+ADMINISTRATIVE = {"check_migration": ("jobs",), "resend": ("amq.set-aside", "", 1)}
+"""Operations that need the tag `administrator`, with their arguments."""
 
 FORBIDDEN = {
     "is internal": [call("check_publish", "inner", "old")],
@@ -111,7 +113,16 @@ async def test_operation_needs_exactly_its_permissions(store, row):
 
 def test_every_operation_has_a_row():
     public = {name for name, value in vars(Session).items() if isfunction(value) and not name.startswith("_")}
-    assert public == table.operations(ROWS) | STEPS
+    assert public == table.operations(ROWS) | STEPS | ADMINISTRATIVE.keys()
+
+
+@pytest.mark.parametrize("operation", ADMINISTRATIVE)
+async def test_no_permission_replaces_the_administrator_tag(store, operation):
+    store.user("user", EVERYTHING)
+    async with store.running():
+        await table.populate(store)
+        with pytest.raises(PermissionDeniedError, match="administrator"):
+            await call(operation, *ADMINISTRATIVE[operation])(store, "user")
 
 
 @pytest.mark.parametrize("refusal", FORBIDDEN)
