@@ -23,12 +23,12 @@ class LevelOrder(Enum):
     """Like `CLASSIC` with two levels, of which the lower gets turns too, as in a quorum queue of RabbitMQ 4."""
 
 
-def next_quorum_level(normal: BackingQueue, high: BackingQueue) -> int:
+def next_quorum_level(normal: BackingQueue, high: BackingQueue, *, needs_contents: bool = True) -> int:
     """Choose between two levels with ready messages. One that has to be loaded before a choice is possible is next."""
     first, urgent = normal.head(), high.head()
-    if first is None or normal.cold:
+    if first is None or (needs_contents and normal.cold):
         return 0
-    if urgent is None or high.cold or _is_returned(urgent):
+    if urgent is None or (needs_contents and high.cold) or _is_returned(urgent):
         return 1
     if _is_returned(first):
         return 0

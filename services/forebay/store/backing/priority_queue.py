@@ -183,7 +183,7 @@ class PriorityQueue:
         dropped: list[Run] = []
         in_turns = count < max(len(self), MAX_DROPPED_IN_TURNS)
         while in_turns and len(dropped) < count and self._takes_turns:
-            level = next_quorum_level(*self._levels)
+            level = next_quorum_level(*self._levels, needs_contents=False)
             if not (runs := self._levels[level].drop(1)):
                 return dropped
             dropped.append(runs[0].at_level(level))

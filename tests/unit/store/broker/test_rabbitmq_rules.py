@@ -11,6 +11,7 @@ from forebay.store.amqp_codec.properties import Properties, for_delivery
 from forebay.store.broker.declared_queues import OWN_ID, QUEUE
 from forebay.store.queueing import dead_letters
 from forebay.store.queueing.delivery.consumers import Consumer, ConsumerSet
+from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock
 from support.store.broker import BrokerHarness
 from support.store.hub import CONFIRMED, REFUSED, REQUEUE, RecordingConsumer
@@ -51,6 +52,16 @@ async def test_quorum_queue_gives_every_third_turn_to_an_older_normal_message(co
 async def test_length_limit_drops_the_message_that_would_be_delivered_next(core, arguments):
     await core.declare("jobs", arguments | {"x-max-length": 2})
     await publish(core, "aAb")
+    assert await receive(core, 2) == "ab"
+
+
+async def test_quorum_queue_drops_the_same_message_when_it_is_paged_out(core):
+    await core.declare("jobs", QUORUM | {"x-max-length": 2})
+    await publish(core, "ab")
+    core.hub.queue("jobs").live.shrink()
+    await core.hub.flush()
+    await publish(core, "C")
+    await eventually(lambda: core.status("jobs").counters.dropped)
     assert await receive(core, 2) == "ab"
 
 
