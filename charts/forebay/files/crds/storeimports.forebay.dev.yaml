@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:54ba78d6a6e2cd628530cc0f56989d66e47967baba9fc8d5c4e9ea493d75dcd4
+    forebay.dev/checksum: sha256:d9885397b2a67a776223d332987296f85d67e0bd3894cf70f3d2510a10aaf286
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -103,7 +103,7 @@ spec:
                         message: expected a name without control characters
                       default: direct
                     durable:
-                      description: Whether it survives a restart.
+                      description: Whether it survives a restart even without a binding to a durable queue or another exchange.
                       type: boolean
                       default: true
                     autoDelete:

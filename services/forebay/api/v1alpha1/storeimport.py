@@ -36,7 +36,7 @@ class ImportedExchange(Model):
     type: AmqpName = "direct"
     """`direct`, `fanout`, `topic`, `headers`, `x-consistent-hash` or `x-delayed-message`."""
     durable: Flag = True
-    """Whether it survives a restart."""
+    """Whether it survives a restart even without a binding to a durable queue or another exchange."""
     auto_delete: Flag = False
     """Whether it is deleted with its last binding."""
     internal: Flag = False
