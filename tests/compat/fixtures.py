@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from io import BytesIO
 from pathlib import Path
 
+from support.common.archives import extract_all
 from support.common.environment import DATA
 
 RELEASES = {commit: DATA / "released" / commit for commit in ("84a5cdb", "f5426c90", "8fb472d3", "913130e8")}
@@ -38,6 +39,5 @@ def extract(release: str, name: str, directory: Path) -> dict:
 def unpack(file: Path, directory: Path) -> dict:
     """Unpack a fixture, and return the facts that were recorded with it."""
     with tarfile.open(file) as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
-        archive.extractall(directory)  # noqa: S202
+        extract_all(archive, directory)
     return json.loads((directory / "facts.json").read_text())

@@ -9,6 +9,7 @@ import tarfile
 
 import pytest
 
+from support.common.archives import extract_all
 from support.common.environment import DATA
 from support.common.eventually import eventually
 from support.store.calls import take
@@ -19,8 +20,7 @@ from support.store.server import StoreServer
 async def test_recorded_losses_are_kept_and_a_cut_log_is_added(tmp_path, cut):
     server = StoreServer(tmp_path)
     with tarfile.open(DATA / "losses-v1.tar.xz") as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
-        archive.extractall(server.data)  # noqa: S202
+        extract_all(archive, server.data)
     if cut:
         [log] = server.data.rglob("*.wal")
         os.truncate(log, log.read_bytes().index(b"second"))

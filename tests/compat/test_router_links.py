@@ -14,6 +14,7 @@ import yaml
 from forebay.client.router import Process
 from forebay.router.links.settings import LinkSettings, LinksSettings
 from forebay.router.settings import RouterSettings
+from support.common.archives import extract_all
 from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 from support.common.ports import free_port
@@ -65,7 +66,7 @@ async def start_released(stack, directory, documents):
     if archive.returncode:
         missing(f"the repository has no commit {RELEASED}")
     with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
-        files.extractall(directory, filter="data")
+        extract_all(files, directory)
     (directory / "all.yaml").write_text(yaml.safe_dump_all(documents))
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, "-c", "from forebay.cli.main import app; app()", "up", "-f", "all.yaml"),

@@ -7,6 +7,7 @@ import tarfile
 import duckdb
 
 from forebay_spark.archive import read_archive
+from support.common.archives import extract_all
 from support.common.environment import CHECKOUT, SCALE, SEED
 from support.spark.archives import committed_files, delta_table, run_archive
 from support.spark.random_tables import SCHEMA, encode, random_filters, random_rows, wrong_answers
@@ -73,7 +74,7 @@ def test_the_next_run_repairs_a_table_of_release_0_3(store, tmp_path):
         return [len(table.filter(condition).select("position").fetchall()) for condition in conditions]
 
     with tarfile.open(CHECKOUT / "tests" / "data" / "table-0.3.tar.xz") as archive:
-        archive.extractall(tmp_path, filter="data")
+        extract_all(archive, tmp_path)
     files = set(committed_files(tmp_path))
     options = "--store", store.server.address, "--queue", store.new_queue(), "--output", tmp_path
 

@@ -13,6 +13,7 @@ from pathlib import Path
 from tempfile import mkdtemp
 from typing import Any
 
+from support.common.archives import extract_all
 from support.common.environment import CHECKOUT
 from support.common.yaml_text import load_yaml_documents
 from support.kube.access import program
@@ -63,7 +64,7 @@ def chart_of(commit: str, directory: Path) -> Path:
     """Extract the chart of a commit below `directory`."""
     content = subprocess.check_output(["git", "-C", CHECKOUT, "archive", commit, "charts/forebay"])
     with tarfile.open(fileobj=io.BytesIO(content)) as archive:
-        archive.extractall(directory, filter="data")
+        extract_all(archive, directory)
     return directory / "charts" / "forebay"
 
 

@@ -7,6 +7,7 @@ import pytest
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import FailedPreconditionError, InvalidArgumentError
 from forebay.store.backing import incarnation
+from support.common.archives import extract_all
 from support.common.environment import DATA
 from support.store.hub import RecordingConsumer, RecordingPublisher, message, queue
 
@@ -189,8 +190,7 @@ async def test_a_range_outside_one_level_is_invalid(queues, start, end):
 async def test_a_recorded_claim_keeps_its_owner_token_and_positions(queues, tmp_path):
     """Never record the file again. Its queue had a transient message at priority 1, and three others."""
     with tarfile.open(DATA / "claim-v1.tar.xz") as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
-        archive.extractall(tmp_path)  # noqa: S202
+        extract_all(archive, tmp_path)
     hub = await queues.open(queue("q", max_priority=1))
     positions = await positions_of(hub)
 

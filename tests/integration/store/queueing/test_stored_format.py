@@ -3,14 +3,14 @@
 import tarfile
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from support.common.archives import extract_all
 from support.common.environment import DATA
 from support.store.hub import CONFIRMED, DUPLICATE, RecordingPublisher, message, queue
 
 
 def extract(name, directory):
     with tarfile.open(DATA / name) as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
-        archive.extractall(directory)  # noqa: S202
+        extract_all(archive, directory)
 
 
 async def test_recorded_v1_priority_queue_opens_with_its_messages_claim_and_publisher(queues, tmp_path):
