@@ -105,6 +105,7 @@ async def test_start_request_carries_the_consumer_options(store, scripted):
     expected = pb.ConsumeStart(queue="orders", consumer="me", prefetch=7, exclusive=True, priority=-2, credit=14)
     expected.max_response_bytes, expected.credit_bytes = 65 << 20, 32 << 20
     expected.quiet = True
+    expected.backoff = False
     assert start == expected
 
 
