@@ -332,6 +332,9 @@ class StalledFollowers:
     async def commit(self):
         await self.reachable.wait()
 
+    def take_pause(self):
+        return 0.0
+
 
 async def test_no_ack_and_get_deliver_only_after_the_mirrors_have_stored_the_removal(queues):
     await queues.open(queue("q"))
