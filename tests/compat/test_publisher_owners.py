@@ -30,7 +30,7 @@ async def test_recorded_name_belongs_to_its_last_owner(tmp_path):
         await server.close()
 
 
-async def test_recorded_checksums_tell_a_repetition_from_another_message(tmp_path):
+async def test_recorded_checksums_distinguish_a_repetition_from_another_message(tmp_path):
     """Never record the file again. `billing` has sent `a` as number 1 without an owner, then `b` and `c` with Send."""
     server = StoreServer(tmp_path)
     server.queue("invoices")

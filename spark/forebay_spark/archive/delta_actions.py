@@ -31,7 +31,7 @@ def logged_path(root: Location, file: DataFile) -> str:
 
 
 def add_entry(path: str, queue: str, file: DataFile, schema: pa.Schema, *, data_change: bool) -> Entry:
-    """Return the entry that adds a file, or describes it anew. `data_change` is false if the table has its rows."""
+    """Return the entry that adds a file, or updates its entry. `data_change` is false if the table has its rows."""
     details = {"modificationTime": _now_ms(), "stats": statistics(file.footer, schema)}
     return {"add": _file_fields(path, queue, file, data_change) | details}
 

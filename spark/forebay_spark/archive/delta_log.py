@@ -42,7 +42,7 @@ class Change(NamedTuple):
 
 
 class Revision(NamedTuple):
-    """A commit that changes what a table has. deltalake would spell its paths anew, and cannot change a type."""
+    """A commit that changes what a table has. deltalake would encode its paths again, and cannot change a type."""
 
     entries: Sequence[Entry]
 
@@ -92,7 +92,7 @@ class DeltaLog:
         """Lend the latest version of the table to one thread."""
         root, spark = self._destination.root, self._destination.spark
         with self._lock, delta_errors(f"access the table {root}"):
-            table, self._table = self._table, None  # after an error, it is loaded anew
+            table, self._table = self._table, None  # after an error, it is reloaded
             access = delta_location(root, spark)
             if table is None or access != self._access:  # credentials may be temporary
                 table, self._access = open_table(root, spark), access

@@ -66,7 +66,9 @@ class Snapshot:
         if self._commit == before:
             return False
         check_table(self.table, access.root)
-        self._files, self._series, self._records = None, {}, {}
+        self._files = None
+        self._series = {}
+        self._records = {}
         return True
 
     def series(self, queue: str) -> dict[Series, list[Piece]]:

@@ -188,7 +188,7 @@ async def test_a_dry_run_changes_nothing_and_a_later_run_shows_the_changes(site)
     assert (table.status, table.out.split()[-8:]) == (0, ["(total)", "2", "0", "0", "2", "0", "0", "2"])
 
 
-async def test_what_cannot_move_is_named_and_stays_while_the_rest_moves(site):
+async def test_unmovable_messages_are_reported_and_stay_while_the_others_move(site):
     site.fill("consumed", numbered(3))
     delay = {"x-message-ttl": 10**7, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "consumed"}
     site.fill("delay", numbered(2), delay)

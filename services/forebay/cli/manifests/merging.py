@@ -16,7 +16,10 @@ from forebay.util.qualified_names import DEFAULT_HOST, qualify
 
 RECORD_FILE = ".forebay-imports"
 """Without a suffix, so that neither kubectl nor Forebay takes it for a manifest."""
-ADDED, CHANGED, REMOVED, KEPT = "added", "changed", "removed", "kept"
+ADDED = "added"
+CHANGED = "changed"
+REMOVED = "removed"
+KEPT = "kept"
 CONFLICT = "conflict"
 STORE_IMPORT = "StoreImport/"
 

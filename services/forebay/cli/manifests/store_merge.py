@@ -33,7 +33,9 @@ def merge_store(current: Spec, before: Collection[Spec], after: Collection[Spec]
     wanted = _combine(after)
     changes = []
     for path in (*wanted, *(path for path in base if path not in wanted)):
-        old, new, present = base.get(path), wanted.get(path), settings.get(path)
+        old = base.get(path)
+        new = wanted.get(path)
+        present = settings.get(path)
         if new in (old, present) or (new is None and old is _MAPPING):
             continue
         changes.append(SettingChange(".".join(("spec", *path)), present, new, present != old))

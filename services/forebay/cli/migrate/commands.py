@@ -12,7 +12,9 @@ from forebay.cli.manifests.commands import ProtectOption
 from forebay.cli.options import DEFAULT_STORE, Output, OutputOption, StoreAddressOption, TlsOption
 from forebay.cli.store.login import UsernameOption, logged_in
 
-DEFINITIONS, MESSAGES, SOURCE = "Definitions", "Messages", "Connection to RabbitMQ"
+DEFINITIONS = "Definitions"
+MESSAGES = "Messages"
+SOURCE = "Connection to RabbitMQ"
 DUPLICATES_FILE = Path("possible-duplicates.jsonl")
 
 group = typer.Typer(no_args_is_help=True, help="Move the definitions and messages of another broker to a Store.")

@@ -7,7 +7,7 @@ from forebay.store.backing.protocol import BackingQueue
 from forebay.store.backing.run import Run
 
 TURNS = 3
-"""Of so many messages that leave a quorum queue, the last may be a normal one."""
+"""In a quorum queue, one in this many deliveries may go to a message of normal priority."""
 _ID_PREFIX_BYTES = 8
 """IDs that agree in these come from one run of a Store, and ascend."""
 

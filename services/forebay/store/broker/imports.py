@@ -43,7 +43,7 @@ class Report(NamedTuple):
     violations: list[FieldViolation]
     """The entries that are not in effect."""
     warnings: list[str]
-    """Those that were, until a client declared the object anew."""
+    """Those that were, until a client redeclared the object."""
 
 
 class _Pending(NamedTuple):
@@ -92,7 +92,7 @@ class Imports:
         self._differing: dict[tuple[DestinationType, str], object] = {}
         """The running objects that were reported."""
         self._renewing: dict[str, bytes] = {}
-        """The records to store when the bindings of objects that were declared anew have returned."""
+        """The records to store when the bindings of objects that were redeclared have returned."""
 
     def load(self) -> None:
         """Read the records from the table."""
@@ -235,7 +235,7 @@ class Imports:
         if not problem:
             return None
         if self._table.values.get(_entry_key(wanted.kind, wanted.name)) == wanted.settings:
-            return _Pending(f"{problem}. A client has declared it anew: update or remove the entry", was_applied=True)
+            return _Pending(f"{problem}. A client has redeclared it: update or remove the entry", was_applied=True)
         return _Pending(f"{problem}. Correct the entry, or {deletion}: it then returns with its imported bindings")
 
     async def _bind(self, host: str, entry: ImportedBinding) -> bytes:

@@ -51,7 +51,7 @@ async def test_a_transient_message_of_another_user_is_stored_durably_and_only_in
 
 
 @pytest.mark.parametrize(("may_administer", "may_write"), [(False, True), (True, False)])
-async def test_it_takes_an_administrator_with_write_access(may_administer, may_write):
+async def test_migration_requires_an_administrator_with_write_access(may_administer, may_write):
     fake_user = Mock(**{"may_administer.return_value": may_administer, "may.return_value": may_write})
     with pytest.raises(PermissionDeniedError):
         await checked(message(), principal=fake_user)

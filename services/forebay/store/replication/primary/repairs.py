@@ -50,7 +50,9 @@ class Repairs:
 
     def give_up(self) -> Sequence[SetAside]:
         """Stop waiting, and return what is lost."""
-        lost, self.waiting, self.ranges = self.waiting, (), {}
+        lost = self.waiting
+        self.waiting = ()
+        self.ranges = {}
         return lost
 
     def without_removals(self, changes: Iterable[pb.QueueChange]) -> Iterator[pb.QueueChange]:
