@@ -128,11 +128,11 @@ async def test_waiting_dead_letters_are_set_aside_and_reach_no_consumer(server, 
     async with server.client() as store:
 
         async def are_set_aside():
-            return any((each.name, each.ready) == ("amq.set-aside", 2) for each in await store.queues())
+            return any((each.name, each.ready) == ("amq.set-aside.kept", 2) for each in await store.queues())
 
         await eventually(are_set_aside)
         channel.queue_declare("jobs.dead")
-        assert await store.resend() == 2
+        assert await store.resend("amq.set-aside.kept") == 2
     await wait_for_depth(channel, "jobs.dead", 2)
     letters = [(body, each.headers["x-death"][0]["reason"]) for each, body in get_all(channel, "jobs.dead")]
     assert sorted(letters) == [(b"expired", "expired"), (b"rejected", "rejected")]

@@ -1,12 +1,13 @@
 """Limits of virtual hosts, repairs and the audit log, with real clients."""
 
 import json
+from contextlib import suppress
 
 import pika
 import pytest
 from grpc.aio import AioRpcError
 
-from forebay.client import NotFoundError
+from forebay.client import NotFoundError, NotStoredError
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from integration.store_access.clients import assert_ended, connect, connections, secure
 from support.common.eventually import eventually
@@ -109,6 +110,20 @@ async def test_blocked_client_that_gives_up_frees_its_connection(server):
         await client.call(pika.spec.Queue.Declare(queue="big"))
         await eventually(is_blocked)
     await eventually(is_gone)
+
+
+async def test_dead_letters_without_a_target_do_not_fill_a_virtual_host(server):
+    async def publish():
+        with suppress(NotStoredError):
+            await store.publish("jobs", bytes(50_000), exchange="shop::")
+            return True
+
+    await start(server, maxStoredBytes="1MiB")
+    async with server.client() as store:
+        await store.declare_queue("shop::jobs", arguments={"x-message-ttl": 0, "x-dead-letter-exchange": "missing"})
+        for _ in range(60):
+            await eventually(publish)
+        assert 0 < (await store.queue("shop::amq.set-aside")).status.ready < 30
 
 
 async def test_disk_pressure_erases_a_deleted_queue_but_not_one_that_left_the_configuration(server):

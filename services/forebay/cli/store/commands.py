@@ -257,7 +257,7 @@ def replay(
 @group.command(epilog="Example: `forebay store resend amq.set-aside --from jobs`")
 def resend(
     queue: Annotated[
-        str, typer.Argument(metavar="QUEUE", help="amq.set-aside or amq.set-aside.limited of a virtual host.")
+        str, typer.Argument(metavar="QUEUE", help="amq.set-aside or amq.set-aside.kept of a virtual host.")
     ] = "amq.set-aside",
     source: Annotated[
         str, typer.Option("--from", metavar="QUEUE", help="Resend only the dead letters of this queue. Default: all.")

@@ -616,7 +616,7 @@ class Store(TopologyCalls, Closing):
         Each is tried once. Those that no target takes stay in the queue, in their order.
 
         Args:
-            queue: `amq.set-aside` or `amq.set-aside.limited` of a virtual host.
+            queue: `amq.set-aside` or `amq.set-aside.kept` of a virtual host.
             source: Name of the only queue whose dead letters are resent. Default: all.
 
         Returns:

@@ -42,7 +42,7 @@ from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.publishing.router import DELAYED
-from forebay.store.queueing.set_aside import LIMITED, SET_ASIDE
+from forebay.store.queueing.set_aside import KEPT, SET_ASIDE
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.store_snapshot import StoreSnapshot
 from forebay.util.qualified_names import DEFAULT_HOST, split
@@ -55,7 +55,7 @@ DEFINITIONS_QUEUE = QueueSpec("amq.definitions", "internal-definitions", interna
 DELAYED_QUEUE = QueueSpec(DELAYED, "internal-delayed", internal=True, delays=True, always_persistent=True)
 MQTT_STATE_QUEUE = QueueSpec("amq.mqtt.sessions", "internal-mqtt-sessions", internal=True)
 MQTT_LOG_QUEUE = QueueSpec(MQTT_LOG, "internal-mqtt-messages", internal=True, always_persistent=True)
-INTERNAL_NAMES = DEFINITIONS_QUEUE.name, DELAYED, MQTT_STATE_QUEUE.name, MQTT_LOG, SET_ASIDE, LIMITED
+INTERNAL_NAMES = DEFINITIONS_QUEUE.name, DELAYED, MQTT_STATE_QUEUE.name, MQTT_LOG, SET_ASIDE, KEPT
 SWEEP_SECONDS = 60.0
 """Interval between removals of the records that no queue needs any more."""
 CLOSE_SECONDS = 5.0

@@ -16,7 +16,7 @@ from forebay.store.broker.broker import Broker
 from forebay.store.broker.queue import Queue
 from forebay.store.queueing.publishing.router import DELAYED
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
-from forebay.store.queueing.set_aside import LIMITED, SET_ASIDE, is_set_aside_queue
+from forebay.store.queueing.set_aside import KEPT, SET_ASIDE, is_set_aside_queue
 from forebay.util.qualified_names import SEPARATOR, qualify, split
 
 if TYPE_CHECKING:
@@ -142,7 +142,7 @@ class Session:
     async def resend(self, name: str, source: str, count: int) -> pb.ResendResponse:
         """See `Broker.resend`. A `source` without a virtual host is in that of the letters."""
         if not is_set_aside_queue(name):
-            raise arguments.invalid("queue", name, f"{SET_ASIDE} or {LIMITED}; for another queue, use `store replay`")
+            raise arguments.invalid("queue", name, f"{SET_ASIDE} or {KEPT}; for another queue, use `store replay`")
         self._set_aside_queue(name)
         if source and SEPARATOR not in source:
             source = qualify(split(name)[0], source)

@@ -5,7 +5,7 @@ import json
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
-from math import ceil, inf
+from math import inf
 from uuid import uuid4
 
 import structlog
@@ -19,14 +19,14 @@ from forebay.store.broker.declared_queues import OWN_ID, QUEUE
 from forebay.store.broker.table import Table
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.queue_process import QueueProcess
-from forebay.store.queueing.set_aside import LIMITED, is_set_aside_queue, queue_for, room_for_letters
+from forebay.store.queueing.set_aside import SET_ASIDE, HostSpace, is_set_aside_queue, size_limit
 from forebay.store.queueing.spec import QueueSpec
 from forebay.util.qualified_names import split
 
 log = structlog.stdlib.get_logger(__name__)
 
-LIMITED_SHARE = 0.1
-"""The part of a virtual host's space that its queue `LIMITED` may always take."""
+LIMIT_PRECISION = 0.01
+"""A limit stays while it is wrong by less than this part of the virtual host's space."""
 OPENING_SECONDS = 10.0
 """Time for which other letters wait behind those whose queue is being created."""
 
@@ -82,38 +82,29 @@ class SetAsideQueues:
         self.by_name[process.spec.name] = process
         self._hub.set_name(process.spec.name, process)
 
-    def limit(self, space_of: Callable[[str], int]) -> None:
-        """Adjust the size limits, given the bytes that each virtual host could store.
-
-        Only new letters displace old ones: less space, a restart or a changed policy drops none.
-        """
-        for name, process in self.by_name.items():
-            host, local = split(name)
-            if local == LIMITED and process.live and process.ready_messages:
-                size = process.live.core.backing.octets
-                room = self._room_in_sources(name, ceil(size / process.ready_messages))
-                wanted = max(size, room, int(space_of(host) * LIMITED_SHARE))
-                present = process.spec.max_bytes
-                if present is None or abs(wanted - present) > present * LIMITED_SHARE:
-                    with suppress(UnavailableError):  # It restarts with the new limit.
-                        process.change(replace(process.spec, max_bytes=wanted))
-
-    def _room_in_sources(self, name: str, letter_bytes: int) -> int:
-        """Return the bytes of letters that could have waited in the queues which use `name`, within their limits."""
-        cores = (each.live.core for each in self._hub.router.queues.values() if each.live)
-        sources = (each for each in cores if each.counters.dead_letters_set_aside or each.dead_lettering)
-        return sum(
-            room_for_letters(each.spec, each.depth, letter_bytes)
-            for each in sources
-            if queue_for(each.spec, refused=False) == name
-        )
+    def limit(self, space_of: Callable[[str], HostSpace]) -> None:
+        """Adjust the size limits, so that the oldest letters give way before publishers would be stopped."""
+        holders = [each for name, each in self.by_name.items() if split(name)[1] == SET_ASIDE and each.ready_messages]
+        for process in holders:
+            if not process.live:
+                continue
+            space = space_of(split(process.spec.name)[0])
+            wanted = size_limit(process.live.core.backing.octets, space, len(holders))
+            present = process.spec.max_bytes
+            if present is None or abs(wanted - present) > space.total * LIMIT_PRECISION:
+                with suppress(UnavailableError):  # It restarts with the new limit.
+                    process.change(replace(process.spec, max_bytes=wanted))
 
     def degradations(self) -> Iterator[Degradation]:
         """Yield a warning if any letters are set aside."""
-        if names := sorted(name for name, process in self.by_name.items() if process.ready_messages):
-            remedy = "repair their target and run `forebay store resend`, or purge them"
-            problem = f"dead letters that no target took are in {', '.join(names[:3])}: {remedy}"
-            yield Degradation("DeadLettersSetAside", problem)
+        holders = {name: process for name, process in self.by_name.items() if process.ready_messages}
+        if not holders:
+            return
+        problem = f"dead letters that no target took are in {', '.join(sorted(holders)[:3])}"
+        if dropped := sum(each.live.core.counters.dropped for each in holders.values() if each.live):
+            problem += f", and {dropped} older ones were dropped for lack of space"
+        remedy = "repair their target and run `forebay store resend`, or purge them"
+        yield Degradation("DeadLettersSetAside", f"{problem}: {remedy}")
 
     async def close(self) -> None:
         """Wait for the creations in progress."""

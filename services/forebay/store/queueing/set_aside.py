@@ -5,37 +5,47 @@ from typing import NamedTuple
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.amqp_codec.copy_keys import copies_of, record_copies
-from forebay.store.queueing.limits import QueueDepth, has_limit, overshoot
+from forebay.store.queueing.limits import has_limit
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.spec import QueueSpec
 from forebay.util.qualified_names import qualify, split
 
 SET_ASIDE = "amq.set-aside"
-"""The queue of each virtual host that keeps letters until an administrator resends or purges them."""
-LIMITED = "amq.set-aside.limited"
-"""The same for the queues that must not be able to fill the disk. It drops its oldest letters at a limit."""
+"""The queue of each virtual host that keeps letters for an administrator, as long as the host has space."""
+KEPT = "amq.set-aside.kept"
+"""The same for letters that were to wait until a target takes them. It drops none."""
+HEADROOM = 0.1
+"""The part of a virtual host's space that `SET_ASIDE` leaves free, and that letters may always take."""
 NO_EXCHANGE = "amq.none"
 """Nobody can create it. The letters of a queue that has lost its target are addressed to it."""
 
 
 def is_set_aside_queue(name: str) -> bool:
     """Return whether a qualified name is reserved for letters that are set aside."""
-    return split(name)[1] in (SET_ASIDE, LIMITED)
+    return split(name)[1] in (SET_ASIDE, KEPT)
 
 
 def queue_for(source: QueueSpec, *, refused: bool) -> str:
-    """Return the queue in which letters are set aside. Those that a target has `refused` are never dropped."""
+    """Return the queue in which letters are set aside. `refused` says whether a target has refused any."""
     if source.sets_aside:
         return source.name
-    is_bounded = source.temporary or (source.overflow == "drop-head" and has_limit(source))
-    return qualify(split(source.name)[0], LIMITED if is_bounded and not refused else SET_ASIDE)
+    were_promised = source.retains_dead_letters or source.keeps_former_rules or not source.has_dead_letter_target
+    may_drop = source.temporary or (source.overflow == "drop-head" and has_limit(source))
+    is_kept = were_promised and (refused or not may_drop)
+    return qualify(split(source.name)[0], KEPT if is_kept else SET_ASIDE)
 
 
-def room_for_letters(source: QueueSpec, depth: QueueDepth, letter_bytes: int) -> int:
-    """Return the bytes of letters of one size that a queue's limits leave room for; 0 if it has no limit."""
-    too_many, excess_bytes = overshoot(source, depth)
-    rooms = (source.max_length, -too_many * letter_bytes), (source.max_bytes, -excess_bytes)
-    return max(0, min((room for limit, room in rooms if limit is not None), default=0))
+class HostSpace(NamedTuple):
+    """The bytes that a virtual host could store, and the part of them that is still free."""
+
+    total: int
+    free: int
+
+
+def size_limit(size_bytes: int, space: HostSpace, holders: int) -> int:
+    """Return the limit of a queue `SET_ASIDE` that holds `size_bytes`. `holders` virtual hosts have such letters."""
+    headroom = int(space.total * HEADROOM)
+    return max(headroom // holders, size_bytes + space.free - headroom)
 
 
 class Answer(NamedTuple):

@@ -3,6 +3,7 @@
 import asyncio
 import json
 from collections.abc import Callable, Mapping
+from functools import partial
 
 import structlog
 
@@ -16,6 +17,7 @@ from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.router import DELAYED, Admitted
+from forebay.store.queueing.set_aside import HostSpace
 from forebay.store.tenancy.undo_space import UndoSpace
 from forebay.util.qualified_names import split
 
@@ -45,8 +47,8 @@ class DiskShares:
         """The reason for each virtual host whose publishers are stopped."""
         self.active = False
         """See `AdmissionRule`."""
-        self.on_measured: Callable[[Callable[[str], int]], None] = lambda _: None
-        """Receives a function that returns the bytes that a virtual host could store."""
+        self.on_measured: Callable[[Callable[[str], HostSpace]], None] = lambda _: None
+        """Receives a function that returns the space of a virtual host."""
         self._hub = hub
         self._quota = quotas.add(
             Quota(quotas.tenants, "stored bytes", self._budget, setting="max_stored_bytes", enlarge="expand the volume")
@@ -63,9 +65,13 @@ class DiskShares:
     def _budget(self) -> int:
         return self._quota.total_cost + max(0, self._free - self.free_limit)
 
-    def _space_of(self, host: str) -> int:
+    def _space_of(self, reserves: Reserves, host: str) -> HostSpace:
+        total = max(self._budget(), self.free_limit)  # Another file may have filled the volume for a moment.
+        free = reserves.room(host)
         limit = self._quota.limit(host)
-        return self._budget() if limit is None else min(limit, self._budget())
+        if limit is None:
+            return HostSpace(total, free)
+        return HostSpace(min(total, limit), min(free, limit - self._quota.counts[host]))
 
     def shortage(self) -> int:
         """Return the bytes that must be freed to clear the disk alarm and to cover all reserves."""
@@ -96,8 +102,8 @@ class DiskShares:
     def check(self) -> None:
         """Measure, and stop or release publishers."""
         self._measure()
-        self.on_measured(self._space_of)
         reserves = self._quota.reserves()
+        self.on_measured(partial(self._space_of, reserves))
         hosts = [host for host, size in self._quota.counts.items() if size]
         is_shared = reserves.holders > 1 or any(map(reserves.is_shared_by, hosts))
         self._reserved = reserves.total_unused if is_shared else 0

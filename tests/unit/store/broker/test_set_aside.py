@@ -13,7 +13,8 @@ from forebay.store.broker import arguments
 from forebay.store.broker.declared_queues import QUEUE, saved_declaration
 from forebay.store.policies.matching import Policy
 from forebay.store.policies.policy_set import PolicySet
-from forebay.store.queueing.set_aside import LIMITED, SET_ASIDE
+from forebay.store.queueing.set_aside import KEPT, SET_ASIDE, HostSpace, queue_for, size_limit
+from forebay.store.queueing.spec import QueueSpec
 from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock
 from support.store.broker import BrokerHarness, FakeUser
@@ -158,31 +159,61 @@ async def test_resend_keeps_letters_that_would_cycle(core):
     assert (await resend(core), await set_aside(core)) == (0, BODIES)
 
 
-async def test_letters_of_a_limited_queue_cannot_fill_the_disk(core):
-    await core.declare("jobs", TO_FANOUT | {"x-max-length": 0})
+@pytest.mark.parametrize("has_full_target", [False, True])
+async def test_oldest_letters_give_way_when_space_runs_out(core, has_full_target):
+    await core.declare("jobs", TO_FANOUT)
+    if has_full_target:
+        await subscribe(core, "full", FULL)
+        await core.publish("full", b"1", b"2", exchange="")
     bodies = [body * 1000 for body in BODIES]
-    await core.publish("jobs", *bodies, exchange="")
+    await reject(core, *bodies)
     await idle(core)
-    assert await set_aside(core, LIMITED) == bodies
     assert core.hub.memory.queues.stored_bytes()["/"] > 6000
-    core.broker.set_aside.limit(lambda _: 0)
-    await core.publish("jobs", *bodies[:2], exchange="")
+    core.broker.set_aside.limit(lambda _: HostSpace(total=20_000, free=2000))
     await idle(core)
-    assert await set_aside(core, LIMITED) == bodies[2:] + bodies[:2]
+    assert await set_aside(core) == bodies
+
+    await reject(core, *bodies[:2])
+    await idle(core)
+    assert await set_aside(core) == bodies[2:] + bodies[:2]
+
+    core.broker.set_aside.limit(lambda _: HostSpace(total=20_000, free=0))
+    await idle(core)
+    assert await set_aside(core) == bodies[4:] + bodies[:2]
+    (warning,) = core.broker.set_aside.degradations()
+    assert "4 older ones were dropped" in warning.message
 
 
-@pytest.mark.parametrize("limit", [{"x-max-length": len(BODIES)}, {"x-max-length-bytes": 7000}])
-async def test_as_many_letters_are_kept_as_could_have_waited_in_their_queue(core, limit):
-    await core.declare("jobs", TO_FANOUT | limit)
-    bodies = [body * 1000 for body in BODIES]
-    for body in bodies:
-        await reject(core, body)
-        await idle(core)
-        core.broker.set_aside.limit(lambda _: 0)
+async def test_few_letters_outlast_a_full_disk_and_a_restart(core):
+    await core.declare("jobs", TO_FANOUT)
+    await reject(core, *BODIES)
+    await idle(core)
     await core.restart(clean=False)
-    core.broker.set_aside.limit(lambda _: 0)
+    core.broker.set_aside.limit(lambda _: HostSpace(total=20_000, free=0))
     await idle(core)
-    assert await set_aside(core, LIMITED) == bodies
+    assert await set_aside(core) == BODIES
+
+
+def test_letters_of_all_hosts_share_what_they_may_always_take():
+    assert size_limit(5000, HostSpace(total=10_000, free=0), holders=1) == 4000
+    assert size_limit(900, HostSpace(total=10_000, free=0), holders=1) == 1000
+    assert size_limit(900, HostSpace(total=10_000, free=0), holders=4) == 250
+
+
+@pytest.mark.parametrize(
+    ("settings", "refused", "expected"),
+    [
+        ({}, False, SET_ASIDE),
+        ({}, True, SET_ASIDE),
+        ({"keeps_former_rules": True}, False, KEPT),
+        ({"keeps_former_rules": True, "max_length": 5}, False, SET_ASIDE),
+        ({"keeps_former_rules": True, "max_length": 5}, True, KEPT),
+        ({"dead_letter_exchange": None}, False, KEPT),
+    ],
+)
+def test_letters_that_were_to_wait_for_a_target_are_never_dropped(settings, refused, expected):
+    source = QueueSpec("jobs", "id", declared=True, dead_letter_exchange="dead")
+    assert queue_for(replace(source, **settings), refused=refused) == expected
 
 
 @pytest.mark.slow
@@ -227,7 +258,8 @@ async def test_waiting_letters_are_set_aside_when_their_policy_is_removed(core):
     await idle(core)
     await core.declare("watcher")
     await core.session().bind(pb.Binding(exchange="amq.topic", destination="watcher", routing_key="#"))
-    assert (await resend(core), await set_aside(core)) == (0, BODIES)
+    core.broker.set_aside.limit(lambda _: HostSpace(total=0, free=0))
+    assert (await resend(core, name=KEPT), await set_aside(core, KEPT)) == (0, BODIES)
 
 
 @pytest.mark.parametrize("settings", [{"ttl_ms": 0}, {"max_length": 0}])
@@ -240,7 +272,7 @@ async def test_waiting_letters_outlast_a_restart_without_their_target(core, sett
     await core.open(replace(source, dead_letter_exchange=None, dead_letter_key=None))
     if "max_length" in settings:
         await until(core, lambda: core.status("jobs").counters.dead_letters_set_aside == len(BODIES))
-        assert await set_aside(core, LIMITED) == BODIES
+        assert await set_aside(core) == BODIES
     else:
         await until(core, lambda: core.status("jobs").dead_letter_problem)
         await core.apply(source, queue("dead"))
@@ -257,7 +289,7 @@ async def test_oldest_waiting_letters_give_way_to_new_messages_and_are_set_aside
     await until(core, lambda: core.status("jobs").counters.dead_letters_set_aside == 2)
     await core.apply(source, queue("dead"))
     await idle(core)
-    assert await resend(core, name=LIMITED) == 2
+    assert await resend(core) == 2
     assert (await core.contents("dead"), await core.contents("jobs")) == (BODIES[2:] + BODIES[:2], [b"a", b"b"])
 
 
