@@ -9,6 +9,7 @@ spec:
   mqtt:
     anonymousUser: local
     dropRefusedMessages: true
+    maxInflightMessages: 20
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: StoreUser

@@ -11,6 +11,7 @@ spec:
     mqtt: {port: 7153}
   mqtt:
     dropRefusedMessages: true
+    maxInflightMessages: 20
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: StoreQueue

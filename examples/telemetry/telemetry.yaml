@@ -48,6 +48,7 @@ spec:
   mqtt:
     anonymousUser: local
     dropRefusedMessages: true
+    maxInflightMessages: 20
 ---
 # MQTT clients without credentials become this user, so it only works from the Store's own machine.
 apiVersion: forebay.dev/v1alpha1

@@ -155,7 +155,7 @@ async def test_unsent_retained_messages_of_a_subscription_survive_a_crash(server
     assert paho("reader", persistent=True).payloads(3) == [b"1", b"2", b"3"]
 
 
-async def test_shared_subscription_keeps_its_backlog_until_its_last_session_ends(server, paho, raw):
+async def test_shared_subscription_keeps_its_backlog_through_changes_of_its_members_and_a_crash(server, paho, raw):
     raw().publish_all("jobs", [b"retained, so not for a group"], flags=1)
     member = raw("worker").subscribe("$share/g/jobs")
     raw().publish_all("jobs", [b"1", b"2"])
@@ -166,9 +166,8 @@ async def test_shared_subscription_keeps_its_backlog_until_its_last_session_ends
     assert other.payloads(2) == [b"1", b"2"]
     other.unsubscribe("$share/g/jobs")
     await call(server, "DeleteSession", client_id="worker")
-    assert [each.name for each in (await call(server, "ListQueues")).queues] == ["readings"]
-    raw("worker").subscribe("$share/g/jobs").leave()
     raw().publish_all("jobs", [b"3"])
+    raw("worker").subscribe("$share/g/jobs").leave()
     await crash(server)
     assert raw("worker").receive().payload == b"3"
 

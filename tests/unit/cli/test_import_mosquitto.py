@@ -56,7 +56,12 @@ def test_included_limits_are_converted_and_other_settings_are_named(run):
     main = "include_dir /nonexistent/conf.d\nmessage_size_limit 4096\nconnection up\nremote_password hunter2"
     found, notes = run(main, **{"conf.d/a.conf": limits, "conf.d/README": "Not a setting."})
     store = found["main"]
-    assert store["mqtt"] == {"dropRefusedMessages": True, "maxSessionExpiry": "14d", "maxSessionMessages": 10_000_000}
+    assert store["mqtt"] == {
+        "dropRefusedMessages": True,
+        "maxSessionExpiry": "14d",
+        "maxSessionMessages": 10_000_000,
+        "maxInflightMessages": 20,
+    }
     assert (store["messages"], store["virtualHosts"][0]["limits"]) == ({"maxSize": 5120}, {"maxConnections": 50})
     assert notes.keys() >= {"connection", "remote_password", "max_queued_messages", "allow_anonymous"}
 

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:c0c9ad901ecb06d0a1bf66d5c4f6c3358a0d8227601350feb10c87e08aa6928a
+    forebay.dev/checksum: sha256:fc9421e0fd24a5b6e8464bcae22e8c1b2bea058c0fb379601611fe5ebc0ba0a6
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1949,6 +1949,14 @@ spec:
                         ''''))].all(size, !size.isLessThan(quantity(''1024'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                       message: expected 1KiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 128MiB
+                  maxInflightMessages:
+                    description: Unacknowledged messages of a client that states no Receive Maximum, as in MQTT 3. It applies
+                      to new connections. A low value, such as 20, spreads the backlog of a shared subscription among its
+                      members.
+                    type: integer
+                    minimum: 1
+                    maximum: 1000
+                    default: 1000
                   maxBacklogBytes:
                     description: Size of the messages that all sessions wait for, counting each once. Beyond it, their publishers
                       wait.
@@ -1978,6 +1986,7 @@ spec:
                     default: 256MiB
                   reconnectGracePeriod:
                     description: Time that clients have to return after a restart or failover, before their wills are published.
+                      A shared subscription outlasts its last member by the same time.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -2003,6 +2012,7 @@ spec:
                   maxSubscriptions: 10000
                   maxSessionMessages: 100000
                   maxSessionBytes: 128MiB
+                  maxInflightMessages: 1000
                   maxBacklogBytes: 1GiB
                   maxRetainedBytes: 256MiB
                   reconnectGracePeriod: 1m30s

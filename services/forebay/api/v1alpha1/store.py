@@ -297,12 +297,20 @@ class MqttSettings(Model):
     """Unsent messages per session or shared subscription. Beyond it, the oldest are dropped."""
     max_session_bytes: Annotated[int, Size("1KiB", "1TiB")] = 128 * MEBIBYTE
     """Size of the unsent messages of a session or shared subscription. Beyond it, the oldest are dropped."""
+    max_inflight_messages: Annotated[int, Integer(1, 1000, "messages")] = 1000
+    """Unacknowledged messages of a client that states no Receive Maximum, as in MQTT 3. It applies to new connections.
+
+    A low value, such as 20, spreads the backlog of a shared subscription among its members.
+    """
     max_backlog_bytes: Annotated[int, Size("1MiB", "1TiB")] = GIBIBYTE
     """Size of the messages that all sessions wait for, counting each once. Beyond it, their publishers wait."""
     max_retained_bytes: Annotated[int, Size("1KiB", "1TiB")] = 256 * MEBIBYTE
     """Size of all retained messages. A message that would exceed it is refused."""
     reconnect_grace_period: Annotated[timedelta, Duration("1s", "1h")] = timedelta(seconds=90)
-    """Time that clients have to return after a restart or failover, before their wills are published."""
+    """Time that clients have to return after a restart or failover, before their wills are published.
+
+    A shared subscription outlasts its last member by the same time.
+    """
     drop_refused_messages: bool = False
     """Acknowledge, drop and count a message that can never be accepted, such as one to a forbidden topic. Otherwise
     an MQTT 3 client is disconnected, and may send the same message again forever."""

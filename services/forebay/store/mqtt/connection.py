@@ -15,7 +15,7 @@ from forebay.store.budgets.intake import SMALL_BYTES
 from forebay.store.listeners.client import Client, ClientProtocol
 from forebay.store.listeners.output import Output
 from forebay.store.mqtt import handshake, packets
-from forebay.store.mqtt.delivering import MAX_WINDOW, Delivering
+from forebay.store.mqtt.delivering import Delivering
 from forebay.store.mqtt.errors import MqttError, Reason, malformed, violation
 from forebay.store.mqtt.fields import P, read_varint
 from forebay.store.mqtt.link import Link
@@ -268,7 +268,7 @@ class MqttConnection(ClientProtocol):
             return
         self._gate = self._broker.gates[key.host]
         connack = handshake.open_session(link, self._broker, self._sessions, self._context.settings, connect, key, self)
-        self._attach(connect.properties.get(P.RECEIVE_MAXIMUM, MAX_WINDOW))
+        self._attach(connect.properties.get(P.RECEIVE_MAXIMUM, self._context.settings.max_inflight_messages))
         await self._subscribing.resume_shared()
         await self._context.table.flush()
         link.reply(connack)

@@ -152,9 +152,6 @@ class Sessions:
         if ending.reason in INTERRUPTIONS:
             seconds = max(seconds, self._context.grace_seconds)
             self.wills.connection_interrupted(session.key, ending.position)
-            for each in session.subscriptions.values():
-                if each.filter.group:
-                    self.subscriptions.groups.keep(session.key.host, each.filter)
         else:
             self.wills.connection_ended(session.key)
         if session.expiry:
@@ -179,7 +176,9 @@ class Sessions:
         context.count_drops(session.key, "session-ended", session.outbox.clear())
         self.dispatcher.unsaved.discard(session)
         self.receipts.clear(session)
-        for name in list(session.subscriptions):
+        for name, subscription in list(session.subscriptions.items()):
+            if subscription.filter.group:
+                self.subscriptions.groups.keep(session.key.host, subscription.filter)
             self.subscriptions.remove(session, name)
         self.wills.session_ended(session.key)
 

@@ -1,4 +1,4 @@
-"""Shared subscriptions. Each group and filter is a declared queue, which exists while any session subscribes to it."""
+"""Shared subscriptions. Each group and filter is a declared queue, which briefly outlasts its last member."""
 
 import asyncio
 from collections import Counter
@@ -33,6 +33,8 @@ class SharedGroups:
         self._routes_changed = broker.topology.changed
         self._tree: TopicTree[Counter[str]] = TopicTree()
         self._recovered: list[tuple[str, Filter]] = []
+        self._grace_timers: dict[str, asyncio.TimerHandle] = {}
+        """By queue. Each counts as a member."""
 
     def hold(self) -> None:
         """Keep the existing queues for the grace period, since the clean sessions among their members are gone."""
@@ -46,12 +48,23 @@ class SharedGroups:
         """Begin the grace period, and limit the recovered queues."""
         self.reconfigure()
         while self._recovered:
-            asyncio.get_running_loop().call_later(self._context.grace_seconds, self.leave, *self._recovered.pop())
+            host, shared = self._recovered.pop()
+            self.keep(host, shared)
+            self._release(host, shared)
 
     def keep(self, host: str, shared: Filter) -> None:
-        """Keep a queue for the grace period, because a member is expected back."""
-        self.join(host, shared)
-        asyncio.get_running_loop().call_later(self._context.grace_seconds, self.leave, host, shared)
+        """Keep a queue for the grace period from now on, because a member may return."""
+        name = queue_name(host, shared)
+        if timer := self._grace_timers.get(name):
+            timer.cancel()
+        else:
+            self.join(host, shared)
+        loop = asyncio.get_running_loop()
+        self._grace_timers[name] = loop.call_later(self._context.grace_seconds, self._end_grace, host, shared)
+
+    def _end_grace(self, host: str, shared: Filter) -> None:
+        del self._grace_timers[queue_name(host, shared)]
+        self._release(host, shared)
 
     def reconfigure(self) -> None:
         """Have the limits of all queues follow new settings."""
@@ -70,7 +83,20 @@ class SharedGroups:
         self._routes_changed()
 
     def leave(self, host: str, shared: Filter) -> None:
-        """Remove a member, and erase the queue with the last one."""
+        """Remove a member. A backlog remains for the grace period, since some clients unsubscribe before a restart."""
+        if self._backlog(queue_name(host, shared)):
+            self.keep(host, shared)
+        self._release(host, shared)
+
+    def _backlog(self, name: str) -> int:
+        queue = self._queues.by_name.get(name)
+        if not (queue and queue.process.live):
+            return 0
+        depth = queue.process.live.core.depth
+        return depth.ready + depth.unacked
+
+    def _release(self, host: str, shared: Filter) -> None:
+        """Undo `join`, and erase the queue if nothing else holds it."""
         members = self._tree.setdefault(host, shared.pattern, Counter())
         name = queue_name(host, shared)
         members[name] -= 1
@@ -80,6 +106,7 @@ class SharedGroups:
             if not members:
                 self._tree.remove(host, shared.pattern)
             if not self._context.stopping:
+                self._context.drops["session-ended"] += self._backlog(name)
                 self.limits.forget(name)
                 if queue := self._queues.by_name.get(name):
                     self._queues.delete(queue, "auto-delete")
@@ -95,4 +122,4 @@ class SharedGroups:
             self.limits.watch(name)
             return self._broker.queue(name)
         finally:
-            self.leave(host, shared)
+            self._release(host, shared)

@@ -10,7 +10,7 @@ Settings = dict[str, Setting]
 
 LIMITS = (
     *("max_queued_messages", "max_queued_bytes", "message_size_limit", "max_packet_size"),
-    "persistent_client_expiration",
+    *("persistent_client_expiration", "max_inflight_messages"),
 )
 PLUGINS = ("plugin", "auth_plugin", "global_plugin", "plugin_load")
 SECURITY = ("allow_anonymous", "password_file", "acl_file")
@@ -37,7 +37,7 @@ _REASONS = {
     ("capath",): "put those certificates into one file, and name it as cafile",
     ("tls_", "ciphers", "dhparamfile"): "the Store offers TLS 1.2 and 1.3 with Python's default ciphers",
     ("memory_limit",): "set spec.memory.limit, which covers the whole process",
-    ("max_inflight_",): "the client's Receive Maximum applies, up to 1,000 messages",
+    ("max_inflight_bytes",): "a client may have 4 MiB of unacknowledged messages",
     ("use_username_as_clientid",): "client IDs are separate for each login; %c is imported as {username}",
     ("plugin", "auth_", "global_plugin"): "the logins and permissions of plugins are not imported",
 }

@@ -9,6 +9,8 @@ from forebay.cli.manifests.mosquitto.files import Notes, Setting
 from forebay.util.qualified_names import DEFAULT_HOST
 
 HOURS = {"h": 1, "d": 24, "w": 7 * 24, "m": 30 * 24, "y": 365 * 24}
+DEFAULT_INFLIGHT = 20
+"""Mosquitto's default for `max_inflight_messages`."""
 HEADER_BYTES = 1024
 """Room for the topic and the sender, which the Store's size limit includes."""
 
@@ -26,6 +28,9 @@ def session_limits(settings: Settings, notes: Notes) -> dict[str, Any]:
         notes.append(count.note("a full session drops its oldest messages, where Mosquitto drops the newest"))
     if size := settings.get("max_queued_bytes"):
         limits["maxSessionBytes"] = _within(size, size.number(), (1 << 10, 1 << 40), "bytes", notes)
+    limits["maxInflightMessages"] = DEFAULT_INFLIGHT
+    if window := settings.get("max_inflight_messages"):
+        limits["maxInflightMessages"] = _within(window, window.number(), (1, 1000), "messages", notes)
     return limits
 
 
