@@ -231,3 +231,55 @@ async def test_only_an_outdated_claim_without_data_is_proposed_for_deletion(env,
     env.apply(merged(body, {"spec": source, "status": {"phase": phase}}), outfeed(storage=storage))
     await env.verify()
     assert env.condition(OUTFEED, "hub", "Degraded")[1] == reason
+
+
+INFEASIBLE = {"allocatedResourceStatuses": {"storage": "ControllerResizeInfeasible"}}
+NO_ROOM = {"conditions": [{"type": "ControllerResizeError", "status": "True", "message": "the pool has no room"}]}
+
+
+async def report_volume(harness, capacity, **status):
+    """Write the claim's status as a storage driver would."""
+    body = harness.kube.get(VOLUME_CLAIM, "data-hub-outfeed-0")
+    harness.kube.put(body | {"status": {"phase": "Bound", "capacity": {"storage": capacity}, **status}})
+    await harness.verify()
+
+
+@pytest.mark.parametrize(("status", "cause"), [(INFEASIBLE, "ResizeInfeasible"), (NO_ROOM, "the pool has no room")])
+async def test_expansion_that_the_driver_refuses_is_reported_and_can_be_undone(env, status, cause):
+    await resize(env, "300GiB")
+    await report_volume(env, "20Gi", **status)
+    assert degraded(env)["reason"] == "StorageNotResizable"
+    assert "set the storage size back to 20GiB" in degraded(env)["message"]
+    assert cause in degraded(env)["message"]
+    await resize(env, "20GiB")
+    assert degraded(env)["status"] == "False"
+
+
+async def test_refused_expansion_is_retried_with_a_smaller_size(env):
+    await resize(env, "300GiB")
+    await report_volume(env, "20Gi", **INFEASIBLE)
+    await resize(env, "40GiB")
+    assert claimed(env) == "40Gi"
+
+
+@pytest.mark.parametrize(
+    ("conditions", "remedy"),
+    [([], "kubectl describe pvc"), ([{"type": "FileSystemResizePending", "status": "True"}], "delete its pod")],
+)
+async def test_unfinished_expansion_is_reported_once_it_is_overdue(env, conditions, remedy):
+    await resize(env, "40GiB")
+    await report_volume(env, "20Gi", conditions=conditions)
+    assert degraded(env)["status"] == "False"
+    env.clock.advance(300)
+    await env.verify()
+    assert degraded(env)["reason"] == "StorageNotExpanded"
+    assert remedy in degraded(env)["message"]
+    await report_volume(env, "40Gi")
+    assert degraded(env)["status"] == "False"
+
+
+async def test_volume_that_is_already_large_enough_is_left_alone(env):
+    await report_volume(env, "100Gi")
+    refuse_expansion(env)
+    await resize(env, "40GiB")
+    assert degraded(env)["status"] == "False"
