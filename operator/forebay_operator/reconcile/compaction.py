@@ -157,6 +157,8 @@ class CompactionReconciler:
         compaction = parse_resource(observed.compaction, Compaction)
         context.dependents.depend(key, dependencies(compaction))
         objects = await list_run_objects(context.kube, observed.compaction)
+        if compaction.spec.archive:
+            objects = objects.without_lost_drivers(context.now())
         observed.runs = objects.runs(observed.runs, context.now())
         observed.lingering, observed.pod_issue = objects.lingering(observed.runs), objects.pod_issue(observed.runs)
         for job, pods in objects.waiting_jobs(observed.runs):

@@ -1,11 +1,12 @@
 """Reads the Jobs, SparkApplications and pods of a Compaction's runs."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 
 from forebay_operator.body import Body, name_of
-from forebay_operator.compactions import Run, finalize_deleted, must_be_deleted, observe_run
+from forebay_operator.compactions import Run, State, Trigger, finalize_deleted, must_be_deleted, observe_run
+from forebay_operator.compactions.lost_pods import is_lost
 from forebay_operator.conditions import ResourceIssue, diagnose_pod
 from forebay_operator.errors import NotFoundError
 from forebay_operator.kube import KubeClient
@@ -29,6 +30,13 @@ class RunObjects:
     """Driver and executor pods, oldest first."""
     has_spark_operator: bool
     """Whether the SparkApplication CRD is installed."""
+    lost: Sequence[Body] = ()
+    """Drivers on lost nodes, for which nothing waits. They are not in `pods`."""
+
+    def without_lost_drivers(self, now: datetime) -> "RunObjects":
+        """Give up the drivers on lost nodes. They may still be running, so the job must fence its earlier runs."""
+        lost = [pod for pod in self.pods if is_driver(pod) and pod_phase(pod) not in FINAL_PHASES and is_lost(pod, now)]
+        return replace(self, pods=[pod for pod in self.pods if pod not in lost], lost=lost)
 
     def runs(self, known: Sequence[Run], now: datetime) -> list[Run]:
         """Return all runs, merging the live objects with the `known` runs from the status."""
@@ -38,6 +46,10 @@ class RunObjects:
             for body in self.objects
         }
         deleted = [finalize_deleted(run, now) for run in known if run.name not in found]
+        for name in found.keys() & set(map(run_name, self.lost)):
+            # It has no deadline, and neither a Job nor the Spark operator replaces such a pod.
+            if found[name].trigger is Trigger.CONTINUOUS and not found[name].state.is_final:
+                found[name] = replace(found[name], state=State.CANCELLED, ended=now, message="its node was lost")
         return [*found.values(), *deleted]
 
     def lingering(self, runs: Sequence[Run]) -> bool:
@@ -55,7 +67,7 @@ class RunObjects:
 
     def waiting_jobs(self, runs: Sequence[Run]) -> list[tuple[Body, list[Body]]]:
         """Return the Jobs of active runs that need a new pod, each with its earlier pods."""
-        active = {run.name for run in runs if not run.state.is_final}
+        active = {run.name for run in runs if not run.state.is_final} - set(map(run_name, self.lost))
         jobs = ((job, self._drivers(job)) for job in self.objects if job["kind"] == JOB.kind and name_of(job) in active)
         return [(job, pods) for job, pods in jobs if all(pod_phase(pod) == "Failed" for pod in pods)]
 

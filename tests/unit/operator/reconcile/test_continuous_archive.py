@@ -1,7 +1,7 @@
 """Continuous archives, against a fake API server, fake pods and a fake driver."""
 
 from base64 import b64decode
-from datetime import datetime
+from datetime import datetime, timedelta
 
 import pytest
 from cryptography import x509
@@ -9,6 +9,7 @@ from prometheus_client import CollectorRegistry
 
 from forebay.api.v1alpha1.status import ArchiveProgress, CompactionStatus
 from forebay.pb.store.v1.store_pb2 import QueueStatus
+from forebay_operator.compactions.run import format_time
 from forebay_operator.kube.kinds import COMPACTION, JOB, NETWORK_POLICY, POD, SECRET, SPARK_APPLICATION, STORE_QUEUE
 from forebay_operator.metrics import ArchiveCollector
 from forebay_operator.pods.driver_client import DriverError
@@ -361,3 +362,33 @@ async def test_report_of_a_driver_does_not_hide_that_it_lacks_executors(env):
     env.delete(POD, f"{env.run}-executor-0")
     await env.wait(130)
     assert env.conditions()["Degraded"] == ("True", "ExecutorsMissing")
+
+
+async def evict_without_a_kubelet(harness):
+    body = harness.kube.get(POD, f"{harness.run}-driver-0")
+    body["metadata"]["deletionTimestamp"] = format_time(harness.now() + timedelta(seconds=270))
+
+
+async def mark_node_unreachable(harness):
+    ready = {"type": "Ready", "status": "False", "lastTransitionTime": format_time(harness.now())}
+    conditions = [ready, {"type": "ContainersReady", "status": "True"}]
+    await harness.set_driver_status(harness.run, podIP="192.0.2.9", conditions=conditions)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("lose_node", [evict_without_a_kubelet, mark_node_unreachable])
+async def test_continuous_archive_moves_on_from_a_lost_node(env, lose_node):
+    await env.archive()
+    await env.start_driver()
+    first = env.run
+    await lose_node(env)
+    env.clock.advance(280)
+    await env.verify()
+    assert env.status["lastRun"]["state"] == "Running"
+    env.clock.advance(20)
+    await env.verify()
+    assert (env.status["lastRun"]["state"], env.status["lastRun"]["message"]) == ("Cancelled", "its node was lost")
+    await env.wait(30)
+    assert env.kube.get(POD, f"{first}-driver-0")
+    assert env.runs() == [env.run]
+    assert env.run != first

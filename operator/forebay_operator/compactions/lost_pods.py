@@ -1,0 +1,31 @@
+"""Recognizes pods whose node is lost. Kubernetes shows them as running until the node returns or is deleted."""
+
+from datetime import datetime, timedelta
+
+from forebay_operator.body import Body
+from forebay_operator.compactions.run import parse_optional_time
+
+TERMINATION_MARGIN = timedelta(seconds=30)
+"""Time past a pod's grace period in which a working kubelet reports its end."""
+SILENCE = timedelta(minutes=5)
+"""Time for which a pod's node may be unreachable, as with the default tolerations."""
+
+
+def is_lost(pod: Body, now: datetime) -> bool:
+    """Return whether an unfinished pod has outlasted its deletion, or its node has been silent for too long."""
+    # The deletion timestamp is the end of the grace period.
+    killed = parse_optional_time(pod["metadata"].get("deletionTimestamp"))
+    if killed and now >= killed + TERMINATION_MARGIN:
+        return True
+    silent = _silent_since(pod)
+    return silent is not None and now >= silent + SILENCE
+
+
+def _silent_since(pod: Body) -> datetime | None:
+    """Return when the node controller marked the pod unready. Unlike a kubelet, it leaves ContainersReady alone."""
+    conditions = {each["type"]: each for each in pod.get("status", {}).get("conditions", ())}
+    ready, containers = conditions.get("Ready", {}), conditions.get("ContainersReady", {})
+    if ready.get("status") != "False" or containers.get("status") != "True":
+        return None
+    has_other_cause = pod.get("spec", {}).get("readinessGates")
+    return None if has_other_cause else parse_optional_time(ready.get("lastTransitionTime"))
