@@ -17,6 +17,7 @@ from forebay_operator.conditions.common import (
     conditions_of,
     find_condition,
     reachable_pods,
+    unconfigured_message,
 )
 from forebay_operator.conditions.service import child_ready
 
@@ -58,7 +59,8 @@ def peerfeed_status(
     )
     states = {
         "Ready": child_ready(peerfeed, parent, views, is_held=bool(peers) and not misconfigured, issue=issue),
-        "Connected": connected(find_condition(before, "Connected"), peers, bool(reachable_pods(views))),
+        "Connected": not_started(views)
+        or connected(find_condition(before, "Connected"), peers, bool(reachable_pods(views))),
         "Backlogged": backlogged(find_condition(before, "Backlogged"), peers),
         "AuthFailed": authfailed(find_condition(before, "AuthFailed"), peers),
     }
@@ -68,6 +70,13 @@ def peerfeed_status(
     elif "backlog" in (status := peerfeed.get("status", {})):
         summary["backlog"] = status["backlog"]
     return build_status(peerfeed, states, now) | summary
+
+
+def not_started(views: Sequence["PodView"]) -> ConditionState | None:
+    """Return the Connected condition if the Outfeed responds but could not start, and so sends nothing."""
+    if not unconfigured_message(views):
+        return None
+    return ConditionState(UNKNOWN, "ServiceNotReady", "the Outfeed has not started; see its conditions")
 
 
 def connected(before: ConditionState | None, peers: Sequence[pb.PeerStatus], is_answered: bool) -> ConditionState:
@@ -80,7 +89,8 @@ def connected(before: ConditionState | None, peers: Sequence[pb.PeerStatus], is_
     if not peers:
         return ConditionState(UNKNOWN, "NotApplied", "the Outfeed has not applied this Peerfeed yet")
     peer = min(peers, key=lambda peer: _WORST_FIRST.index(peer.state))
-    if peer.state == pb.PEER_STATE_BACKING_OFF:
+    is_retrying = peer.state == pb.PEER_STATE_CONNECTING and peer.error_reason
+    if peer.state == pb.PEER_STATE_BACKING_OFF or is_retrying:
         return ConditionState(FALSE, "NotReached", f"{peer.reason or peer.last_error}; retrying")
     if peer.state == pb.PEER_STATE_PAUSED:
         return ConditionState(FALSE, "PeerPaused", f"sending is paused: {peer.reason}")
@@ -88,6 +98,8 @@ def connected(before: ConditionState | None, peers: Sequence[pb.PeerStatus], is_
         return ConditionState(TRUE, "Reached", "the peer is reachable; connections are opened on demand")
     if before and before.reason in CONCLUSIVE_REASONS:
         return before
+    if peer.error_reason:
+        return ConditionState(FALSE, "NotReached", f"{peer.last_error}; the next article causes another attempt")
     return ConditionState(UNKNOWN, "NotTried", "no connection has been attempted yet")
 
 

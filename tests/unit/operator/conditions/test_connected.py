@@ -2,9 +2,9 @@ import pytest
 
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay_operator.conditions import ConditionState
-from forebay_operator.conditions.peerfeed import connected
+from forebay_operator.conditions.peerfeed import connected, peerfeed_status
 from support.common.manifests import peerfeed
-from unit.operator.conditions.builders import peer
+from unit.operator.conditions.builders import NOT_CONFIGURED, NOW, condition_of, peer, view
 
 FEED = peerfeed("one")
 REACHED = ConditionState("True", "Reached", "the peer is reachable; connections are opened on demand")
@@ -55,3 +55,18 @@ def test_connected_is_unknown_until_the_peer_is_applied():
 def test_connected_is_false_if_any_pod_cannot_reach_the_peer():
     peers = [peer(FEED), peer(FEED, pb.PEER_STATE_BACKING_OFF, last_error="connection refused"), peer(FEED)]
     assert connected(REACHED, peers, True) == LOST
+
+
+def test_connected_names_an_outfeed_that_failed_to_start():
+    status = peerfeed_status(FEED, [view(degradations=[NOT_CONFIGURED])], NOW)
+    assert condition_of(status, "Connected")[:2] == ("Unknown", "ServiceNotReady")
+
+
+@pytest.mark.parametrize(
+    ("state", "before"),
+    [(pb.PEER_STATE_CONNECTING, REACHED), (pb.PEER_STATE_CONNECTING, None), (pb.PEER_STATE_IDLE, None)],
+)
+def test_connected_is_false_after_a_failed_attempt_whose_backoff_was_not_observed(state, before):
+    verdict = evaluate(state, before, last_error="timed out", error_reason="TIMEOUT")
+    assert verdict[:2] == ("False", "NotReached")
+    assert "timed out" in verdict.message
