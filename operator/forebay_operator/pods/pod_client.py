@@ -1,6 +1,7 @@
 """The gRPC client for one service pod."""
 
 from asyncio import Semaphore
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
@@ -120,9 +121,14 @@ async def query_router(channel: Channel) -> dict[str, Any]:
 
 
 async def query_conduit(channel: Channel) -> dict[str, Any]:
-    """Query a conduit node's state and peers."""
+    """Query a conduit node's state, peers and durable subscriptions."""
     stub = ConduitServiceStub(channel)
-    return {"conduit": await stub.GetNode(conduit_pb2.GetNodeRequest(), timeout=STATUS_SECONDS)}
+    details: dict[str, Any] = {"conduit": await stub.GetNode(conduit_pb2.GetNodeRequest(), timeout=STATUS_SECONDS)}
+    # It may have no usable Spill, or be of a release in which `spec.access` can deny this call.
+    with suppress(AioRpcError):
+        found = await stub.ListSubscriptions(conduit_pb2.ListSubscriptionsRequest(), timeout=STATUS_SECONDS)
+        details["subscriptions"] = tuple(found.subscriptions)
+    return details
 
 
 async def query_shovel(channel: Channel) -> dict[str, Any]:

@@ -51,6 +51,8 @@ class PodView:
     """A router's state and links."""
     conduit: conduit_pb2.GetNodeResponse | None = None
     """A conduit node's state and peers."""
+    subscriptions: tuple[conduit_pb2.SubscriptionStatus, ...] | None = None
+    """A conduit node's durable subscriptions; None if it cannot list them."""
     shovel: shovel_pb2.GetShovelResponse | None = None
     """A shovel's state, lag and counters."""
 
@@ -125,6 +127,7 @@ def build_view(
     conduit: conduit_pb2.GetNodeResponse | None = None,
     shovel: shovel_pb2.GetShovelResponse | None = None,
     usage: Iterable[store_pb2.Usage] = (),
+    subscriptions: tuple[conduit_pb2.SubscriptionStatus, ...] | None = None,
 ) -> PodView:
     """Build the view of a pod that responded."""
     return PodView(
@@ -145,6 +148,7 @@ def build_view(
         queue=queue,
         router=router,
         conduit=conduit,
+        subscriptions=subscriptions,
         shovel=shovel,
     )
 

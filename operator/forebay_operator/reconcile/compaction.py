@@ -169,6 +169,9 @@ class CompactionReconciler:
             with suppress(ReconcileError):  # reported below, once the runs that must end have ended
                 await find_shared_store(context, compaction)
                 observed.is_granted = True
+        if namespace := observed.visible_namespace:
+            archived = compaction.spec.archived_queues.items()
+            context.readers.declare(key, {Key(STORE.kind, namespace, store): queues for store, queues in archived})
         decision = decide(self._plan_input(observed), context.now())
         await self._execute(observed, compaction, decision, objects, depth)
         observed.driver = objects.running_driver(observed.runs)

@@ -12,6 +12,7 @@ from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.authority_store import AuthorityStore
 from forebay_operator.reconcile.dependents import Dependents
 from forebay_operator.reconcile.objects import OwnedObjects
+from forebay_operator.reconcile.readers import Readers
 from forebay_operator.reconcile.secret_store import SecretStore
 from forebay_operator.reconcile.status_writer import StatusWriter
 from forebay_operator.settings import Settings
@@ -38,6 +39,7 @@ class ReconcileContext:
     authorities: AuthorityStore
     statuses: StatusWriter
     dependents: Dependents
+    readers: Readers
     known: set[Key] = field(default_factory=set)
     """Existing resources, and missing ones that others refer to. All are verified periodically."""
     monitoring: bool = False
@@ -54,6 +56,7 @@ class ReconcileContext:
         self.known.discard(key)
         self.versions.pop(key, None)
         self.dependents.forget(key)
+        self.readers.forget(key)
         self.objects.forget_all(key)
         self.secrets.forget(key)
 
@@ -74,4 +77,5 @@ def make_context(
         authorities=AuthorityStore(secrets, namespace, now),
         statuses=StatusWriter(kube, now),
         dependents=Dependents(),
+        readers=Readers(kube),
     )

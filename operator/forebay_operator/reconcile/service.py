@@ -274,8 +274,9 @@ class ServiceReconciler(Generic[S]):
     async def _write_status(self, observed: ObservedService) -> None:
         """Write the statuses of the service and of its children."""
         self._context.versions[identity_of(observed.service)] = {view.version for view in observed.views} - {""}
-        status = self._kind.status(
-            observed.service, observed.workload, observed.views, observed.revision, self._context.now(), observed.issue
+        views, readers = await self._context.readers.review(observed.service, observed.views)
+        status = readers | self._kind.status(
+            observed.service, observed.workload, views, observed.revision, self._context.now(), observed.issue
         )
         status = with_warnings(observed.service, status, observed.warnings, self._context.now())
         await self._context.statuses.write(observed.service, status)
@@ -283,9 +284,7 @@ class ServiceReconciler(Generic[S]):
             return
         # Responding pods know more about a child than the service's own problem says.
         shared = None if any(view.reachable for view in observed.views) else observed.issue
-        await self._write_child_statuses(
-            observed.service, observed.children, observed.views, observed.child_issues, shared
-        )
+        await self._write_child_statuses(observed.service, observed.children, views, observed.child_issues, shared)
 
     async def _write_child_statuses(
         self,

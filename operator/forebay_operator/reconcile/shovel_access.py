@@ -9,6 +9,7 @@ from forebay.api.v1alpha1.shovel import ConduitSource, Endpoint, StoreDestinatio
 from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY
 from forebay_operator.body import Body
 from forebay_operator.certificates import certificates_in, renewed
+from forebay_operator.conditions.backlogs import subscription_source
 from forebay_operator.configuration.composition import SecretValues
 from forebay_operator.errors import MissingError, ReconcileError
 from forebay_operator.kube import Kind
@@ -46,6 +47,7 @@ async def connect_endpoints(context: ReconcileContext, shovel: Shovel, secrets: 
     """
     names = ServiceNames.of(shovel)
     principals = shovel_names(names.name, names.namespace)
+    context.readers.declare(Key(*shovel.identity), _subscriptions(shovel))
     targets: list[Service] = []
     problems: list[ReconcileError] = []
     for role, endpoint in shovel.spec.endpoints().items():
@@ -65,6 +67,16 @@ async def connect_endpoints(context: ReconcileContext, shovel: Shovel, secrets: 
         raise blocker
     await ensure_client_certificate(context, shovel, names.role, names.identity, principals, targets)
     return list(map(_address_only, targets))
+
+
+def _subscriptions(shovel: Shovel) -> dict[Key, list[str]]:
+    """Return the subscription that a Shovel reads, by its ConduitNode; nothing for another source."""
+    source = shovel.spec.source.conduit
+    if source is None:
+        return {}
+    node = Key(CONDUIT_NODE.kind, shovel.metadata.namespace, source.name)
+    pod = f"{ServiceNames(*node).main}-{source.replica}"
+    return {node: [subscription_source(pod, source.subscription)]}
 
 
 async def _renew_certificate(context: ReconcileContext, shovel: Shovel, principals: tuple[str, ...]) -> None:

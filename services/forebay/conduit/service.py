@@ -50,7 +50,7 @@ class ConduitNodeService(BaseService[ConduitNode, Selection]):
 
     name = "conduitnode"
     kind = "ConduitNode"
-    watched = (f"{SERVICE}/GetNode",)
+    watched = (f"{SERVICE}/GetNode", f"{SERVICE}/ListSubscriptions")
 
     def __init__(
         self, identity: NamespacedName, directory: Path, environment: ConduitEnvironment, clock: Clock | None = None

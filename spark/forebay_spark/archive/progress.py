@@ -7,6 +7,7 @@ from datetime import datetime
 from typing import Any, NamedTuple, Self
 from uuid import uuid4
 
+from forebay.api.archive_claim import CLAIM_PREFIX
 from forebay_spark.archive.gaps import Gap
 from forebay_spark.connector.ranges import QueueRanges
 from forebay_spark.errors import JobError
@@ -104,7 +105,7 @@ class Progress:
     @classmethod
     def initial(cls, root: Location) -> Self:
         """Return the record of a new source. It is stored before the claim is taken, for the next run to take over."""
-        return cls(f"archive {uuid4().hex[:8]} at {root.uri[:MAX_URI_IN_CLAIM]}")
+        return cls(f"{CLAIM_PREFIX}{uuid4().hex[:8]} at {root.uri[:MAX_URI_IN_CLAIM]}")
 
     def to_json(self) -> dict[str, Any]:
         """Return the stored form."""

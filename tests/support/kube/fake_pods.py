@@ -21,6 +21,8 @@ class FakeService:
     """The in-sync pods, if this is the primary of a mirrored Store."""
     queues: tuple = ()
     """The `QueueStatus` messages that a Store reports."""
+    subscriptions: tuple | None = None
+    """The `SubscriptionStatus` messages that a ConduitNode reports."""
     shovel: object = None
     """The `GetShovelResponse` that a Shovel reports."""
     version: str = "0.1.0"
@@ -31,6 +33,7 @@ class FakeService:
         results = tuple(self.result(manifest) for manifest in self.document.manifests)
         revision = self.document.revision
         details = {"members": self.members, "queues": self.queues, "shovel": self.shovel}
+        details["subscriptions"] = self.subscriptions
         return PodView(self.name, True, True, revision=revision, version=self.version, results=results, **details)
 
     async def apply(self, document: ConfigDocument) -> PodView:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:85fc3234fcc4af790da28ca3c2672f794b5284059dba428ae16adc7a9f4d80e0
+    forebay.dev/checksum: sha256:4421952c78742f0cc337de60362813e9378176b11f1f41353ab8d54859132312
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2633,6 +2633,36 @@ spec:
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
+              readers:
+                description: The first 2,000 durable subscriptions of Shovels.
+                type: array
+                items:
+                  type: object
+                  properties:
+                    source:
+                      description: Name of the queue, or `POD/NAME` of the subscription.
+                      type: string
+                      maxLength: 1024
+                    namespace:
+                      description: Namespace of the resource.
+                      type: string
+                      maxLength: 253
+                      x-kubernetes-validations:
+                      - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                        message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
+                    name:
+                      description: Name of the resource, which may have been deleted.
+                      type: string
+                      maxLength: 253
+                      x-kubernetes-validations:
+                      - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                        message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
+                  required:
+                  - source
+                  - namespace
+                  - name
+                maxItems: 1000
+                x-kubernetes-list-type: atomic
               revision:
                 description: Revision of the most recently written service configuration.
                 type: integer

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:fc9421e0fd24a5b6e8464bcae22e8c1b2bea058c0fb379601611fe5ebc0ba0a6
+    forebay.dev/checksum: sha256:5ad88619d1f25dbb0831b1d3287b6a579bee99de4e76842259d16650306b4c81
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2594,6 +2594,36 @@ spec:
                 x-kubernetes-validations:
                 - rule: self.matches("^[0-9]+/[0-9]+$")
                   message: expected in-sync/total, e.g. 2/3
+              readers:
+                description: The first 2,000 queues that Compactions have claimed.
+                type: array
+                items:
+                  type: object
+                  properties:
+                    source:
+                      description: Name of the queue, or `POD/NAME` of the subscription.
+                      type: string
+                      maxLength: 1024
+                    namespace:
+                      description: Namespace of the resource.
+                      type: string
+                      maxLength: 253
+                      x-kubernetes-validations:
+                      - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                        message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
+                    name:
+                      description: Name of the resource, which may have been deleted.
+                      type: string
+                      maxLength: 253
+                      x-kubernetes-validations:
+                      - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                        message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
+                  required:
+                  - source
+                  - namespace
+                  - name
+                maxItems: 1000
+                x-kubernetes-list-type: atomic
               revision:
                 description: Revision of the most recently written service configuration.
                 type: integer

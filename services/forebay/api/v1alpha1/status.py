@@ -94,6 +94,7 @@ class PeerfeedStatus(Status):
 
 
 MAX_LISTED_LIMITS = 100
+MAX_LISTED_READERS = 2000
 
 
 class LimitUsage(Model):
@@ -111,6 +112,17 @@ class LimitUsage(Model):
     """The limit."""
 
 
+class BacklogReader(Model):
+    """A Compaction that has claimed a queue, or a Shovel that has read a durable subscription."""
+
+    source: Annotated[str, PlainText(1024)]
+    """Name of the queue, or `POD/NAME` of the subscription."""
+    namespace: Name
+    """Namespace of the resource."""
+    name: Name
+    """Name of the resource, which may have been deleted."""
+
+
 class StoreStatus(Status):
     """Observed state of a Store."""
 
@@ -126,6 +138,8 @@ class StoreStatus(Status):
     """The in-sync replicas, the primary first. Each holds every confirmed message and can take over."""
     in_sync: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "in-sync/total, e.g. 2/3", max_length=32)] | None = None
     """In-sync replicas and total pods, e.g. 2/3."""
+    readers: Annotated[Items[BacklogReader], Field(max_length=MAX_LISTED_READERS)] = ()
+    """The first 2,000 queues that Compactions have claimed."""
     revision: Count | None = None
     """Revision of the most recently written service configuration."""
 
@@ -240,6 +254,8 @@ class ConduitNodeStatus(Status):
     """Number of known conduit resources."""
     undelivered: Count | None = None
     """Number of samples dropped or timed out since the pods started."""
+    readers: Annotated[Items[BacklogReader], Field(max_length=MAX_LISTED_READERS)] = ()
+    """The first 2,000 durable subscriptions of Shovels."""
     revision: Count | None = None
     """Revision of the most recently written service configuration."""
 
