@@ -56,6 +56,7 @@ class Application:
         self._workers = Workers(queue, Metrics(self.registry))
         context = make_context(kube, pods, settings, namespace, self._workers.put, lambda: datetime.now(UTC))
         self._reconciler = Reconciler(context)
+        self._child_statuses = context.child_statuses
         self.registry.register(RunCollector(self._reconciler.compactions.counts))
         self.registry.register(BackupCollector(self._reconciler.backups.health))
         self.registry.register(ArchiveCollector(self._reconciler.compactions.archives))
@@ -70,6 +71,8 @@ class Application:
         log.info("operator started", **scope)
         try:
             tasks.spawn("workers", self._work)
+            tasks.spawn("statuses", self._child_statuses.run)
+            tasks.spawn("index", self._reconciler.check_index, RESTART)
             tasks.spawn("watches", self._watch, RESTART)
             tasks.spawn("observe", self._reconciler.observe, RESTART)
             tasks.spawn("verify", self._reconciler.verify, RESTART)
@@ -93,7 +96,7 @@ class Application:
         changed = self._reconciler.watches_changed
         while True:
             changed.clear()
-            scope = None if self._settings.cluster_wide or self._settings.all_namespaces else namespaces.accessible
+            scope = None if self._settings.watches_cluster else namespaces.accessible
             await until(changed, watch(scope, self._handle_event, heartbeat.beat, kinds.watched))
 
     async def _watch_problem(self) -> str:

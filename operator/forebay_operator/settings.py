@@ -90,6 +90,11 @@ class Settings(Model):
     leader_election: Flag = False
     """Whether replicas elect a leader through a Lease, while the others stand by."""
 
+    @property
+    def watches_cluster(self) -> bool:
+        """Whether the operator's role allows one watch per kind for all namespaces."""
+        return self.cluster_wide or self.all_namespaces
+
     def manages(self, namespace: str) -> bool:
         """Return whether the resources of a namespace are reconciled."""
         return self.all_namespaces or namespace in self.namespaces

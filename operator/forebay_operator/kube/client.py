@@ -66,15 +66,30 @@ class KubeClient:
 
         An empty `namespace` means all namespaces.
         """
+        items, _ = await self.snapshot(kind, namespace, dict, labels, fields)
+        return items
+
+    async def snapshot(
+        self, kind: Kind, namespace: str, reduce: Callable[[Body], Body], labels: str = "", fields: str = ""
+    ) -> tuple[list[Body], str]:
+        """Like `list_all`, with the list's resourceVersion. `reduce` selects what is kept of each object."""
         while True:
             try:
-                return await self._pages(kind, namespace, labels, fields)
+                return await self._pages(kind, namespace, reduce, labels, fields)
             except KubeError as error:
                 # The continue token expired. Start over: pages from two snapshots could miss an object.
                 if error.status != EXPIRED:
                     raise
 
-    async def _pages(self, kind: Kind, namespace: str, labels: str, fields: str) -> list[Body]:
+    async def count(self, kind: Kind, namespace: str) -> int | None:
+        """Return the number of objects without reading them; None if the API server does not tell."""
+        page = await self._send("list", kind, namespace, limit=1)
+        remaining: int | None = page["metadata"].get("remainingItemCount") if page["metadata"].get("continue") else 0
+        return None if remaining is None else len(page["items"]) + remaining
+
+    async def _pages(
+        self, kind: Kind, namespace: str, reduce: Callable[[Body], Body], labels: str, fields: str
+    ) -> tuple[list[Body], str]:
         items: list[Body] = []
         more: str | None = None
         while True:
@@ -88,10 +103,10 @@ class KubeClient:
                 _continue=more or None,
             )
             # List items omit apiVersion and kind.
-            items += ({"apiVersion": kind.api_version, "kind": kind.kind, **item} for item in page["items"])
+            items += (reduce({"apiVersion": kind.api_version, "kind": kind.kind, **item}) for item in page["items"])
             more = page["metadata"].get("continue")
             if not more:
-                return items
+                return items, page["metadata"]["resourceVersion"]
 
     async def create(self, body: Body) -> Body:
         """Create an object and return it. Raises `ConflictError` if the name exists."""

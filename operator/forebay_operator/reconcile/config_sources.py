@@ -72,12 +72,11 @@ async def gather(
 
 
 def dependencies(service: Body, children: Sequence[Body]) -> list[Key]:
-    """Return the resources whose changes trigger a reconcile of a service."""
+    """Return the resources, apart from its children, whose changes trigger a reconcile of a service."""
     namespace, spill = service["metadata"]["namespace"], referenced_name(service, "spillRef")
     return [
         *([Key(SPILL.kind, namespace, spill)] if spill else []),
         *(Key(OUTFEED.kind, namespace, name) for name in target_names(children)),
-        *(Key(*identity_of(child)) for child in children),
     ]
 
 
@@ -93,14 +92,12 @@ def spill_url(composition: Composition) -> str:
 async def list_children(context: ReconcileContext, key: Key, kind: Kind, field: str) -> list[Body]:
     """Return the resources of `kind` whose `spec.<field>` names the service, which need not exist.
 
-    A service detaches the data of a child that its configuration omits. The children therefore come from one consistent
-    list, and one that names no parent, e.g. from another API version, raises `ReconcileError`.
+    A service detaches the data of a child that its configuration omits. One that names no parent, e.g. from another API
+    version, therefore raises `ReconcileError`.
     """
-    children = await context.kube.list_all(kind, key.namespace)
-    for child in children:
-        if not referenced_name(child, field):
-            raise ReconcileError("Invalid", f"{kind.kind} {name_of(child)} has no spec.{field}.name: fix or delete it")
-    return [child for child in children if referenced_name(child, field) == key.name]
+    for child in await context.index.children(kind, key.namespace, ""):
+        raise ReconcileError("Invalid", f"{kind.kind} {name_of(child)} has no spec.{field}.name: fix or delete it")
+    return await context.index.children(kind, key.namespace, key.name)
 
 
 def target_names(children: Sequence[Body]) -> set[str]:

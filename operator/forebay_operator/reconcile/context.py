@@ -7,9 +7,11 @@ from typing import Protocol
 
 from forebay_operator.body import Identity
 from forebay_operator.kube import KubeClient
+from forebay_operator.kube.index import ChildIndex
 from forebay_operator.pods import PodClients
 from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.authority_store import AuthorityStore
+from forebay_operator.reconcile.child_statuses import ChildStatuses
 from forebay_operator.reconcile.dependents import Dependents
 from forebay_operator.reconcile.objects import OwnedObjects
 from forebay_operator.reconcile.readers import Readers
@@ -38,6 +40,8 @@ class ReconcileContext:
     secrets: SecretStore
     authorities: AuthorityStore
     statuses: StatusWriter
+    child_statuses: ChildStatuses
+    index: ChildIndex
     dependents: Dependents
     readers: Readers
     known: set[Key] = field(default_factory=set)
@@ -57,6 +61,7 @@ class ReconcileContext:
         self.versions.pop(key, None)
         self.dependents.forget(key)
         self.readers.forget(key)
+        self.child_statuses.forget(key)
         self.objects.forget_all(key)
         self.secrets.forget(key)
 
@@ -76,6 +81,9 @@ def make_context(
         secrets=secrets,
         authorities=AuthorityStore(secrets, namespace, now),
         statuses=StatusWriter(kube, now),
+        # With a writer of their own, so that no reconcile queues behind them.
+        child_statuses=ChildStatuses(StatusWriter(kube, now), settings, now),
+        index=ChildIndex(kube, cluster_wide=settings.watches_cluster),
         dependents=Dependents(),
         readers=Readers(kube),
     )

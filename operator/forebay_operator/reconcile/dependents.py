@@ -1,5 +1,6 @@
 """A dependency index that finds the resources to reconcile when another one changes."""
 
+from collections import Counter
 from collections.abc import Iterable
 
 from forebay_operator.queue import Key
@@ -10,27 +11,42 @@ class Dependents:
 
     def __init__(self) -> None:
         self._needs: dict[Key, frozenset[Key]] = {}
+        self._needed_by: dict[Key, set[Key]] = {}
         self._foreign: dict[Key, Key] = {}
+        self._referring: dict[Key, Counter[str]] = {}
+        """For each service, the number of its children in every other namespace."""
 
     def depend(self, dependent: Key, needs: Iterable[Key]) -> None:
         """Replace the recorded dependencies of a resource."""
+        self.forget(dependent)
         self._needs[dependent] = frozenset(needs)
+        for key in self._needs[dependent]:
+            self._needed_by.setdefault(key, set()).add(dependent)
 
     def forget(self, dependent: Key) -> None:
         """Remove a deleted resource."""
-        self._needs.pop(dependent, None)
+        for key in self._needs.pop(dependent, ()):
+            self._needed_by[key].remove(dependent)
+            if not self._needed_by[key]:
+                del self._needed_by[key]
 
     def refer(self, child: Key, parent: Key | None) -> None:
         """Record that a resource refers to a service of another namespace, or with None that it no longer does."""
+        if previous := self._foreign.pop(child, None):
+            counts = self._referring[previous]
+            counts[child.namespace] -= 1
+            if not counts[child.namespace]:
+                del counts[child.namespace]
+            if not counts:
+                del self._referring[previous]
         if parent:
             self._foreign[child] = parent
-        else:
-            self._foreign.pop(child, None)
+            self._referring.setdefault(parent, Counter())[child.namespace] += 1
 
     def referring_namespaces(self, parent: Key) -> set[str]:
         """Return the other namespaces in which watches have shown children of a service."""
-        return {child.namespace for child, each in self._foreign.items() if each == parent}
+        return set(self._referring.get(parent, ()))
 
     def of(self, key: Key) -> set[Key]:
         """Return the resources that depend on `key`."""
-        return {dependent for dependent, needs in self._needs.items() if key in needs}
+        return set(self._needed_by.get(key, ()))

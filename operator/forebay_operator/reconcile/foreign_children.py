@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 
-from forebay_operator.body import Body, referenced_name
+from forebay_operator.body import Body
 from forebay_operator.errors import ForbiddenError
 from forebay_operator.kube.kinds import STORE_EXCHANGE, STORE_POLICY, STORE_QUEUE, STORE_USER
 from forebay_operator.queue import Key
@@ -41,8 +41,7 @@ async def list_foreign_children(
                 [
                     child
                     for kind in (STORE_QUEUE, STORE_EXCHANGE, STORE_USER, STORE_POLICY)
-                    for child in await context.kube.list_all(kind, namespace)
-                    if referenced_name(child, "storeRef") == f"{key.namespace}/{key.name}"
+                    for child in await context.index.children(kind, namespace, f"{key.namespace}/{key.name}")
                 ]
             )
             found.listed.add(namespace)

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Sequence
+from itertools import count
 from typing import Any
 
 import structlog
@@ -10,6 +11,7 @@ from forebay.pb.store.v1.store_pb2 import QueueStatus
 from forebay_operator.body import referenced_name
 from forebay_operator.errors import ForbiddenError, NamespaceTerminatingError
 from forebay_operator.kube import Kind
+from forebay_operator.kube.index import Change
 from forebay_operator.kube.kinds import (
     ANNOUNCER,
     COMPACTION,
@@ -38,6 +40,8 @@ from forebay_operator.workers import Outcome
 
 OBSERVE_SECONDS = 5.0
 VERIFY_SECONDS = 30.0
+RELIST_EVERY = 20
+"""Number of checks of the index after which it is listed again in any case."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -100,12 +104,29 @@ class Reconciler:
 
     def _access_changed(self, namespace: str) -> None:
         self._event_mapper.forget(namespace)
+        self._context.index.forget(namespace)
         self.watches_changed.set()
 
     def handle_event(self, kind: Kind, body: WatchedObject, *, deleted: bool) -> None:
         """Queue the resources that a watch event affects."""
+        self._context.index.handle_event(kind, body, deleted=deleted)
         for key in self._event_mapper.take(kind, body, deleted=deleted):
             self._context.put(key)
+
+    async def check_index(self) -> None:
+        """Periodically find the changes that the watches have missed."""
+        for number in count(1):
+            await asyncio.sleep(VERIFY_SECONDS)
+            await self.repair_index(everything=number % RELIST_EVERY == 0)
+
+    async def repair_index(self, *, everything: bool = False) -> None:
+        """Queue the resources that a missed change affects. See `ChildIndex.repair`."""
+
+        def report(change: Change) -> None:
+            for key in self._event_mapper.take(change.kind, change.body, deleted=change.deleted):
+                self._context.put(key)
+
+        await self._context.index.repair(report, everything=everything)
 
     async def observe(self) -> None:
         """Periodically queue a status poll of every active resource."""

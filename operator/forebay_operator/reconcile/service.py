@@ -14,12 +14,12 @@ from forebay.runtime.network.listeners import loopback_listeners
 from forebay_operator.body import Body, Identity, identity_of, is_terminating, name_of
 from forebay_operator.conditions import ResourceIssue, RolloutStep, Workload, is_paused, paused_status, with_warnings
 from forebay_operator.conditions.common import violations_text
-from forebay_operator.errors import ForbiddenError, InvalidError, ReconcileError
 from forebay_operator.kube.kinds import STATEFUL_SET, STORE
 from forebay_operator.pods import PodClient, PodView
 from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.certificate_manager import CertificateManager, service_key
 from forebay_operator.reconcile.checks import REPORTED_ERRORS, check_allowed, parse_resource, to_issue, to_outcome
+from forebay_operator.reconcile.child_statuses import ChildReport
 from forebay_operator.reconcile.config_publisher import ConfigPublisher, StoredConfig, poll_pods
 from forebay_operator.reconcile.config_sources import dependencies, gather, list_children, spill_url
 from forebay_operator.reconcile.context import ReconcileContext
@@ -33,8 +33,7 @@ from forebay_operator.reconcile.user_secrets import UserSecrets, WrittenSecret
 from forebay_operator.reconcile.workloads import ensure_all, read_workload, template_annotations
 from forebay_operator.resources import ServiceNames, server_digest, service_leftovers
 from forebay_operator.resources.lease import with_running_accounts
-from forebay_operator.team_names import is_foreign
-from forebay_operator.teams.admission import Admission, not_granted
+from forebay_operator.teams.admission import Admission
 from forebay_operator.teams.revocation import valid_grants, without_revoked
 from forebay_operator.workers import Outcome
 
@@ -120,7 +119,8 @@ class ServiceReconciler(Generic[S]):
     async def _revoke_paused(self, observed: ObservedService, stored: StoredConfig) -> None:
         await self._revoke(observed, stored)
         refused = [each for each in observed.children if identity_of(each) in observed.child_issues]
-        await self._write_child_statuses(observed.service, refused, observed.views, observed.child_issues, None)
+        key = Key(*identity_of(observed.service))
+        self._report_children(key, observed.service, refused, observed.views, observed.child_issues, None)
 
     async def _revoke(self, observed: ObservedService, stored: StoredConfig) -> None:
         """Publish only the revocations of a blocked or paused Store, which must not wait for an unrelated repair."""
@@ -261,7 +261,7 @@ class ServiceReconciler(Generic[S]):
             return Outcome.OK
         self._context.known.add(key)
         problem = f"{key.kind} {key.name} does not exist; create it, or correct spec.{parent_field(key.kind)}.name"
-        await self._write_child_statuses(None, children, (), {}, ResourceIssue("ParentMissing", problem))
+        self._report_children(key, None, children, (), {}, ResourceIssue("ParentMissing", problem))
         return Outcome.FAULT
 
     def _continued(self, key: Key, service: Body, children: Sequence[Body]) -> ObservedService:
@@ -284,42 +284,21 @@ class ServiceReconciler(Generic[S]):
             return
         # Responding pods know more about a child than the service's own problem says.
         shared = None if any(view.reachable for view in observed.views) else observed.issue
-        await self._write_child_statuses(observed.service, observed.children, views, observed.child_issues, shared)
+        key = Key(*identity_of(observed.service))
+        self._report_children(key, observed.service, observed.children, views, observed.child_issues, shared)
 
-    async def _write_child_statuses(
+    def _report_children(
         self,
+        key: Key,
         service: Body | None,
         children: Sequence[Body],
         views: Sequence[PodView],
         child_issues: Mapping[Identity, ResourceIssue],
         shared: ResourceIssue | None,
     ) -> None:
-        now = self._context.now()
-        status_of = {each.kind.kind: each.status for each in self._kind.children}
-        await self._context.statuses.write_all(
-            (child, paused_status(child, now))
-            if is_paused(child)
-            else (child, status_of[child["kind"]](child, views, now, child_issues.get(identity_of(child), shared)))
-            for child in children
-            if not is_terminating(child) and not is_foreign(child)
-        )
-        granted = {grant["namespace"] for grant in service["spec"].get("grants", ())} if service else set()
-
-        def foreign_status(child: Body) -> Body:
-            """Show nothing of the service to a namespace without a grant."""
-            is_granted = child["metadata"]["namespace"] in granted
-            issue = child_issues.get(identity_of(child), shared if is_granted else to_issue(not_granted(child)))
-            try:
-                check_allowed(child, self._context.settings)
-            except ReconcileError as error:
-                issue = to_issue(error)
-            return status_of[child["kind"]](child, views if is_granted else (), now, issue)
-
-        # Otherwise another namespace could put this service into back-off.
-        with suppress(ForbiddenError, InvalidError):
-            await self._context.statuses.write_all(
-                (child, foreign_status(child)) for child in children if is_foreign(child) and not is_terminating(child)
-            )
+        functions = {each.kind.kind: each.status for each in self._kind.children}
+        report = ChildReport(service, children, views, dict(child_issues), shared, functions)
+        self._context.child_statuses.submit(key, report)
 
 
 async def write_paused_status(context: ReconcileContext, resource: Body) -> None:

@@ -15,7 +15,7 @@ from forebay_operator.conditions.kstatus import with_kstatus
 from forebay_operator.errors import ConflictError, KubeError, NotFoundError
 from forebay_operator.kube import FIELD_MANAGER, KubeClient, kind_of
 
-MAX_CONCURRENT_WRITES = 16
+MAX_CONCURRENT_WRITES = 8
 BATCH = 100
 MAX_NAME_LENGTH = 253
 WRITE_TIME_RETENTION = timedelta(minutes=1)
@@ -51,6 +51,13 @@ class StatusWriter:
         if failures:
             raise failures[0]
 
+    def is_due(self, resource: Body, status: Body) -> bool:
+        """Return whether `write` would send a request."""
+        old = resource.get("status", {})
+        new = with_kstatus(resource, status, self._now())
+        written = self._written.get(resource["metadata"]["uid"])
+        return old != new and status_patch(old, new, written, self._now()) is not None
+
     async def write(self, resource: Body, status: Body) -> None:
         """Patch a resource's status if it changed, and update `resource` in place.
 
@@ -61,26 +68,30 @@ class StatusWriter:
         patch = status_patch(old, status, self._written.get(uid), self._now())
         if patch is None:
             return
+        version = resource["metadata"]["resourceVersion"]
         async with self._slots:
-            if not await self._send(resource, patch):
+            written = await self._send(resource, version, patch)
+            if written is None:
                 return
             self._remember(uid)
-            resource["status"] = status
+            # A watch event may have brought this write already, or a later one.
+            if resource["metadata"]["resourceVersion"] == version:
+                resource["metadata"]["resourceVersion"] = written
+                resource["status"] = status
             for event in transition_events(old, status):
                 if self._budget.take(uid):
                     await self._post(resource, event)
 
-    async def _send(self, resource: Body, patch: Body) -> bool:
-        """Send the patch and return whether it succeeded. After a conflict, the next reconcile writes the status."""
+    async def _send(self, resource: Body, version: str, patch: Body) -> str | None:
+        """Send the patch and return the new resourceVersion. After a conflict, the next reconcile writes the status."""
         metadata = resource["metadata"]
-        body = {"metadata": {"resourceVersion": metadata["resourceVersion"]}, "status": patch}
+        body = {"metadata": {"resourceVersion": version}, "status": patch}
         target = kind_of(resource), metadata["namespace"], metadata["name"]
         try:
             written = await self._kube.patch(*target, body, "status")
         except (NotFoundError, ConflictError):
-            return False
-        metadata["resourceVersion"] = written["metadata"]["resourceVersion"]
-        return True
+            return None
+        return str(written["metadata"]["resourceVersion"])
 
     async def _post(self, resource: Body, event: Event) -> None:
         try:

@@ -6,6 +6,7 @@ from typing import Any
 from forebay.api.kinds import CHILD_KINDS, JOB_OWNERS, SERVER_OWNERS, SERVICE_KINDS
 from forebay_operator.body import Identity, identity_of, referenced_name, referenced_namespace
 from forebay_operator.kube import Kind
+from forebay_operator.kube.index import trimmed
 from forebay_operator.kube.kinds import JOB, POD, RESOURCES, SPARK_APPLICATION, SPILL, STATEFUL_SET
 from forebay_operator.queue import Key
 from forebay_operator.reconcile.dependents import Dependents
@@ -31,6 +32,7 @@ class WatchEventMapper:
         self._dependents = dependents
         self._objects = objects
         self._seen: dict[Identity, str] = {}
+        self._parents: dict[Key, Key] = {}
 
     def take(self, kind: Kind, body: WatchedObject, *, deleted: bool) -> set[Key]:
         """Return the resources to reconcile after an object was added, changed or deleted."""
@@ -38,7 +40,7 @@ class WatchEventMapper:
             key = Key(*identity_of(body))
             foreign = (parent for parent in parent_keys(body) if parent.namespace != key.namespace)
             self._dependents.refer(key, None if deleted else next(foreign, None))
-            return self._affected(body) if self._is_new(body, deleted) else set()
+            return self._affected(body, deleted) if self._is_new(body, deleted) else set()
         changed = self._objects.handle_event(body, deleted=deleted)
         return set(owner_keys(body)) if changed or kind.kind in STATUS_KINDS else set()
 
@@ -48,16 +50,22 @@ class WatchEventMapper:
 
     def _is_new(self, body: WatchedObject, deleted: bool) -> bool:
         """Return whether more than the status changed; the operator writes the status itself."""
-        before, now = self._seen.get(identity_of(body)), fingerprint(body)
+        before = self._seen.get(identity_of(body))
+        now = fingerprint(trimmed(body))
         self._seen[identity_of(body)] = now
         if deleted:
             del self._seen[identity_of(body)]
         return deleted or before != now
 
-    def _affected(self, body: WatchedObject) -> set[Key]:
+    def _affected(self, body: WatchedObject, deleted: bool) -> set[Key]:
+        """Return the resource unless it is a child, its present and previous parent, and its dependents."""
         key = Key(*identity_of(body))
-        own = {key} if key.kind not in CHILD_KINDS else set()
-        return own | set(parent_keys(body)) | self._dependents.of(key)
+        own = key if key.kind not in CHILD_KINDS else None
+        previous = self._parents.pop(key, None)
+        parent = next(parent_keys(body), None)
+        if parent and not deleted:
+            self._parents[key] = parent
+        return {each for each in (own, previous, parent) if each} | self._dependents.of(key)
 
 
 def parent_keys(body: WatchedObject) -> Iterator[Key]:

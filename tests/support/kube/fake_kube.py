@@ -2,6 +2,7 @@
 
 import json
 from collections import Counter
+from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Any
 
@@ -52,10 +53,18 @@ class FakeKube:
         return [
             transmitted(body)
             for (found, object_namespace, _), body in self.objects.items()
-            if found == kind.kind and object_namespace == namespace
+            if found == kind.kind and namespace in ("", object_namespace)
             if wanted.items() <= body["metadata"].get("labels", {}).items()
             if not fields or fields == f"involvedObject.uid={body['involvedObject']['uid']}"
         ]
+
+    async def snapshot(self, kind: Kind, namespace: str, reduce: Callable[[Body], Body]) -> tuple[list[Body], str]:
+        version = self.version
+        return list(map(reduce, await self.list_all(kind, namespace))), str(version)
+
+    async def count(self, kind: Kind, namespace: str) -> int:
+        self._request("count", kind)
+        return sum(found == kind.kind and namespace in ("", home) for found, home, _ in self.objects)
 
     async def create(self, body: Body) -> Body:
         self._request("create", kind_of(body))

@@ -150,10 +150,13 @@ class OperatorHarness:
         except BaseException:
             self.queue.failed(key)
             raise
+        finally:
+            await self.world.child_statuses.flush()
         self.queue.done(key)
 
     async def verify(self) -> None:
-        """Run the periodic verification."""
+        """Run the periodic verification, with a new list of all children."""
+        await self.reconciler.repair_index(everything=True)
         for key in list(self.known):
             self.queue.put(key, Depth.VERIFY)
         await self.settle()

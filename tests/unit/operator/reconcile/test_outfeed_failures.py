@@ -42,6 +42,7 @@ async def test_config_secret_write_is_retried_after_a_conflict(running):
 
 async def test_config_is_not_written_when_listing_peerfeeds_fails(running):
     before = stored(running)
+    running.restart()
     running.kube.fail("list", PEERFEED, ForbiddenError, 403)
     running.apply(outfeed(storage={"size": "30GiB"}))
     with pytest.raises(ForbiddenError):

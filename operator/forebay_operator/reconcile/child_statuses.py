@@ -1,0 +1,204 @@
+"""Writes the statuses of a service's children in the background, so that no change waits for thousands of writes."""
+
+import asyncio
+import time
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from datetime import datetime
+from functools import cached_property
+from itertools import islice
+
+import structlog
+
+from forebay_operator.body import Body, Identity, identity_of, is_terminating
+from forebay_operator.conditions import ResourceIssue, is_paused, paused_status
+from forebay_operator.conditions.common import find_condition
+from forebay_operator.errors import ForbiddenError, InvalidError, KubeError, ReconcileError
+from forebay_operator.pods import PodView
+from forebay_operator.queue import Key
+from forebay_operator.reconcile.checks import check_allowed, to_issue
+from forebay_operator.reconcile.status_writer import StatusWriter
+from forebay_operator.settings import Settings
+from forebay_operator.team_names import is_foreign
+from forebay_operator.teams.admission import not_granted
+
+StatusFunction = Callable[[Body, Sequence[PodView], datetime, ResourceIssue | None], Body]
+
+BATCH = 50
+"""Number of statuses after which newer observations and other tasks get their turn."""
+REST_FACTOR = 20
+MAX_REST_SECONDS = 30.0
+"""After a pass over all children, the next one waits for that multiple of its CPU time, up to this limit."""
+
+log = structlog.stdlib.get_logger(__name__)
+
+
+@dataclass(frozen=True)
+class ChildReport:
+    """An observation of a service, from which the statuses of its children follow."""
+
+    service: Body | None
+    children: Sequence[Body]
+    views: Sequence[PodView]
+    issues: Mapping[Identity, ResourceIssue]
+    shared: ResourceIssue | None
+    """The issue of every child that has none of its own."""
+    functions: Mapping[str, StatusFunction]
+    """By the child's kind."""
+
+    def status_of(self, child: Body, settings: Settings, now: datetime) -> Body:
+        """Return a child's status. A namespace without a grant learns nothing about the service."""
+        function = self.functions[child["kind"]]
+        own = self.issues.get(identity_of(child))
+        if not is_foreign(child):
+            return (
+                paused_status(child, now) if is_paused(child) else function(child, self.views, now, own or self.shared)
+            )
+        is_granted = child["metadata"]["namespace"] in self._granted
+        issue = own or (self.shared if is_granted else to_issue(not_granted(child)))
+        try:
+            check_allowed(child, settings)
+        except ReconcileError as error:
+            issue = to_issue(error)
+        return function(child, self.views if is_granted else (), now, issue)
+
+    @cached_property
+    def _granted(self) -> set[str]:
+        return {grant["namespace"] for grant in self.service["spec"].get("grants", ())} if self.service else set()
+
+
+@dataclass
+class Backlog:
+    """The children of one service whose status is due, by `id`. A child that has changed is another object."""
+
+    report: ChildReport
+    children: dict[int, Body] = field(default_factory=dict)
+    changed: dict[int, None] = field(default_factory=dict)
+    """These come first."""
+    applying: set[int] = field(default_factory=set)
+    """Those that wait for the service, and therefore for the next report."""
+    remaining: dict[int, None] = field(default_factory=dict)
+    """The rest of the current pass over all children, which finds changes in the pods."""
+    needs_pass: bool = False
+    pass_seconds: float = 0.0
+    """CPU time of the current or last pass."""
+    updated: asyncio.Event = field(default_factory=asyncio.Event)
+
+    def update(self, report: ChildReport) -> None:
+        """Replace the observation, and note which children differ from the previous one."""
+        children = dict(zip(map(id, report.children), report.children, strict=True))
+        due = (children.keys() - self.children.keys()) | self.applying
+        if differing := {identity for identity, _ in report.issues.items() ^ self.report.issues.items()}:
+            due |= {number for number, child in children.items() if identity_of(child) in differing}
+        self.changed |= dict.fromkeys(filter(due.__contains__, children))
+        self.applying = set()
+        self.report = report
+        self.children = children
+        self.needs_pass = True
+        self.updated.set()
+
+    def start_pass(self) -> None:
+        """Make every child due."""
+        self.remaining = dict.fromkeys(self.children)
+        self.needs_pass = False
+        self.pass_seconds = 0.0
+
+    def take(self, due: dict[int, None]) -> list[Body]:
+        """Remove a batch from `changed` or `remaining`, and return those children that still exist."""
+        numbers = list(islice(due, BATCH))
+        for number in numbers:
+            del due[number]
+        return [child for number in numbers if (child := self.children.get(number)) and not is_terminating(child)]
+
+
+class ChildStatuses:
+    """Writes each status from the latest report of its service. A failed write is repeated after the next report."""
+
+    def __init__(self, writer: StatusWriter, settings: Settings, now: Callable[[], datetime]) -> None:
+        self._writer = writer
+        self._settings = settings
+        self._now = now
+        self._backlogs: dict[Key, Backlog] = {}
+        self._unserved: asyncio.Queue[tuple[Key, Backlog]] = asyncio.Queue()
+
+    def submit(self, key: Key, report: ChildReport) -> None:
+        """Queue the statuses of a service's children."""
+        if key not in self._backlogs:
+            self._backlogs[key] = Backlog(report)
+            self._unserved.put_nowait((key, self._backlogs[key]))
+        self._backlogs[key].update(report)
+
+    def forget(self, key: Key) -> None:
+        """Drop the unwritten statuses of a service."""
+        if backlog := self._backlogs.pop(key, None):
+            backlog.children = {}
+            backlog.updated.set()
+
+    async def run(self) -> None:
+        """Write statuses until cancelled. Each service has its own task, so that a slow one delays no other."""
+        async with asyncio.TaskGroup() as tasks:
+            while True:
+                key, backlog = await self._unserved.get()
+                tasks.create_task(self._serve(key, backlog), name=f"statuses {key}")
+
+    async def flush(self) -> None:
+        """Write all due statuses at once, in place of `run`."""
+        for backlog in list(self._backlogs.values()):
+            if backlog.needs_pass:
+                backlog.start_pass()
+            while backlog.changed or backlog.remaining:
+                await self._advance(backlog)
+
+    async def _serve(self, key: Key, backlog: Backlog) -> None:
+        structlog.contextvars.bind_contextvars(resource=str(key))
+        rested = 0.0
+        while self._backlogs.get(key) is backlog:
+            backlog.updated.clear()
+            if backlog.remaining:
+                rested = time.monotonic() + min(MAX_REST_SECONDS, REST_FACTOR * backlog.pass_seconds)
+            elif backlog.needs_pass and time.monotonic() >= rested:
+                backlog.start_pass()
+            if backlog.changed or backlog.remaining:
+                await self._advance(backlog)
+                continue
+            with suppress(TimeoutError):
+                async with asyncio.timeout(max(0.0, rested - time.monotonic()) if backlog.needs_pass else None):
+                    await backlog.updated.wait()
+
+    async def _advance(self, backlog: Backlog) -> None:
+        """Write a batch of changed children, and one of the current pass."""
+        try:
+            await self._write(self._due(backlog, backlog.changed))
+            started = time.thread_time()
+            due = self._due(backlog, backlog.remaining)
+            backlog.pass_seconds += time.thread_time() - started
+            await self._write(due)
+        except KubeError as error:
+            log.warning("failed to write a status", problem=str(error))
+        except Exception:
+            log.exception("unexpected error in writing a status")
+        await asyncio.sleep(0)
+
+    def _due(self, backlog: Backlog, numbers: dict[int, None]) -> list[tuple[Body, Body]]:
+        """Return those children of the next batch whose status has to be written, with that status."""
+        now = self._now()
+        due = []
+        for child in backlog.take(numbers):
+            try:
+                status = backlog.report.status_of(child, self._settings, now)
+            except Exception:
+                log.exception("unexpected error in computing a status", child="/".join(identity_of(child)))
+                continue
+            ready = find_condition(status["conditions"], "Ready")
+            if ready and ready.reason == "Applying":
+                backlog.applying.add(id(child))
+            if self._writer.is_due(child, status):
+                due.append((child, status))
+        return due
+
+    async def _write(self, due: Sequence[tuple[Body, Body]]) -> None:
+        # The administrator of another namespace must not be able to fill the log.
+        with suppress(ForbiddenError, InvalidError):
+            await self._writer.write_all(each for each in due if is_foreign(each[0]))
+        await self._writer.write_all(each for each in due if not is_foreign(each[0]))
