@@ -23,6 +23,7 @@ from forebay.runtime.base_service import BaseSelection, NamespacedName
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import FieldError
 from forebay.runtime.security.secret import Secret
+from forebay.util.qualified_names import SEPARATOR, qualify, split
 
 
 @dataclass(frozen=True)
@@ -59,6 +60,7 @@ def select(document: ConfigDocument, identity: NamespacedName, environment: Shov
     own = [_allow_pause(each) for each in readings if each.identity == ("Shovel", *identity)]
 
     def resolve(shovel: Shovel, role: str, endpoint: Endpoint) -> ResolvedEndpoint:
+        endpoint = _in_virtual_host(endpoint, shovel.spec.source.virtual_host)
         try:
             return _resolve(role, endpoint, identity[0], readings, document, environment)
         except FieldError:
@@ -83,6 +85,15 @@ def _allow_pause(reading: ParsedManifest) -> ParsedManifest:
         references = {f"spec.{path}.name" for path in Shovel.parents}
         reading.violations = [each for each in reading.violations if each.field not in references]
     return reading
+
+
+def _in_virtual_host(endpoint: Endpoint, host: str) -> Endpoint:
+    """Qualify the exchange or queue of a Store destination, unless it names its virtual host."""
+    if not isinstance(endpoint, StoreDestination):
+        return endpoint
+    names = {"exchange": endpoint.exchange, "queue": endpoint.queue}
+    qualified_names = {field: qualify(host, name) for field, name in names.items() if name and SEPARATOR not in name}
+    return endpoint.model_copy(update=qualified_names)
 
 
 def _resolve(
@@ -149,7 +160,7 @@ def _check_loop(shovel: Shovel, readings: Sequence[ParsedManifest]) -> None:
     source, destination = shovel.spec.source.endpoint, shovel.spec.destination.endpoint
     match source, destination:
         case StoreSource(), StoreDestination():
-            loops = destination.address is None
+            loops = _returns_to_queue(source, destination, shovel.spec.source.virtual_host)
         case ConduitSource(), ConduitDestination():
             loops = source.create is not None and matches(source.create.uri, destination.uri)
         case RouterSource(), RouterDestination():
@@ -161,3 +172,10 @@ def _check_loop(shovel: Shovel, readings: Sequence[ParsedManifest]) -> None:
     if loops and source.name == destination.name:
         problem = f"leads back to the source, {source.target} of {source.kind} {source.name}: choose another target"
         raise FieldError("spec.destination", problem)
+
+
+def _returns_to_queue(source: StoreSource, destination: StoreDestination, host: str) -> bool:
+    if destination.queue is None:
+        return destination.address is None and destination.exchange is None
+    target = split(destination.queue) if SEPARATOR in destination.queue else (host, destination.queue)
+    return target == split(source.queue)

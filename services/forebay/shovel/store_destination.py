@@ -1,4 +1,4 @@
-"""A Store address as a destination."""
+"""A Store as a destination."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
@@ -8,9 +8,12 @@ from math import ceil, inf
 
 from forebay.api.v1alpha1.shovel import StoreDestination
 from forebay.client import Store
+from forebay.client.store.messages import TOPIC_EXCHANGE
+from forebay.client.store.target import PublishTarget, Route
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import Clock
 from forebay.shovel.endpoints import BATCH_BYTES, Envelope, Location, Outcome
+from forebay.util.qualified_names import describe, qualify, split
 
 BLOCKED_SECONDS = 1.0
 """Time for which messages that can expire stay with a Store that blocks them, where their TTLs do not count down."""
@@ -20,13 +23,13 @@ MAX_TTL_MS = (1 << 64) - 1
 class StoreWriter:
     """Publishes one request at a time, so that no message overtakes one that a full queue has refused."""
 
-    def __init__(self, store: Store, address: str | None, publisher: str, clock: Clock, *, in_order: bool) -> None:
+    def __init__(self, store: Store, route: Route, publisher: str, clock: Clock, *, in_order: bool) -> None:
         self._store = store
         self._clock = clock
-        self._address = address
+        self._exchange, self._address = route
         self._publisher = publisher
         # With several addresses, an unrouted message is retried after later ones have been stored.
-        self._in_order = in_order and address is not None
+        self._in_order = in_order and route.address is not None
 
     async def send(self, batch: Sequence[Envelope], on_blocked: Callable[[str], None]) -> Outcome:
         """See `Destination`."""
@@ -40,7 +43,8 @@ class StoreWriter:
         return outcome
 
     async def _publish(self, run: Sequence[Envelope], outcome: Outcome, on_blocked: Callable[[str], None]) -> None:
-        stream, address = run[0].stream, self._address
+        stream = run[0].stream
+        exchange, address = self._exchange, self._address
         publisher = f"{self._publisher}/{stream.name}"
         # The name includes the source queue's UID, so these messages were taken from the queue that they are in again.
         if returned := [each for each in run if each.publisher == publisher and address in (None, each.address)]:
@@ -52,10 +56,12 @@ class StoreWriter:
         origin = pb.Origin(publisher=publisher, numbers=[each.number for each in run], ordered=ordered)
         if any(each.expiry for each in run):
             now = self._clock.monotonic()
-            contents = [_address_field(address or each.address) + _ttl_field(each, now) + each.content for each in run]
+            contents = [
+                _route_fields(exchange, address or each.address) + _ttl_field(each, now) + each.content for each in run
+            ]
             confirms = await self._publish_unless_blocked(contents, origin, on_blocked)
         else:
-            contents = [_address_field(address or each.address) + each.content for each in run]
+            contents = [_route_fields(exchange, address or each.address) + each.content for each in run]
             confirms = await self._store.publish_batch(contents, origin, on_blocked)
         for confirm in confirms:
             self._record(outcome, confirm, run[confirm.first : confirm.first + confirm.count])
@@ -84,16 +90,21 @@ class StoreWriter:
             outcome.duplicates += len(envelopes)
         elif confirm.too_large:
             outcome.undeliverable += [(each, confirm.reason) for each in envelopes]
-        elif confirm.outcome == pb.OUTCOME_UNROUTED and not self._address:
-            outcome.undeliverable += [(each, _unrouted(each.address)) for each in envelopes]
-        elif confirm.outcome != pb.OUTCOME_CONFIRMED:
+        elif confirm.outcome == pb.OUTCOME_CONFIRMED or confirm.forwarded:
+            return  # An MQTT subscriber that has the message would get it again with each retry.
+        elif confirm.outcome != pb.OUTCOME_UNROUTED:
             outcome.retry += envelopes
-            outcome.problem = _unrouted(self._address) if confirm.outcome == pb.OUTCOME_UNROUTED else confirm.reason
+            outcome.problem = confirm.reason
+        elif self._address is None:
+            outcome.undeliverable += [(each, _unrouted(self._exchange, each.address)) for each in envelopes]
+        else:
+            outcome.retry += envelopes
+            outcome.problem = _unrouted(self._exchange, self._address)
 
 
 @lru_cache(maxsize=1024)
-def _address_field(address: str) -> bytes:
-    return pb.Message(address=address).SerializeToString()
+def _route_fields(exchange: str, address: str) -> bytes:
+    return Route(exchange, address).fields.SerializeToString()
 
 
 def _ttl_field(envelope: Envelope, now: float) -> bytes:
@@ -110,8 +121,17 @@ def _returned(address: str) -> str:
     return f"{problem}: publish to another address, or change the binding and remove the message from the queue"
 
 
-def _unrouted(address: str | None) -> str:
-    return f"no queue is bound to the address {address!r:.300}: create or bind one"
+def _unrouted(exchange: str, address: str) -> str:
+    host, name = split(exchange)
+    if not name:
+        return f"{describe('queue', qualify(host, address))} does not exist: create it"
+    place = "" if exchange == TOPIC_EXCHANGE else f" on {describe('exchange', exchange)}"
+    return f"no queue is bound to the address {address!r:.300}{place}: create or bind one"
+
+
+def _route_of(spec: StoreDestination) -> Route:
+    target = PublishTarget(spec.address or "", spec.exchange or "", spec.queue or "")
+    return target.route() or Route(TOPIC_EXCHANGE, None)
 
 
 def ascending_runs(batch: Sequence[Envelope]) -> Iterator[Sequence[Envelope]]:
@@ -131,4 +151,4 @@ async def open_address(
 ) -> AsyncIterator[StoreWriter]:
     """Connect to a Store. `in_order` is whether messages are sent in the order of their source."""
     async with Store.connect(*location) as store:
-        yield StoreWriter(store, spec.address, shovel, clock, in_order=in_order)
+        yield StoreWriter(store, _route_of(spec), shovel, clock, in_order=in_order)

@@ -72,12 +72,14 @@ class QueueReader(Source):
         self._queue_ttl: int | None = None
         self._queue_ttl_from = 0
         """Time of receipt before which a message may have arrived under another TTL of the queue, which it keeps."""
+        self._stores_transients = False
         self._update(queue)
         self._call = store.open_consume()
         start = pb.ConsumeStart(
             queue=self._name,
             consumer=shovel,
             exclusive=True,
+            forwarding=True,
             unlimited_prefetch=True,
             credit=PREFETCH,
             credit_bytes=CREDIT_BYTES,
@@ -98,6 +100,7 @@ class QueueReader(Source):
         self._receiving = asyncio.create_task(self._receive())
 
     def _update(self, queue: pb.GetQueueResponse) -> None:
+        self._stores_transients |= queue.status.always_persistent
         if not queue.now_ms:
             return
         ttl = queue.ttl_ms if queue.HasField("ttl_ms") else None
@@ -131,7 +134,9 @@ class QueueReader(Source):
             address, publisher = message.address, message.publisher
             # The source's own fields would count against the destination's size limit.
             message.taken_ms = message.number = 0
-            message.address = message.publisher = ""
+            message.address = message.publisher = message.only_queue = ""
+            if self._stores_transients:
+                message.transient = False
             # The copy is routed at once, and by its address: exchanges are local to their Store.
             message.ClearField("exchange")
             message.delay_ms = 0

@@ -14,6 +14,7 @@ import pytest
 from forebay.cli.status.report import DEFAULT_ADDRESSES, summarize
 from forebay.cli.store import replay
 from forebay.client import NotStoredError, Publisher, Store, make_message
+from forebay.client.store.target import PublishTarget
 from forebay.pb.config.v1 import config_pb2
 from support.common.commands import run_command
 from support.common.environment import FOREBAY
@@ -69,12 +70,12 @@ async def test_replay_stops_at_an_unrouted_message_without_using_up_its_delivery
     await dead_letter(broker, 4)
     monkeypatch.setattr(
         replay,
-        "original_message",
-        lambda letter, _: make_message("gone" if letter.body == b"2" else "jobs", letter.body),
+        "replayed_message",
+        lambda letter, *_, **__: make_message("gone" if letter.body == b"2" else "jobs", letter.body),
     )
     async with Store.connect(shared_store.address) as store:
         with pytest.raises(NotStoredError, match="gone"):
-            await replay.Replay(store, "failed", "").run(None)
+            await replay.Replay(store, "failed", PublishTarget()).run(None)
     assert [(each.message.body, each.deliveries) for each in broker.browse("failed")] == [(b"2", 0), (b"3", 0)]
     assert bodies(broker, "jobs") == [b"0", b"1"]
 
@@ -92,7 +93,7 @@ async def test_interrupted_replay_neither_loses_nor_duplicates_dead_letters(shar
     monkeypatch.setattr(Publisher, "publish", interrupted)
     monkeypatch.setattr(replay, "INTERRUPT_SECONDS", 60)
     async with Store.connect(shared_store.address) as store:
-        moving = replay.Replay(store, "failed", "")
+        moving = replay.Replay(store, "failed", PublishTarget())
         running = asyncio.create_task(moving.run(None))
         await asyncio.wait([running])
     assert running.cancelled()

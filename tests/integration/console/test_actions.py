@@ -64,15 +64,15 @@ async def test_the_message_that_ends_a_replay_does_not_count_as_delivered(call, 
 
 async def test_a_restart_during_a_replay_duplicates_nothing(server, call, store, monkeypatch):
     async def republish_and_restart(store, message):
-        monkeypatch.setattr(messages, "_republish", republish)
+        monkeypatch.setattr(Store, "publish_message", republish)
         await republish(store, message)
         await server.kill()
         await server.start()
 
-    republish = messages._republish
-    monkeypatch.setattr(messages, "_republish", republish_and_restart)
     for body in (b"a", b"b"):
         await dead_letter(store, body, "jobs")
+    republish = Store.publish_message
+    monkeypatch.setattr(Store, "publish_message", republish_and_restart)
     assert (await messages.replay(call)).startswith("Replayed: 2.")
     assert await contents(store, "jobs") == [(b"a", 0), (b"b", 0)]
     assert await contents(store, "dead") == []

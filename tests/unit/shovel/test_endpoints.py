@@ -8,6 +8,7 @@ import pytest
 from forebay.api.v1alpha1.shovel import RouterDestination
 from forebay.client import ArticleTooLargeError, router
 from forebay.client.conduitservice import SamplesLostError
+from forebay.client.store.target import Route
 from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.shovel import store_destination
@@ -36,7 +37,7 @@ class FakeService:
 class FakeStore(FakeService):
     def writer(self):
         address = None if self.refusal == "own address unrouted" else "orders"
-        return StoreWriter(self, address, "mover", FakeClock(), in_order=True)
+        return StoreWriter(self, Route("amq.topic", address), "mover", FakeClock(), in_order=True)
 
     async def publish_batch(self, contents, origin, on_blocked):
         bodies = [pb.Message.FromString(each).body for each in contents]

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:dee96aa649d1f7541b997d82b63f02a9e25aa32027f7a3b62559ad4476025bef
+    forebay.dev/checksum: sha256:14063beca2d2c79df853396ee91261ea9dcc1756667cd95964de216dbeda3036
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1385,7 +1385,7 @@ spec:
                 type: object
                 properties:
                   store:
-                    description: An address of a Store.
+                    description: An address, an exchange or a queue of a Store.
                     type: object
                     properties:
                       name:
@@ -1439,6 +1439,22 @@ spec:
                         x-kubernetes-validations:
                         - rule: self.matches("^[^\\x00-\\x20\\x7f.*#]+(\\.[^\\x00-\\x20\\x7f.*#]+)*$")
                           message: expected dot-separated words without '*' or '#', e.g. orders.eu.new
+                      exchange:
+                        description: 'Exchange to publish to. It is in the virtual host of the source queue, unless it has
+                          the form `HOST::NAME`. Default: `amq.topic` in the virtual host `/`.'
+                        type: string
+                        maxLength: 255
+                        x-kubernetes-validations:
+                        - rule: self.matches("^[^\\x00-\\x1f\\x7f]+$")
+                          message: expected a name without control characters
+                      queue:
+                        description: The only queue that gets the messages, named like `exchange`. Its name becomes their
+                          address.
+                        type: string
+                        maxLength: 255
+                        x-kubernetes-validations:
+                        - rule: self.matches("^[^\\x00-\\x1f\\x7f]+$")
+                          message: expected a name without control characters
                     x-kubernetes-validations:
                     - rule: (has(self.name)) || (has(self.remote))
                       message: is required; set one of name or remote
@@ -1448,6 +1464,14 @@ spec:
                       message: cannot be set together with name; remove one of them
                       reason: FieldValueForbidden
                       fieldPath: .remote
+                    - rule: '!(has(self.queue) && has(self.address))'
+                      message: cannot be set together with queue; remove one of them
+                      reason: FieldValueForbidden
+                      fieldPath: .address
+                    - rule: '!(has(self.queue) && has(self.exchange))'
+                      message: cannot be set together with queue; remove one of them
+                      reason: FieldValueForbidden
+                      fieldPath: .exchange
                   conduit:
                     description: A URI of a ConduitNode.
                     type: object
@@ -1556,8 +1580,8 @@ spec:
                   reason: FieldValueForbidden
                   fieldPath: .outfeed
               deadLetter:
-                description: The Store address that receives undeliverable messages, with the reason in a header. If omitted,
-                  the shovel stops at such a message and retries it.
+                description: The Store address or queue that receives undeliverable messages, with the reason in a header.
+                  If omitted, the shovel stops at such a message and retries it.
                 type: object
                 properties:
                   name:
@@ -1609,8 +1633,21 @@ spec:
                     x-kubernetes-validations:
                     - rule: self.matches("^[^\\x00-\\x20\\x7f.*#]+(\\.[^\\x00-\\x20\\x7f.*#]+)*$")
                       message: expected dot-separated words without '*' or '#', e.g. orders.eu.new
-                required:
-                - address
+                  exchange:
+                    description: 'Exchange to publish to. It is in the virtual host of the source queue, unless it has the
+                      form `HOST::NAME`. Default: `amq.topic` in the virtual host `/`.'
+                    type: string
+                    maxLength: 255
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[^\\x00-\\x1f\\x7f]+$")
+                      message: expected a name without control characters
+                  queue:
+                    description: The only queue that gets the messages, named like `exchange`. Its name becomes their address.
+                    type: string
+                    maxLength: 255
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[^\\x00-\\x1f\\x7f]+$")
+                      message: expected a name without control characters
                 x-kubernetes-validations:
                 - rule: (has(self.name)) || (has(self.remote))
                   message: is required; set one of name or remote
@@ -1620,6 +1657,18 @@ spec:
                   message: cannot be set together with name; remove one of them
                   reason: FieldValueForbidden
                   fieldPath: .remote
+                - rule: '!(has(self.queue) && has(self.address))'
+                  message: cannot be set together with queue; remove one of them
+                  reason: FieldValueForbidden
+                  fieldPath: .address
+                - rule: '!(has(self.queue) && has(self.exchange))'
+                  message: cannot be set together with queue; remove one of them
+                  reason: FieldValueForbidden
+                  fieldPath: .exchange
+                - rule: has(self.address) || has(self.queue)
+                  message: is required; set one of address or queue
+                  reason: FieldValueRequired
+                  fieldPath: .address
               maxHops:
                 description: Number of Shovels that a message may pass, including this one. Beyond it the message is undeliverable,
                   which ends a cycle. The count travels in the header `x-shovel-hops`.

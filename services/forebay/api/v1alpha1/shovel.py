@@ -4,14 +4,16 @@ from datetime import timedelta
 from typing import Annotated, ClassVar, Literal, TypeAlias
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import Distinct, ExactlyOne, NotEqual, Rule, Transition
+from forebay.api.rules import AtLeastOne, AtMostOne, Distinct, ExactlyOne, NotEqual, Rule, Transition
 from forebay.api.v1alpha1.conduitnode import ResourceUri
 from forebay.api.v1alpha1.metadata import WORD, CertificateSecret, Resource, ServiceMetadata, ServiceName
 from forebay.api.v1alpha1.router import HOST_PORT
 from forebay.api.v1alpha1.service import Access, ClientName, GrpcListener, HealthListener, Port, ServerTls
+from forebay.api.v1alpha1.storeexchange import AmqpName
 from forebay.api.v1alpha1.storequeue import Address, QueueReference
 from forebay.api.v1alpha1.workload import ServiceSpec, memory_set_by
 from forebay.api.values import Duration, Flag, Integer, Size, Text
+from forebay.util.qualified_names import DEFAULT_HOST, split
 from forebay.util.sizes import MEBIBYTE
 
 _THREAD = "[A-Za-z0-9_][A-Za-z0-9_.:/+-]*"
@@ -128,10 +130,14 @@ class RemoteStore(Model):
 
 
 class StoreDestination(Model):
-    """An address of a Store."""
+    """An address, an exchange or a queue of a Store."""
 
     kind: ClassVar[str] = "Store"
-    rules: ClassVar[tuple[Rule, ...]] = (ExactlyOne(("name", "remote")),)
+    rules: ClassVar[tuple[Rule, ...]] = (
+        ExactlyOne(("name", "remote")),
+        AtMostOne(("queue", "address")),
+        AtMostOne(("queue", "exchange")),
+    )
 
     name: ServiceName | None = None
     """Name of the Store."""
@@ -142,11 +148,21 @@ class StoreDestination(Model):
 
     Default: each message's own store address, router message name, or conduit URI with dots for slashes.
     """
+    exchange: AmqpName | None = None
+    """Exchange to publish to. It is in the virtual host of the source queue, unless it has the form `HOST::NAME`.
+
+    Default: `amq.topic` in the virtual host `/`.
+    """
+    queue: AmqpName | None = None
+    """The only queue that gets the messages, named like `exchange`. Its name becomes their address."""
 
     @property
     def target(self) -> str:
         """What the shovel uses at the service, for display."""
-        return f"address {self.address}" if self.address else "each message's address"
+        if self.queue:
+            return f"queue {self.queue}"
+        address = f"address {self.address}" if self.address else "each message's address"
+        return f"{address} on {self.exchange}" if self.exchange else address
 
     @property
     def methods(self) -> tuple[str, ...]:
@@ -155,9 +171,11 @@ class StoreDestination(Model):
 
 
 class DeadLetterDestination(StoreDestination):
-    """The Store address that receives undeliverable messages."""
+    """The Store address or queue that receives undeliverable messages."""
 
-    address: Address
+    rules: ClassVar[tuple[Rule, ...]] = (*StoreDestination.rules, AtLeastOne(("address", "queue")))
+
+    address: Address | None = None
     """Address to publish to."""
 
 
@@ -252,6 +270,11 @@ class ShovelSource(Model):
         """The field that is set."""
         return next(each for each in (self.store, self.conduit, self.router) if each)
 
+    @property
+    def virtual_host(self) -> str:
+        """The virtual host of the messages. Those of other services have the default one."""
+        return split(self.store.queue)[0] if self.store else DEFAULT_HOST
+
 
 class ShovelDestination(Model):
     """Where messages go."""
@@ -259,7 +282,7 @@ class ShovelDestination(Model):
     rules: ClassVar[tuple[Rule, ...]] = (ExactlyOne(("store", "conduit", "router", "outfeed")),)
 
     store: StoreDestination | None = None
-    """An address of a Store."""
+    """An address, an exchange or a queue of a Store."""
     conduit: ConduitDestination | None = None
     """A URI of a ConduitNode."""
     router: RouterDestination | None = None
@@ -309,7 +332,7 @@ class ShovelSpec(ServiceSpec):
     destination: ShovelDestination
     """Where messages go."""
     dead_letter: DeadLetterDestination | None = None
-    """The Store address that receives undeliverable messages, with the reason in a header.
+    """The Store address or queue that receives undeliverable messages, with the reason in a header.
 
     If omitted, the shovel stops at such a message and retries it.
     """

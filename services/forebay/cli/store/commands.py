@@ -233,7 +233,7 @@ def replay(
         typer.Option(
             "--to",
             metavar="ADDRESS",
-            help="Address on amq.topic to publish to. Default: each one's former exchange and address.",
+            help="Publish to this address, on amq.topic unless --to-exchange is given.",
         ),
     ] = "",
     limit: Annotated[
@@ -242,16 +242,28 @@ def replay(
     address: StoreAddressOption = DEFAULT_STORE,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
+    to_exchange: Annotated[str, typer.Option("--to-exchange", metavar="NAME", help="Publish to this exchange.")] = "",
+    to_queue: Annotated[str, typer.Option("--to-queue", metavar="NAME", help="Publish only to this queue.")] = "",
+    all_queues: Annotated[
+        bool, typer.Option("--all-queues", help="Publish to every queue that is bound to a message's former address.")
+    ] = False,
 ) -> None:
-    """Publish a queue's dead letters again, and remove each from the queue once it is confirmed.
+    """Return a queue's dead letters to the queues where they died, and remove each once it is confirmed.
 
-    Every queue that is bound to a message's former address receives it, with its properties and TTL. To reach
-    only one, give --to an address that only that queue is bound to. The command stops at a message that is not stored,
-    which stays in the queue. It needs exclusive access, and replays no more messages than the queue held at its start.
+    A message gets its former exchange, address and TTL back. It stays in its virtual host, unless a target has the
+    form HOST::NAME. The command stops at a message that is not stored, which stays in the queue. It needs exclusive
+    access, and replays no more messages than the queue held at its start.
     """
     from forebay.cli.store.replay import replay_messages
+    from forebay.client.store.target import PublishTarget
 
-    _run(replay_messages(queue, to, limit, address, tls, output))
+    try:
+        target = PublishTarget(to, to_exchange, to_queue)
+    except ValueError as error:
+        raise typer.BadParameter(str(error), param_hint="--to-queue") from None
+    if all_queues and target.route():
+        raise typer.BadParameter("cannot be combined with another target: omit one", param_hint="--all-queues")
+    _run(replay_messages(queue, target, all_queues, limit, address, tls, output))
 
 
 @group.command(epilog="Example: `forebay store resend amq.set-aside --from jobs`")

@@ -12,8 +12,11 @@ from forebay.cli.output import print_json
 from forebay.cli.store.login import connect
 from forebay.cli.store.progress import showing_progress
 from forebay.cli.terminal import echo
-from forebay.client import Consumer, Delivery, Message, Publisher, Store
-from forebay.client.store.messages import exchange_of, original_message
+from forebay.client import Consumer, Delivery, Message, NotStoredError, Publisher, Store
+from forebay.client.store.messages import exchange_of
+from forebay.client.store.replays import is_dead_letter, replayed_message
+from forebay.client.store.target import PublishTarget
+from forebay.pb.store.v1 import store_pb2 as pb
 
 BATCH_MESSAGES = 256
 IDLE_SECONDS = 1.0
@@ -26,28 +29,33 @@ INTERRUPT_SECONDS = 1.0
 class Replay:
     """Moves the messages of one queue."""
 
-    def __init__(self, store: Store, queue: str, to: str) -> None:
+    def __init__(self, store: Store, queue: str, target: PublishTarget, *, all_queues: bool = False) -> None:
         self.replayed = 0
         self._store = store
         self._queue = queue
-        self._to = to
-        self._routed: set[tuple[str, str]] = set()
-        """Exchanges and addresses to which a message has been published."""
+        self._target = target
+        self._all_queues = all_queues
+        self._routed: set[tuple[str, str, str]] = set()
+        """Each exchange, address and only queue to which a message has been published."""
 
     async def run(self, limit: int | None) -> None:
         """Replay up to `limit` messages. Raises `IncompleteError`, `NotStoredError` or `ServiceError`."""
         # Only as many as there are now: a message that fails again comes back to this queue.
-        ready = await self._ready()
-        total = min(ready, limit or ready)
+        source = (await self._store.queue(self._queue)).status
+        total = min(source.ready, limit or source.ready)
         if not total:
             return
         consumer = self._store.consume(
-            self._queue, prefetch=min(total, BATCH_MESSAGES), consumer="forebay store replay", exclusive=True
+            self._queue,
+            prefetch=min(total, BATCH_MESSAGES),
+            consumer="forebay store replay",
+            exclusive=True,
+            forwarding=True,
         )
         async with consumer, self._store.publisher() as publisher:
             while self.replayed < total and (letters := await self._read(consumer)):
                 try:
-                    await self._move(letters[: total - self.replayed], publisher)
+                    await self._move(letters[: total - self.replayed], source, publisher)
                 finally:
                     # What was not replayed must not use up the queue's own delivery limit.
                     for letter in takewhile(lambda each: not each.settled, reversed(letters)):
@@ -58,9 +66,6 @@ class Replay:
                         "Replaying them again duplicates them.",
                     )
 
-    async def _ready(self) -> int:
-        return (await self._store.queue(self._queue)).status.ready
-
     async def _read(self, consumer: Consumer) -> list[Delivery]:
         while True:
             with suppress(TimeoutError):
@@ -69,14 +74,16 @@ class Replay:
             if not status.ready and not status.unacked:
                 return []
 
-    async def _move(self, letters: Sequence[Delivery], publisher: Publisher) -> None:
-        known = list(takewhile(lambda each: self._to or each.message.deaths, letters))
+    async def _move(self, letters: Sequence[Delivery], source: pb.QueueStatus, publisher: Publisher) -> None:
+        has_target = self._target.route() is not None
+        known = list(takewhile(lambda each: has_target or is_dead_letter(each.message), letters))
         batch: list[tuple[Delivery, Message]] = []
         for letter in known:
-            message = original_message(letter.message, self._to)
+            message = replayed_message(letter.message, source, self._target, all_queues=self._all_queues)
             batch.append((letter, message))
             # Nothing may overtake an unrouted message, which could then be requeued only at the cost of a delivery.
-            if (route := (exchange_of(message), message.address)) not in self._routed or letter is known[-1]:
+            route = exchange_of(message), message.address, message.only_queue
+            if route not in self._routed or letter is known[-1]:
                 await self._publish(batch, publisher)
                 self._routed.add(route)
                 batch = []
@@ -88,7 +95,16 @@ class Replay:
 
     async def _publish(self, batch: Sequence[tuple[Delivery, Message]], publisher: Publisher) -> None:
         async def move(letter: Delivery, message: Message) -> None:
-            await publisher.publish(message)
+            try:
+                await publisher.publish(message)
+            except NotStoredError as error:
+                if message.only_queue and error.confirm.outcome == pb.OUTCOME_UNROUTED:
+                    raise IncompleteError(
+                        f"queue {message.only_queue!r} is missing, or not bound to the address {message.address!r}",
+                        "Bind it, or choose another target with --to-queue, --to or --all-queues.",
+                    ) from None
+                if not error.forwarded:  # A connected MQTT subscriber has it, and would get it again.
+                    raise
             letter.ack()
             self.replayed += 1
 
@@ -107,11 +123,17 @@ class Replay:
 
 
 async def replay_messages(
-    queue: str, to: str, limit: int | None, address: str, tls: Path | None, output: Output
+    queue: str,
+    target: PublishTarget,
+    all_queues: bool,
+    limit: int | None,
+    address: str,
+    tls: Path | None,
+    output: Output,
 ) -> None:
     """Replay dead letters, and print their number, also after an error."""
     async with connect(address, tls, retry_timeout=RETRY_SECONDS) as store:
-        replay = Replay(store, queue, to)
+        replay = Replay(store, queue, target, all_queues=all_queues)
         try:
             async with showing_progress(lambda: f"{replay.replayed} replayed"):
                 await replay.run(limit)

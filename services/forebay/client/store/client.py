@@ -487,6 +487,7 @@ class Store(TopologyCalls, Closing):
         priority: int = 0,
         settings: ConsumeSettings | None = None,
         backoff: bool = False,
+        forwarding: bool = False,
     ) -> Consumer:
         """Create a consumer for a queue.
 
@@ -500,13 +501,18 @@ class Store(TopologyCalls, Closing):
             settings: Settlement batching and retry settings.
             backoff: Let a requeued message wait for a growing delay while later ones proceed, as in a worker.
                 Otherwise it is delivered again first. Stores before 0.5.0 ignore it.
+            forwarding: The consumer only passes messages on, so the queue's `ackTimeout` and `deliveryLimit` do not
+                apply to it. It needs `exclusive`. Stores before 0.5.0 ignore it.
 
         Returns:
             The consumer, to be iterated with `async for` inside `async with`.
         """
         start = _consume_start(queue, prefetch, consumer)
         start.exclusive, start.no_ack = bool(exclusive), bool(no_ack)
+        if forwarding and not exclusive:
+            raise ArgumentError("forwarding", "needs exclusive access: pass exclusive=True")
         start.backoff = bool(backoff)
+        start.forwarding = bool(forwarding)
         start.priority = as_integer("priority", priority or 0, -(2**31), 2**31 - 1)
         return self._consumer(start, settings)
 

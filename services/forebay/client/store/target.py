@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from forebay.client.store.messages import TOPIC_EXCHANGE
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.util.qualified_names import DEFAULT_HOST, SEPARATOR, qualify, split
 
 
@@ -14,6 +15,11 @@ class Route(NamedTuple):
     """A qualified name."""
     address: str | None
     """None to keep the message's own."""
+
+    @property
+    def fields(self) -> pb.Message:
+        """A message with only these fields. `amq.topic` is left out, since that is the default."""
+        return pb.Message(exchange=None if self.exchange == TOPIC_EXCHANGE else self.exchange, address=self.address)
 
 
 @dataclass(frozen=True)

@@ -329,6 +329,7 @@ class SyncStore(SyncClient[Store]):
         priority: int = 0,
         settings: ConsumeSettings | None = None,
         backoff: bool = False,
+        forwarding: bool = False,
     ) -> SyncConsumer:
         """Start consuming from a queue. See `Store.consume`."""
 
@@ -341,6 +342,7 @@ class SyncStore(SyncClient[Store]):
                 priority=priority,
                 settings=settings,
                 backoff=backoff,
+                forwarding=forwarding,
             )
             return SyncConsumer(await stream.__aenter__(), self._timeout)
 

@@ -5,10 +5,11 @@ import re
 import time
 from contextlib import suppress
 
-from forebay.client.shovel import ADDRESS_HEADER, HOPS_HEADER, REASON_HEADER, SHOVEL_HEADER
 from forebay.client.store.client import Store
-from forebay.client.store.messages import MAX_DELAY_SECONDS, exchange_of, original_message
+from forebay.client.store.messages import MAX_DELAY_SECONDS, exchange_of
+from forebay.client.store.replays import is_dead_letter, replayed_message
 from forebay.client.store.tables import DEFAULT_EXCHANGE, identity
+from forebay.client.store.target import PublishTarget
 from forebay.console.formats import enum_label, format_body, format_time
 from forebay.console.forms import BODY, ENCODING, Field
 from forebay.console.kind import Call, Download
@@ -116,16 +117,18 @@ def _message(queue: Ref, delivery: pb.Delivery) -> Message:
 
 
 async def replay(call: Call) -> str:
-    """Publish the dead letters at the head of a queue to their former addresses. Each is removed once confirmed."""
+    """Return the dead letters at the head of a queue to where they died. Each is removed once confirmed."""
     store, name = call.session.client(Store), queue_name(call.item)
+    status = (await store.queue(name)).status
     # Messages that are dead-lettered again meanwhile must not be replayed twice.
-    limit = min(call.form.integer(COUNT, MAX_REPLAY, 1, MAX_REPLAY), (await store.queue(name)).status.ready)
-    if not limit or not any(_is_dead_letter(each.message) for each in await first(store.browse(name), 1)):
+    limit = min(call.form.integer(COUNT, MAX_REPLAY, 1, MAX_REPLAY), status.ready)
+    if not limit or not any(is_dead_letter(each.message) for each in await first(store.browse(name), 1)):
         raise ConsoleError(f"the message at the head of {name} is not a dead letter, or the queue is empty")
     replayed: set[tuple[int, int]] = set()
     deadline = time.monotonic() + REPLAY_SECONDS
     try:
-        async with store.consume(name, prefetch=min(limit, 64), consumer="console", exclusive=True) as consumer:
+        consumer = store.consume(name, prefetch=min(limit, 64), consumer="console", exclusive=True, forwarding=True)
+        async with consumer:
             deliveries = aiter(consumer)
             while len(replayed) < limit and time.monotonic() < deadline:
                 delivery = None
@@ -133,13 +136,13 @@ async def replay(call: Call) -> str:
                     delivery = await asyncio.wait_for(anext(deliveries), DELIVERY_SECONDS)
                 if delivery is None:
                     break
-                if not _is_dead_letter(delivery.message):
+                if not is_dead_letter(delivery.message):
                     consumer.unread(delivery)
                     break
                 # A message comes again if its acknowledgement was lost. A restart may reuse a transient one's position.
                 if (identity := (delivery.position, delivery.message.taken_ms)) not in replayed:
                     try:
-                        await _republish(store, delivery.message)
+                        await store.publish_message(replayed_message(delivery.message, status, PublishTarget()))
                     except BaseException:
                         consumer.unread(delivery)  # Otherwise the queue's deliveryLimit could discard it.
                         raise
@@ -153,18 +156,6 @@ async def replay(call: Call) -> str:
         raise ConsoleError(problem, "The rest are kept.") from error
     warning = "" if removed else " The connection was lost, so some may also remain here."
     return f"Replayed: {len(replayed):,}.{warning}"
-
-
-def _is_dead_letter(message: pb.Message) -> bool:
-    return bool(message.deaths) or ADDRESS_HEADER in message.headers
-
-
-async def _republish(store: Store, message: pb.Message) -> None:
-    copy = original_message(message, "" if message.deaths else message.headers[ADDRESS_HEADER])
-    if not message.deaths:
-        for name in {ADDRESS_HEADER, HOPS_HEADER, REASON_HEADER, SHOVEL_HEADER}.intersection(copy.headers):
-            del copy.headers[name]
-    await store.publish_message(copy)
 
 
 async def purge(call: Call) -> str:

@@ -200,8 +200,7 @@ QUEUE = Kind(
             "replay",
             "Replay dead letters",
             replay,
-            "Publish the dead letters at the head of this queue to the addresses that they had before. Every queue "
-            "that is bound to such an address receives them, not only the one that dead-lettered them. Each is "
+            "Return the dead letters at the head of this queue to the queues that dead-lettered them. Each is "
             "removed here once it is confirmed. The replay stops at the first message that is not a dead letter.",
             [COUNT],
         ),

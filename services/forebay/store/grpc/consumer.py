@@ -66,6 +66,7 @@ class StreamConsumer:
         self._backoff_is_chosen = start.HasField("backoff")
         # Consumers that manage their credit predate the backoff, and may rely on the order.
         self._consumer.backoff = start.backoff if self._backoff_is_chosen else is_automatic and not start.exclusive
+        self._consumer.forwarding = start.forwarding and start.exclusive
         self._reports_bytes = start.HasField("credit_bytes")
         self._reported_active: bool | None = None
         self._reported_spec: object = None

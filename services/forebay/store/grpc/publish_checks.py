@@ -136,6 +136,8 @@ class CheckedBatches:
         return must_prepare
 
     def _check_delay(self, message: pb.Message) -> None:
+        if message.only_queue and (message.delay_ms or message.retain):
+            raise invalid("messages.only_queue", message.only_queue, "no value in a delayed or retained message")
         if message.delay_ms > MAX_DELAY_MS:
             raise invalid("messages.delay_ms", message.delay_ms, f"at most {MAX_DELAY_MS}")
 

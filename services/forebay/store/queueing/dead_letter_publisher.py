@@ -361,10 +361,14 @@ class DeadLetterPublisher:
         exchange = None if spec.has_dead_letter_address else spec.dead_letter_exchange
         if not spec.has_dead_letter_target:
             exchange = qualify(split(spec.name)[0], NO_EXCHANGE)
-        return [
+        letters = [
             dead_letters.make_dead_letter(content, spec.name, reason, spec.dead_letter_key, now, exchange)
             for content in contents
         ]
+        if spec.always_persistent:
+            for letter in letters:
+                letter.transient = False
+        return letters
 
     def _finish(self, batch: LetterBatch, seqs: Sequence[int], size: int, moved: Set[int], outcome: Forwarded) -> None:
         """Handle the outcome of a batch. The `moved` letters have left, even if a temporary target has crashed."""

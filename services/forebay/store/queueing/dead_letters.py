@@ -24,6 +24,7 @@ def make_dead_letter(
     message.ClearField("publisher")
     message.ClearField("number")
     message.ClearField("held")
+    message.ClearField("only_queue")  # A Store before 0.5.0 has kept it.
     copies = copies_of(message) if address is None else ()
     message.retain = False
     if message.mqtt.retain:

@@ -84,6 +84,8 @@ class Consumer:
         self.shared = shared
         self.backoff = False
         """Whether its failed deliveries wait for a growing delay, unless the queue has its own or keeps the order."""
+        self.forwarding = False
+        """Whether it only passes messages on, so that neither its waiting nor its end is a failed delivery."""
         self.awaits_commits = True
         """Whether its settlements are reported when they are durable, and `no_ack` waits for a durable removal."""
         self.uncertain_below: Sequence[int] = ()

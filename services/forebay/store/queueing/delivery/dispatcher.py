@@ -341,9 +341,8 @@ class DeliveryDispatcher:
         core = self._core
         counters = core.counters
         if core.spec.delivery_limit and not consumer.no_ack:
-            self.redelivery.prefetched(
-                runs if consumer.outstanding.count else [runs[0].part(1, len(runs[0])), *runs[1:]]
-            )
+            is_blameless = consumer.outstanding.count or consumer.forwarding
+            self.redelivery.prefetched(runs if is_blameless else [runs[0].part(1, len(runs[0])), *runs[1:]])
         if not (consumer.outstanding.count or consumer.no_ack):
             self._oldest[consumer] = core.clock.monotonic()
         count = size = 0
@@ -416,6 +415,9 @@ class DeliveryDispatcher:
         if disposition == pb.DISPOSITION_REJECT:
             core.counters.rejected += len(numbers)
             self._dead_letters.discard(core.backing.held(spans), dead_letters_module.REJECTED, waiter)
+        elif disposition == pb.DISPOSITION_REQUEUE and consumer.forwarding and not delay_ms:
+            self.redelivery.unseen(spans)
+            self._report(waiter)
         elif disposition == pb.DISPOSITION_REQUEUE and (delay_ms := delay_ms or core.spec.requeue_delay_ms):
             self.redelivery.postpone(spans, delay_ms, lambda: self._guarded(lambda: self._report(waiter)))
         elif disposition == pb.DISPOSITION_REQUEUE:
@@ -490,6 +492,9 @@ class DeliveryDispatcher:
             consumer.batch = []
         if last_seen is not None:
             redelivery.unseen(outstanding.take_from(last_seen + 1))
+        if consumer.forwarding:
+            redelivery.uncertain(outstanding.take_all())
+        elif last_seen is not None:
             redelivery.failed(outstanding.take_all(), backoff=consumer.backoff, ended=True)
         elif outstanding.count:
             self._take_back(consumer)
@@ -520,7 +525,12 @@ class DeliveryDispatcher:
         if late:
             self._review_at = None
         while (seconds := self._timeout_in()) is not None and seconds <= 0:
-            late, consumer = True, next(iter(self._oldest))
+            consumer = next(iter(self._oldest))
+            if consumer.forwarding:
+                self._oldest[consumer] = core.clock.monotonic()
+                self._oldest.move_to_end(consumer)
+                continue
+            late = True
             core.counters.timed_out += 1
             log.warning("acknowledgement timed out", queue=core.spec.name, consumer=consumer.name, peer=consumer.peer)
             problem = (

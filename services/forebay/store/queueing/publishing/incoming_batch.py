@@ -204,12 +204,12 @@ def _taken_field(taken_ms: int) -> bytes:
 
 
 def _without_server_fields(messages: Messages) -> list[bytes]:
-    """Strip `deaths` and `mqtt`, which publishers may not set. A forwarded `mqtt` has been checked."""
+    """Strip `only_queue`, and `deaths` and `mqtt`, which publishers may not set. A forwarded `mqtt` is checked."""
     contents = messages.contents
-    if not any(message.deaths or message.HasField("mqtt") for message in messages.read):
+    if not any(message.deaths or message.only_queue or message.HasField("mqtt") for message in messages.read):
         return contents
     return [
-        _stripped(message) if message.deaths or message.HasField("mqtt") else content
+        _stripped(message) if message.deaths or message.only_queue or message.HasField("mqtt") else content
         for message, content in zip(messages.read, contents, strict=True)
     ]
 
@@ -218,6 +218,7 @@ def _stripped(message: pb.Message) -> bytes:
     stripped = pb.Message()
     stripped.CopyFrom(message)
     stripped.ClearField("deaths")
+    stripped.ClearField("only_queue")
     if not message.mqtt.forwarded:
         stripped.ClearField("mqtt")
     return stripped.SerializeToString()

@@ -334,6 +334,8 @@ class MessageRouter:
             targets = self.topology.trace(exchange, message.address, message, copies=copies).queues
         else:
             targets = self.topology.route(exchange, message.address, message)
+        if message.only_queue:
+            return (message.only_queue,) if message.only_queue in targets else ()
         if subscribers := self.topology.subscribers:
             if message.retain:
                 return targets if subscribers.log in targets else (*targets, subscribers.log)
