@@ -24,9 +24,7 @@ SHARES = (
     ("held", "Unacknowledged and delayed messages, 200 to 1,100 bytes each", "Deliveries are limited"),
     ("publishers", "Deduplication, 800 bytes per publisher and queue", "The oldest are forgotten"),
     ("definitions", "Declared exchanges and bindings, from 2 KB each", "Refused"),
-    ("mqtt_sessions", "MQTT sessions, 4 KB each and 2 KB per subscription", "Refused"),
-    ("mqtt_messages", "MQTT backlogs, from 32 bytes per message", "Publishers wait; QoS 0 is dropped"),
-    ("mqtt_messages", "Retained messages, 2 KB each", "Refused"),
+    ("clients", "MQTT sessions, backlogs and retained messages, [less other uses](#mqtt)", "Whoever holds most pays"),
     ("declared_levels", "Declared queues, counting each priority", "Refused"),
     ("streams", "gRPC streams", "Refused"),
 )

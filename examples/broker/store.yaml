@@ -13,6 +13,8 @@ spec:
   mqtt:
     # MQTT clients without credentials become this user.
     anonymousUser: guest
+    # Abandoned sessions lose their oldest messages, instead of holding up publishers.
+    backlogOverflow: TrimOffline
   storage:
     freeLimit: 128MiB
 ---

@@ -8,6 +8,7 @@ spec:
     mqtt: {port: 1883}
   mqtt:
     anonymousUser: local
+    backlogOverflow: TrimOffline
     dropRefusedMessages: true
     maxInflightMessages: 20
 ---

@@ -10,6 +10,7 @@ spec:
     amqp: {port: 7152}
     mqtt: {port: 7153}
   mqtt:
+    backlogOverflow: TrimOffline
     dropRefusedMessages: true
     maxInflightMessages: 20
 ---

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import chain
+from math import inf
 from pathlib import Path
 from typing import TYPE_CHECKING, NoReturn
 
@@ -454,10 +455,11 @@ class StoreService(BaseService[Store, Selection]):
         return MemoryShares.of(self._applied.spec).streams - reserved // STREAM_BYTES
 
     def _connection_budget(self) -> int:
-        """Return the memory for idle connections. gRPC streams can take all but a fifth of it."""
+        """Return the memory for idle connections. gRPC streams and MQTT state can take all but a fifth of it."""
         share = int(headroom(self.memory_limit()) * CONNECTIONS_SHARE)
         streams = len(self._calls.streams) if self._calls else 0
-        return max(share // 5, share - streams * STREAM_BYTES)
+        unused = self._serving.mqtt.unused_memory() if self._serving else inf
+        return int(max(share // 5, min(share - streams * STREAM_BYTES, self._connections.reserved_bytes + unused)))
 
     def _stream_budget(self) -> int:
         return self._calls.stream_limit if self._calls else 0

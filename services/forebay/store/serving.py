@@ -48,6 +48,7 @@ class ServingStore:
         self.hub = hub
         self.broker = Broker(hub, lifecycle, clock, connections.quotas)
         self.mqtt = MqttServer(self.broker, clock, connections.authenticator.principal, connections.refusals.record)
+        hub.memory.unused = self.mqtt.unused_memory
         self.broker.mqtt = Gateway(self.mqtt)
         self.mqtt_administration = administration.MqttAdministration(self.mqtt, lambda: self.broker.hosts)
         self.imports = Imports(self.broker)

@@ -89,6 +89,21 @@ def test_validate_warns_about_a_listener_on_loopback(forebay, tmp_path):
 
 
 @pytest.mark.parametrize(
+    ("spec", "fields"),
+    [
+        ({}, []),
+        ({"listeners": {"ws": {}}}, ["spec.mqtt.backlogOverflow"]),
+        ({"listeners": {"ws": {}}, "mqtt": {"backlogOverflow": "BlockPublishers"}}, []),
+    ],
+)
+def test_validate_warns_about_mqtt_defaults_that_were_not_chosen(forebay, tmp_path, spec, fields):
+    head = {"apiVersion": "forebay.dev/v1alpha1", "kind": "Store", "metadata": {"name": "main"}}
+    (tmp_path / "store.yaml").write_text(json.dumps(head | {"spec": spec}))
+    warnings = json.loads(forebay("validate", "-f", tmp_path, "-o", "json")[1])["warnings"]
+    assert [each.split(": ")[1] for each in warnings] == fields
+
+
+@pytest.mark.parametrize(
     "file", ["announcer/announcer.yaml", "router/routers.yaml", "router/links.yaml", "conduit/nodes.yaml"]
 )
 def test_example_manifests_contain_no_loopback_address(file):

@@ -57,6 +57,7 @@ def test_included_limits_are_converted_and_other_settings_are_named(run):
     found, notes = run(main, **{"conf.d/a.conf": limits, "conf.d/README": "Not a setting."})
     store = found["main"]
     assert store["mqtt"] == {
+        "backlogOverflow": "TrimOffline",
         "dropRefusedMessages": True,
         "maxSessionExpiry": "14d",
         "maxSessionMessages": 10_000_000,

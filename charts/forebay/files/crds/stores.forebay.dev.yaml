@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:5ad88619d1f25dbb0831b1d3287b6a579bee99de4e76842259d16650306b4c81
+    forebay.dev/checksum: sha256:8b39baa93b38192b2fdd65d4be8120e52d45b097599232ef07cf6b49d85392cc
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1958,8 +1958,8 @@ spec:
                     maximum: 1000
                     default: 1000
                   maxBacklogBytes:
-                    description: Size of the messages that all sessions wait for, counting each once. Beyond it, their publishers
-                      wait.
+                    description: Size of the messages that all sessions wait for, counting each once. Beyond it, `backlogOverflow`
+                      applies.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1971,6 +1971,15 @@ spec:
                         ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''1048576'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                       message: expected 1MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 1GiB
+                  backlogOverflow:
+                    description: Action when the backlogs reach `maxBacklogBytes` or the memory limit. `TrimOffline` drops
+                      the oldest messages of the offline sessions with the largest backlogs. `BlockPublishers` drops nothing,
+                      so abandoned sessions can stop the messages between connected clients.
+                    type: string
+                    enum:
+                    - BlockPublishers
+                    - TrimOffline
+                    default: BlockPublishers
                   maxRetainedBytes:
                     description: Size of all retained messages. A message that would exceed it is refused.
                     anyOf:
@@ -2014,6 +2023,7 @@ spec:
                   maxSessionBytes: 128MiB
                   maxInflightMessages: 1000
                   maxBacklogBytes: 1GiB
+                  backlogOverflow: BlockPublishers
                   maxRetainedBytes: 256MiB
                   reconnectGracePeriod: 1m30s
                   dropRefusedMessages: false

@@ -135,6 +135,7 @@ from forebay.api.v1alpha1.spill import Durability, ManagedSpill, Spill, SpillSpe
 from forebay.api.v1alpha1.store import (
     AmqpListener,
     AmqpsListener,
+    BacklogOverflow,
     Fsync,
     FsyncMode,
     IndexPlace,
@@ -223,6 +224,7 @@ __all__ = [
     "AuthoritiesSource",
     "AuthoritySource",
     "BackfillOptions",
+    "BacklogOverflow",
     "ClaimVolume",
     "ClientSettings",
     "Compaction",

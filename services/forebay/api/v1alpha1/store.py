@@ -280,6 +280,15 @@ class MqttListenerName(StrEnum):
     WSS = "wss"
 
 
+class BacklogOverflow(StrEnum):
+    """Action when the backlogs of MQTT sessions have used up their space."""
+
+    BLOCK_PUBLISHERS = "BlockPublishers"
+    """Hold up the publishers that would add to a large backlog."""
+    TRIM_OFFLINE = "TrimOffline"
+    """Drop the oldest messages of the offline sessions that have the largest backlogs."""
+
+
 class MqttSettings(Model):
     """Logins and limits of MQTT clients."""
 
@@ -303,7 +312,13 @@ class MqttSettings(Model):
     A low value, such as 20, spreads the backlog of a shared subscription among its members.
     """
     max_backlog_bytes: Annotated[int, Size("1MiB", "1TiB")] = GIBIBYTE
-    """Size of the messages that all sessions wait for, counting each once. Beyond it, their publishers wait."""
+    """Size of the messages that all sessions wait for, counting each once. Beyond it, `backlogOverflow` applies."""
+    backlog_overflow: BacklogOverflow = BacklogOverflow.BLOCK_PUBLISHERS
+    """Action when the backlogs reach `maxBacklogBytes` or the memory limit.
+
+    `TrimOffline` drops the oldest messages of the offline sessions with the largest backlogs. `BlockPublishers` drops
+    nothing, so abandoned sessions can stop the messages between connected clients.
+    """
     max_retained_bytes: Annotated[int, Size("1KiB", "1TiB")] = 256 * MEBIBYTE
     """Size of all retained messages. A message that would exceed it is refused."""
     reconnect_grace_period: Annotated[timedelta, Duration("1s", "1h")] = timedelta(seconds=90)

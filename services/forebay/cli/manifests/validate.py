@@ -8,6 +8,7 @@ from pathlib import Path
 from forebay.api import ManifestError, Manifests, Violation, read_files
 from forebay.cli.hosting.addresses import nntp_host
 from forebay.cli.hosting.service_kind import service_kind, service_resources
+from forebay.cli.manifests.defaults import unchosen_defaults
 from forebay.cli.manifests.documents import build_document
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
@@ -30,7 +31,7 @@ def validate_files(files: Sequence[Path], output: Output) -> None:
     warnings = [
         f"{service.kind}/{service.metadata.name}: {warning}"
         for service in service_resources(manifests)
-        for warning in loopback_listeners(service)
+        for warning in (*loopback_listeners(service), *unchosen_defaults(service))
     ]
     if output is Output.JSON:
         resources = [{"kind": kind, "namespace": namespace, "name": name} for kind, namespace, name in identities]

@@ -36,7 +36,7 @@ from forebay.store.broker.stream_publisher import StreamPublisher
 from forebay.store.broker.subscription import ConsumerFactory, Receiver, Subscription
 from forebay.store.broker.table import Table
 from forebay.store.broker.undo_copies import UndoCopies
-from forebay.store.budgets.memory_shares import MemoryShares
+from forebay.store.budgets.memory_shares import IDLE_QUEUE_BYTES, MemoryShares
 from forebay.store.budgets.quotas import Quota, Quotas
 from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing.hub import QueueHub
@@ -96,6 +96,10 @@ class Broker:
         )
         quotas.add(levels)
         quotas.add(definitions)
+        quotas.memory_uses += (
+            lambda: levels.total_cost * IDLE_QUEUE_BYTES + definitions.total_cost,
+            hub.memory.queues.unpageable,
+        )
         self.exchanges = Exchanges(hub, self.table, definitions)
         self.binding_owners = BindingOwners(self.exchanges, self.topology)
         self.undo_copies = UndoCopies(hub, self.table, lifecycle.report, clock)

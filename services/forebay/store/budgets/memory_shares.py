@@ -9,8 +9,8 @@ MESSAGE_COPIES = 12
 """Headroom per byte of the largest message. Receiving, storing, replicating and sending it each take copies."""
 STREAM_BYTES = 36 << 10
 """Memory of an idle stream, without its connection."""
-QUEUE_BYTES = 80 << 10
-"""Headroom per declared queue or priority level, which uses about half of this while it is idle."""
+QUEUE_BYTES, IDLE_QUEUE_BYTES = 80 << 10, 40 << 10
+"""Headroom per declared queue or priority level, and what it uses while it is idle."""
 MAX_CHECK_BYTES = 8 << 20
 
 
@@ -38,10 +38,8 @@ class MemoryShares:
     """Exchanges and bindings that clients declare."""
     declared_levels: int
     """Queues that clients declare, counting each priority level."""
-    mqtt_sessions: int
-    """MQTT sessions, with their subscriptions and wills."""
-    mqtt_messages: int
-    """Metadata of the messages that sessions wait for. That of retained messages may use as much again."""
+    clients: int
+    """MQTT sessions, backlogs and retained messages, together with everything else that cannot be paged out."""
 
     @classmethod
     def of(cls, spec: StoreSpec) -> "MemoryShares":
@@ -59,6 +57,5 @@ class MemoryShares:
             streams=int(space * CLIENTS_SHARE / STREAM_BYTES),
             definitions=space // 10,
             declared_levels=space // QUEUE_BYTES,
-            mqtt_sessions=space // 5,
-            mqtt_messages=int(space * min(0.1, watermark / 4)),
+            clients=int(space * CLIENTS_SHARE),
         )

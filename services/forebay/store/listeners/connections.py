@@ -35,6 +35,7 @@ from forebay.store.access.authenticator import Authenticator
 from forebay.store.access.fleet import NO_ENTRY
 from forebay.store.access.principal import Principal
 from forebay.store.access.user import MqttClient, PasswordHash, User
+from forebay.store.budgets.memory_shares import STREAM_BYTES
 from forebay.store.budgets.quotas import Quota, Quotas
 from forebay.store.listeners.client import ChannelStatus, ClientProtocol
 from forebay.store.listeners.events import MAX_MESSAGE_LENGTH, ClientEvents
@@ -56,6 +57,8 @@ MIN_HANDSHAKES, MAX_HANDSHAKES, EVICT_SECONDS = 8, 1000, 2.0
 """At the limit, one of the newest handshakes that has taken this long gives way to a new one."""
 PLAIN_BYTES, TLS_BYTES, HANDSHAKE_BYTES = 20 << 10, 48 << 10, 256 << 10
 """Memory set aside for each connection."""
+BUFFER_BYTES = 12 << 10
+"""The part of that which an idle connection does not use."""
 OPEN_FILES, HANDSHAKE_FILES = 0.6, 0.1
 """Fractions of the descriptors for connections. The rest remain for gRPC."""
 MANAGEMENT = "management"
@@ -363,6 +366,7 @@ class Connections:
         descriptors = Quota(quotas.tenants, "connections", _descriptor_budget, enlarge="raise the limit of open files")
         self.usage = ConnectionUsage(quotas.add(memory), quotas.add(descriptors))
         self.stream_quota = quotas.add(Quota(quotas.tenants, "gRPC streams", stream_budget))
+        quotas.memory_uses.append(self._idle_bytes)
         self._requests: set[Connection] = set()
         """The open connections that use one of the `SPARE_REQUESTS`."""
         self._budget = budget
@@ -373,6 +377,10 @@ class Connections:
 
     def __iter__(self) -> Iterator[Connection]:
         return iter([*self._open, *self.pending])
+
+    def _idle_bytes(self) -> int:
+        """Return the memory of the connections and streams, without their buffers."""
+        return self.reserved_bytes - BUFFER_BYTES * len(self._open) + STREAM_BYTES * self.stream_quota.total_cost
 
     @property
     def is_full(self) -> bool:

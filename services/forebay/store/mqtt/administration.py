@@ -130,12 +130,10 @@ def _status(session: ClientSession) -> pb.SessionStatus:
 
 
 def _describe(retained: RetainedTopic) -> pb.RetainedMessage:
-    message = pb.RetainedMessage(
-        virtual_host=retained.host, topic=retained.topic, qos=retained.qos, size=retained.entry.size
-    )
+    message = pb.RetainedMessage(virtual_host=retained.host, topic=retained.topic, qos=retained.qos, size=retained.size)
     message.time.FromMilliseconds(retained.taken_ms)
-    if retained.entry.expires_ms:
-        message.expires.FromMilliseconds(retained.entry.expires_ms)
+    if retained.expires_ms:
+        message.expires.FromMilliseconds(retained.expires_ms)
     return message
 
 

@@ -1,12 +1,15 @@
-"""Holds up the publishers of a virtual host that would add to its backlogs when their space is used up."""
+"""Measures the space of the backlogs, and holds up the publishers that would add to the large ones when it is full."""
 
+from collections.abc import Container
 from functools import cache
+from typing import NamedTuple
 
+from forebay.api.v1alpha1 import BacklogOverflow
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.budgets.alarms import HYSTERESIS
 from forebay.store.budgets.quotas import RESERVED_SHARE, Quota
 from forebay.store.mqtt.context import Context
-from forebay.store.mqtt.feed import Feed
+from forebay.store.mqtt.feed import MESSAGE_BYTES, Feed
 from forebay.store.mqtt.feeds import Feeds
 from forebay.store.mqtt.message_log import MessageLog
 from forebay.store.mqtt.session import ClientSession
@@ -15,68 +18,100 @@ from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.util.qualified_names import split
 
-INDEX_SHARE = 0.75
-"""The part of the memory for MQTT messages that the positions of stored ones may take."""
-SHORT_SHARE, MARGIN = 0.0001, 0.1
-"""Parts of the space: that below which a feed is short, and that which short feeds may take beyond the limit."""
+DISK_MARGIN = 0.1
+"""Fraction by which the backlogs of a virtual host may still grow once they are full."""
+
+
+class Shortage(NamedTuple):
+    """The resource of which a virtual host has too little. Its amounts are in bytes, or for memory in messages."""
+
+    is_memory: bool
+    used: float
+    left: float
+    """What remains of the margin. Only a backlog that is smaller than this may grow."""
+
+    @property
+    def setting(self) -> str:
+        """The setting that enlarges the resource."""
+        return "spec.memory.limit" if self.is_memory else "spec.mqtt.maxBacklogBytes"
 
 
 class BacklogSpace:
-    """Subscribers that are connected and keep up, or have only a short backlog, are served even then."""
+    """Subscribers that are connected and keep up need no space, so they are always served."""
 
     def __init__(self, context: Context, feeds: Feeds) -> None:
         self.full: dict[str, str] = {}
         """The problem and remedy, by virtual host."""
         self._context = context
         self._feeds = feeds
-        self._used = 0.0
-        """The fraction of the disk space or of the memory, whichever is higher."""
-        self._used_when_full = 0.0
-        tenants = context.quotas.tenants
-        self._disk = Quota(tenants, "backlog bytes", lambda: context.settings.max_backlog_bytes)
-        self._memory = Quota(
-            tenants, "bytes of backlog positions", lambda: int(context.shares().mqtt_messages * INDEX_SHARE)
-        )
+        self._shortages: dict[str, list[Shortage]] = {}
+        self._bytes_when_full: dict[str, int] = {}
+        self._budget = context.quotas.memory
+        self._memory = context.quotas.backlogs
+        self._disk = Quota(context.quotas.tenants, "backlog bytes", lambda: context.settings.max_backlog_bytes)
 
-    def measure(self, log: MessageLog) -> dict[str, str]:
-        """Return the new value for `full`."""
-        index_bytes = log.index_bytes
-        self._used = max(log.size_bytes / self._disk.budget(), index_bytes / self._memory.budget())
-        if not self.full:
-            self._used_when_full = self._used
-        if self._used < 1 - 2 * RESERVED_SHARE:
-            return {}
-        self._disk.clear()
+    def count_memory(self, log: MessageLog) -> None:
+        """Charge each virtual host for its feeds, and for its part of the rest of the log's index."""
+        self._budget.measure()
         self._memory.clear()
-        feed_bytes = max(1, log.feed_bytes.total())
+        rest = (log.index_bytes - log.feed_bytes.total()) / max(1, log.size_bytes)
+        for host, size in log.sizes.items():
+            self._memory.add(host, 0, log.feed_bytes[host] + int(rest * size))
+
+    def measure(self, log: MessageLog, recovering: Container[str] = ()) -> dict[str, list[Shortage]]:
+        """Return the virtual hosts without space. Those that are `full` or `recovering` need a tenth to spare."""
+        self._shortages = {}
+        uncounted = log.index_bytes - self._memory.total_cost
+        if self.full or not self._budget.is_ample(uncounted):
+            self._measure_memory(log, recovering)
+        if self.full or log.size_bytes >= self._disk.budget() * (1 - 2 * RESERVED_SHARE):
+            self._measure_disk(log, recovering)
+        return self._shortages
+
+    def _spare(self, host: str, used: int, recovering: Container[str]) -> float:
+        return used * HYSTERESIS if host in self.full or host in recovering else 0
+
+    def _measure_memory(self, log: MessageLog, recovering: Container[str]) -> None:
+        self.count_memory(log)
+        reserves = self._memory.reserves()
+        margin = self._budget.margin
+        pending = log.count - self._context.quotas.retained.counts.total()
+        for host, used in self._memory.costs.items():
+            room = self._memory.room(host, reserves)
+            if log.feed_bytes[host] and room < min(used, margin) + self._spare(host, used, recovering):
+                messages = pending * log.feed_bytes[host] / log.feed_bytes.total()
+                self._shortages[host] = [Shortage(True, messages, room / MESSAGE_BYTES)]
+
+    def _measure_disk(self, log: MessageLog, recovering: Container[str]) -> None:
+        self._disk.clear()
         retained = self._context.quotas.retained_bytes.counts
         for host, size in log.sizes.items():
             self._disk.add(host, 0, max(0, size - retained[host]))
-            self._memory.add(host, 0, index_bytes * log.feed_bytes[host] // feed_bytes)
-        full = {}
-        for quota, setting in (self._memory, "spec.memory.limit"), (self._disk, "spec.mqtt.maxBacklogBytes"):
-            reserves = quota.reserves()
-            for host, used in quota.costs.items():
-                margin = used * HYSTERESIS * (host in self.full)
-                if used and not reserves.unused(host) and reserves.room(host) <= margin:
-                    problem = f"the MQTT backlogs of the virtual host {host!r} are full"
-                    full[host] = f"{problem}: let its clients catch up, delete their sessions, or raise {setting}"
-        return full
+        reserves = self._disk.reserves()
+        earlier = self._bytes_when_full
+        self._bytes_when_full = {}
+        for host, used in self._disk.costs.items():
+            if used and not reserves.unused(host) and reserves.room(host) <= self._spare(host, used, recovering):
+                # The margin starts here, since a burst or a lowered limit must not leave short backlogs without one.
+                start = self._bytes_when_full[host] = earlier.get(host, used) if host in self.full else used
+                left = start * DISK_MARGIN - max(0, used - start)
+                self._shortages.setdefault(host, []).append(Shortage(False, used, left))
 
     def problem(self, message: pb.Message) -> str:
         """Return why a message with QoS 1 or 2 cannot be stored now; empty if it can."""
         problem = self.full.get(split(message.exchange)[0], "")
         return (
-            problem
-            if problem and any(map(self._accumulates, self._matching(message.exchange, message.address)))
-            else ""
+            problem if problem and any(map(self._must_wait, self._matching(message.exchange, message.address))) else ""
         )
 
-    def _accumulates(self, feed: Feed[ClientSession]) -> bool:
-        is_short = feed.size(feed.first, feed.end) < SHORT_SHARE * self._disk.budget()
-        if not feed.key.acknowledged or (is_short and self._used < max(1, self._used_when_full) + MARGIN):
+    def _must_wait(self, feed: Feed[ClientSession]) -> bool:
+        keeps_up = feed.first == feed.end and len(feed.online) == feed.members
+        if keeps_up or not feed.key.acknowledged:
             return False
-        return feed.first < feed.end or len(feed.online) < feed.members
+        is_trimmed = not feed.online and self._context.settings.backlog_overflow == BacklogOverflow.TRIM_OFFLINE
+        count = 0 if is_trimmed else feed.end - feed.first
+        size = 0 if is_trimmed else feed.size(feed.first, feed.end)
+        return any((count if each.is_memory else size) >= each.left for each in self._shortages.get(feed.key.host, ()))
 
     def _matching(self, exchange: str, address: str) -> list[Feed[ClientSession]]:
         return self._feeds.matching(split(exchange)[0], swap_separators(address))

@@ -16,16 +16,15 @@ from forebay.store.mqtt.messages import ClientKey
 from forebay.store.mqtt.quotas import MqttQuotas
 from forebay.util.qualified_names import split
 
-DEVICE_SHARE = 50
-"""One device of a fleet may use this part of the memory for sessions."""
-
 Drop = Literal[
     "session-limit", "backlog-limit", "session-ended", "expired", "too-large", "not-authorized", "offline", "unrouted",
-    "refused", "damaged", "superseded",
+    "refused", "damaged", "superseded", "offline-limit",
 ]  # fmt: skip
 _REMEDIES: dict[Drop, str] = {
     "session-limit": "its backlog is full: raise spec.mqtt.maxSessionMessages or maxSessionBytes",
     "backlog-limit": "the space for unsent ones is full: raise spec.mqtt.maxBacklogBytes or spec.memory.limit",
+    "offline-limit": "it is offline and has one of the largest backlogs, whose space is full: delete abandoned "
+    "sessions, or raise spec.mqtt.maxBacklogBytes or spec.memory.limit",
     "too-large": "they exceed its Maximum Packet Size",
     "not-authorized": "its StoreUser does not allow their topic",
 }
@@ -44,7 +43,7 @@ class Context:
         report: Callable[[str, str, str], None],
         quotas: Quotas,
     ) -> None:
-        self.quotas = MqttQuotas(quotas, shares, lambda: self.settings.max_retained_bytes)
+        self.quotas = MqttQuotas(quotas, lambda: self.shares().clients, lambda: self.settings.max_retained_bytes)
         self.table = table
         self.shares = shares
         self.clock = clock
@@ -54,7 +53,6 @@ class Context:
         """Set when connections end because the Store stops, so that their clients are expected back."""
         self._route = route
         self.report = report
-        self._used_by_device: Counter[tuple[str, str]] = Counter()
 
     @property
     def now_ms(self) -> int:
@@ -104,23 +102,9 @@ class Context:
 
     def check_memory(self, client: ClientKey, size: int, sessions: int = 0) -> None:
         """Raise `MqttError` unless a client's state may grow by this many bytes and sessions."""
-        if problem := self.quotas.sessions.refusal(client.host, sessions, size):
+        if problem := self.quotas.sessions.check(client.owner, sessions, size):
             raise MqttError(Reason.QUOTA_EXCEEDED, problem, "TOO_MANY_SESSIONS")
-        limit = self.shares().mqtt_sessions
-        subject = ""
-        if client.device and self._used_by_device[client.user, client.device] + size > limit // DEVICE_SHARE:
-            subject = f"the device {client.device!r}"
-        elif self.quotas.sessions.total_cost + size > limit:
-            subject = "all clients"
-        if subject:
-            problem = f"the sessions, subscriptions and wills of {subject} use their share of the memory"
-            remedy = "delete sessions, or raise spec.memory.limit of the Store"
-            raise MqttError(Reason.QUOTA_EXCEEDED, f"{problem}: {remedy}", "TOO_MANY_SESSIONS")
 
     def charge(self, client: ClientKey, size: int, sessions: int = 0) -> None:
         """Count the memory of a client's state. A negative size returns it."""
-        self.quotas.sessions.add(client.host, sessions, size)
-        if client.device:
-            self._used_by_device[device := (client.user, client.device)] += size
-            if not self._used_by_device[device]:
-                del self._used_by_device[device]
+        self.quotas.sessions.charge(client.owner, sessions, size)

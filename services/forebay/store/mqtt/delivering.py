@@ -21,7 +21,7 @@ MAX_WINDOW, MAX_WINDOW_BYTES = 1000, 4 << 20
 SMALL_WINDOW, SMALL_WINDOW_BYTES = 10, 256 << 10
 """The same while all sessions together have too many, and while the backlogs are full."""
 SHARE_PER_DELIVERY = 1500
-"""Memory for MQTT messages per unacknowledged delivery of all sessions, which takes about a quarter of it."""
+"""Memory for held messages per unacknowledged delivery of all sessions, which takes about a quarter of it."""
 BATCH_MESSAGES, BATCH_BYTES = 512, 256 << 10
 
 
@@ -112,7 +112,7 @@ class Delivering:
         taken = 0
         size = 0
         exactly_once = False
-        is_crowded = self._log.in_flight * SHARE_PER_DELIVERY > self._context.shares().mqtt_messages
+        is_crowded = self._log.in_flight * SHARE_PER_DELIVERY > self._context.shares().held
         window = min(self.window, SMALL_WINDOW) if is_crowded else self.window
         window_bytes = SMALL_WINDOW_BYTES if self._session.key.host in self._dispatcher.space.full else MAX_WINDOW_BYTES
         while outbox.has_unsent:

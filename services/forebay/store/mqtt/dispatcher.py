@@ -15,13 +15,12 @@ from forebay.store.mqtt.context import Context, Drop
 from forebay.store.mqtt.feed import Delivery, Reader
 from forebay.store.mqtt.feeds import Feeds, set_offline
 from forebay.store.mqtt.message_log import Entry, MessageLog
-from forebay.store.mqtt.messages import Publication
+from forebay.store.mqtt.messages import Publication, sender_of
 from forebay.store.mqtt.outbox import Outbox, Progress
 from forebay.store.mqtt.retained import RetainedMessages
 from forebay.store.mqtt.session import ClientSession
 from forebay.store.mqtt.topics import swap_separators
 from forebay.store.mqtt.trimmer import SESSIONS_PER_TURN, Trimmer
-from forebay.util.qualified_names import split
 
 PROGRESS = "progress/"
 """A key continues with the session's ID. Its value is a `Progress` as a JSON array."""
@@ -130,27 +129,27 @@ class Dispatcher:
 
     def check_retained(self, message: pb.Message, size: int) -> None:
         """Raise `MqttError` unless there is room to retain a message of this stored size."""
-        max_bytes = self._context.settings.max_retained_bytes
-        max_memory = self._context.shares().mqtt_messages
-        self.retained.reserve(split(message.exchange)[0], swap_separators(message.address), size, max_bytes, max_memory)
+        self.retained.reserve(sender_of(message).owner, swap_separators(message.address), size)
 
     def add_retained(self, session: ClientSession, name: str, first: int = 0, last: float = inf) -> None:
         """Put the retained messages of a subscription in its outbox, optionally only those between two positions."""
         subscription = session.subscriptions[name]
         found = {
-            each.entry.position: each
+            each.position: each
             for scope, _, until in subscription.grants
             if until is None
             for each in self.retained.matching(session.key.host, scope.pattern, self._context.now_ms)
             if is_in_scope(scope, each.topic)
         }
         deliveries = [
-            Delivery(each.entry, min(each.qos, subscription.options.qos), True, subscription.identifiers)
+            Delivery(self.retained.entry(each), min(each.qos, subscription.options.qos), True, subscription.identifiers)
             for position, each in sorted(found.items())
             if first <= position <= last
         ]
         if deliveries:
             session.outbox.set_snapshot(name, deliveries)
+            for delivery in deliveries:
+                self.log.release(delivery.entry)
             self.unsaved.add(session)
             self._work += len(deliveries)
             if self._work >= DELIVERIES_PER_TURN and not self._reading:
@@ -250,7 +249,7 @@ class Dispatcher:
 
     def _limit_memory(self) -> None:
         self._work = 0
-        self.trimmer.limit_memory(self.retained.count)
+        self.trimmer.limit_memory()
 
     def dropped(self, session: ClientSession, cause: Drop, count: int = 1) -> None:
         """Count messages that a session will not receive."""

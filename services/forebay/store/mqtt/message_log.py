@@ -1,7 +1,7 @@
 """The messages that MQTT sessions wait for or that are retained, stored once in an internal queue.
 
-A message stays on disk while it is pinned: by each feed that lists its position, and by its `Entry`, which exists only
-while the message is retained or about to be delivered.
+A message stays on disk while it is pinned: by each feed that lists its position, by the topic that retains it, and by
+its `Entry`, which exists only while the message is about to be delivered.
 """
 
 import asyncio
@@ -77,10 +77,10 @@ class MessageLog:
         pins = PIN_BYTES * len(self._further_pins) + CALLBACK_BYTES * len(self._on_removal)
         return self.feed_bytes.total() + pins + self._queue.shelf_memory_bytes
 
-    def entry_bytes(self, retained: int) -> int:
-        """Estimate the memory of the messages in use, except those in flight and this number of retained ones."""
-        references = self._references - retained - self.in_flight
-        entries = min(len(self._entries) - retained, references)
+    def entry_bytes(self) -> int:
+        """Estimate the memory of the messages in use, except those in flight."""
+        references = self._references - self.in_flight
+        entries = min(len(self._entries), references)
         return ENTRY_BYTES * entries + REFERENCE_BYTES * references + self._unstored_bytes
 
     async def read(self) -> list[tuple[Entry, Publication]]:

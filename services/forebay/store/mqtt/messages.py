@@ -6,6 +6,7 @@ from typing import NamedTuple
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc.proto_wire import varint
 from forebay.store.amqp_codec.copy_keys import COPIES_HEADER
+from forebay.store.budgets.memory_budget import Owner
 from forebay.store.mqtt.fields import (
     MAX_STRING_BYTES,
     P,
@@ -33,6 +34,11 @@ class ClientKey(NamedTuple):
     def exchange(self) -> str:
         """The exchange of its topics."""
         return qualify(self.host, TOPIC_EXCHANGE)
+
+    @property
+    def owner(self) -> Owner:
+        """The login that is charged for its memory."""
+        return Owner(self.host, self.user, self.device)
 
 
 def stored_message(publish: Publish, sender: ClientKey) -> pb.Message:

@@ -1,6 +1,5 @@
 """Validates and matches topics and filters, and converts them to the Store's addresses. No I/O."""
 
-from collections.abc import Iterator
 from typing import Generic, NamedTuple, TypeVar
 
 from forebay.store.mqtt.errors import MqttError, Reason
@@ -63,7 +62,7 @@ class Filter(NamedTuple):
 
 
 class TopicTree(Generic[T]):
-    """Values by virtual host and topic, or by virtual host and filter."""
+    """Values by virtual host and filter."""
 
     __slots__ = ("children", "value")
 
@@ -115,17 +114,3 @@ class TopicTree(Generic[T]):
             if "#" in node.children and (value := node.children["#"].value) is not None:
                 found.append(value)
         return found
-
-    def topics_matching(self, host: str, pattern: str) -> Iterator[T]:
-        """Yield the values of the topics that a filter matches."""
-        levels, pending = pattern.split("/"), [(root, 0)] if (root := self.children.get(host)) else []
-        while pending:
-            node, depth = pending.pop()
-            level = levels[depth] if depth < len(levels) else None
-            if level in (None, "#") and node.value is not None:
-                yield node.value
-            if level in ("+", "#"):
-                children = (each for name, each in node.children.items() if node is not root or name[:1] != "$")
-                pending += ((each, depth + (level == "+")) for each in children)
-            elif level is not None and level in node.children:
-                pending.append((node.children[level], depth + 1))

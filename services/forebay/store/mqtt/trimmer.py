@@ -1,10 +1,12 @@
-"""Applies the limits of each session, and frees the shared space by dropping what was never promised."""
+"""Applies the limits of each session, and frees the shared space at the expense of those that hold the most."""
 
 import asyncio
 from collections.abc import Callable, Collection
 from heapq import nlargest
+from math import ceil
 
-from forebay.store.mqtt.backlog_space import INDEX_SHARE, BacklogSpace
+from forebay.api.v1alpha1 import BacklogOverflow
+from forebay.store.mqtt.backlog_space import BacklogSpace, Shortage
 from forebay.store.mqtt.context import Context, Drop
 from forebay.store.mqtt.feeds import Feeds
 from forebay.store.mqtt.message_log import MessageLog
@@ -13,7 +15,9 @@ from forebay.store.mqtt.session import ClientSession
 SESSIONS_PER_TURN = 200
 """Work after which the event loop gets a turn."""
 CUT = 0.9
-"""Factor by which each round shortens the longest queues of messages in memory."""
+"""Factor by which each round shortens the longest backlogs, or the longest queues of messages in memory."""
+KEPT = 0.8
+"""An offline session keeps at least this fraction of the average backlog, so a short one is never trimmed."""
 
 
 class Trimmer:
@@ -57,34 +61,91 @@ class Trimmer:
             self.trim(session)
             if not number % SESSIONS_PER_TURN:
                 await asyncio.sleep(0)
+        self._space.count_memory(log)
         if full := self._space.measure(log):
             for session in self._sessions:
                 if session.connection and session.key.host in full:
                     self._dropped(session, "backlog-limit", session.outbox.drop_transient(only_stored=True))
             log.flush()
             full = self._space.measure(log)
+        if full and settings.backlog_overflow == BacklogOverflow.TRIM_OFFLINE:
+            for host, shortages in full.items():
+                for shortage in shortages:
+                    await self._trim_offline(host, shortage)
+            full = self._space.measure(log)
         known = self._space.full
         self._space.full = {
-            host: known[host] if host in known and not everywhere else f"{problem}; {self._name_largest(host)}"
-            for host, problem in full.items()
+            host: known[host] if host in known and not everywhere else self._describe(host, shortages[-1])
+            for host, shortages in full.items()
         }
 
-    def _name_largest(self, host: str) -> str:
-        sessions = (each for each in self._sessions if each.key.host == host)
-        largest = nlargest(3, sessions, key=lambda each: each.outbox.size_bytes + each.outbox.in_flight_bytes)
-        return "the largest have the client IDs " + ", ".join(f"{each.key.client_id!r:.60}" for each in largest)
+    async def _trim_offline(self, host: str, shortage: Shortage) -> None:
+        """Lower a cap on the backlogs of offline sessions until there is space, or the connected ones hold too much."""
+        weigh = _messages if shortage.is_memory else _bytes
+        behind = [each for each in self._sessions if each.key.host == host and _is_behind(each)]
+        weights = {each: weigh(each) for each in behind if not each.connection}
+        least = max(1, shortage.used * KEPT / max(1, len(behind)))
+        cap: float = max(weights.values(), default=0)
+        while cap > least and self._lacks(host, shortage):
+            cap = max(least, cap * CUT)
+            for number, session in enumerate([each for each, weight in weights.items() if weight > cap], 1):
+                if not session.connection:
+                    self._shorten(session, weigh, cap)
+                if not number % SESSIONS_PER_TURN:
+                    await asyncio.sleep(0)
+            self._log.flush()
 
-    def limit_memory(self, retained: int) -> None:
-        """Shorten the longest queues of messages in memory. `retained` is the number of retained messages."""
+    def _lacks(self, host: str, shortage: Shortage) -> bool:
+        present = self._space.measure(self._log, recovering={host}).get(host, ())
+        return any(each.is_memory == shortage.is_memory for each in present)
+
+    def _shorten(self, session: ClientSession, weigh: Callable[[ClientSession], int], cap: float) -> None:
+        """Drop the oldest messages of an offline session, beginning with those that it has not acknowledged."""
+        outbox = session.outbox
+        dropped = 0
+        for packet_id, delivery in list(outbox.in_flight.items()):
+            if delivery and weigh(session) > cap:
+                # With QoS 2, the client may have it, and then keeps its identifier until PUBREL.
+                outbox.settle(packet_id, awaits_completion=delivery.qos == 2)
+                dropped += 1
+        excess = ceil(weigh(session) - cap)
+        dropped += outbox.backlog.drop(excess, 0) if weigh is _messages else outbox.backlog.drop(0, excess)
+        self._dropped(session, "offline-limit", dropped)
+
+    def _describe(self, host: str, shortage: Shortage) -> str:
+        remedies = ["let its clients catch up", "delete their sessions", f"or raise {shortage.setting}"]
+        if self._context.settings.backlog_overflow != BacklogOverflow.TRIM_OFFLINE:
+            remedies.insert(0, f"set spec.mqtt.backlogOverflow to {BacklogOverflow.TRIM_OFFLINE}")
+        largest = nlargest(3, (each for each in self._sessions if each.key.host == host), key=_bytes)
+        names = ", ".join(f"{each.key.client_id!r:.60}" for each in largest)
+        problem = f"the MQTT backlogs of the virtual host {host!r} are full"
+        return f"{problem}: {', '.join(remedies)}; the largest have the client IDs {names}"
+
+    def limit_memory(self) -> None:
+        """Shorten the longest queues of messages in memory. They may use half of what the state and the cache leave."""
         log = self._log
-        share = self._context.shares().mqtt_messages
-        limit = share - min(log.index_bytes, share * INDEX_SHARE)
+        shares = self._context.shares()
+        if log.entry_bytes() <= shares.deliveries:
+            return
+        limit = max(shares.deliveries, (self._context.quotas.memory.free - shares.cache) / 2)
         threshold = limit
-        while log.entry_bytes(retained) > threshold:
+        while log.entry_bytes() > threshold:
             threshold = limit * CUT
-            weights = {each: each.outbox.weight for each in self._sessions}
+            weights = {each: each.outbox.weight for each in self._sessions if each.outbox.has_unsent}
             if not (cap := max(weights.values(), default=0) * CUT):
                 return
             for session, weight in weights.items():
                 if weight > cap:
                     self._dropped(session, "backlog-limit", session.outbox.shed(weight - cap))
+
+
+def _is_behind(session: ClientSession) -> bool:
+    return bool(session.outbox.backlog.heads or session.outbox.in_flight_bytes)
+
+
+def _messages(session: ClientSession) -> int:
+    return session.outbox.backlog.count + len(session.outbox.in_flight)
+
+
+def _bytes(session: ClientSession) -> int:
+    return session.outbox.size_bytes + session.outbox.in_flight_bytes

@@ -58,15 +58,17 @@ async def test_sessions_with_overlapping_filters_get_their_newest_messages_once_
         await catch_up(name)
     log = core.mqtt.sessions.dispatcher.log
     log.flush()
-    assert (log.size_bytes, log.index_bytes, log.entry_bytes(0), log.in_flight) == (0, 0, 0, 0)
+    assert (log.size_bytes, log.index_bytes, log.entry_bytes(), log.in_flight) == (0, 0, 0, 0)
     assert core.broker.mqtt_log.process.inspect().messages == 0
 
 
 async def test_broadcasts_are_read_back_from_disk_and_need_no_memory_per_session(core):
-    shares = replace(core.broker.shares, mqtt_messages=20_000, deliveries=0)
+    shares = replace(core.broker.shares, deliveries=0)
     core.mqtt.context.shares = lambda: shares
     for number in range(20):
         (await subscriber(core, name=f"d{number}", pattern="tariff")).send(DISCONNECT)
+    shares = replace(shares, clients=core.mqtt.context.quotas.memory.pool.total_cost + 20_000)
+    core.mqtt.context.quotas.memory._other_uses.clear()
     await core.publish("tariff", *numbered(300))
     assert await core.publish("tariff", b"last") == [pb.OUTCOME_CONFIRMED]
     assert await (await connect(core, "d7")).payloads(301, acknowledge=True) == [*numbered(300), b"last"]
@@ -108,14 +110,14 @@ async def test_qos_0_keeps_its_order_without_entering_the_log(core):
 
 @pytest.mark.parametrize("cause", ["session-limit", "backlog-limit"])
 async def test_qos_0_is_dropped_before_an_older_acknowledged_message(core, cause):
+    reader = await subscriber(core, pattern="a")
+    sender = await connect(core, "sender")
     if cause == "session-limit":
         configure(core, max_session_messages=3)
     else:
-        shares = replace(core.broker.shares, mqtt_messages=5000)
+        shares = replace(core.broker.shares, cache=core.broker.shares.clients, deliveries=5000)
         core.mqtt.context.shares = lambda: shares
-    reader = await subscriber(core, pattern="a")
     reader.transport.protocol.pause_writing()
-    sender = await connect(core, "sender")
     await sender.publish(QOS_1, b"command", "a")
     for payload in numbered(20):
         sender.send(PUBLISH, string("a") + payload)

@@ -4,6 +4,7 @@ import re
 from collections.abc import Collection
 from typing import Any
 
+from forebay.api.v1alpha1 import BacklogOverflow
 from forebay.cli.manifests.mosquitto.configuration import Listener, Settings
 from forebay.cli.manifests.mosquitto.files import Notes, Setting
 from forebay.util.qualified_names import DEFAULT_HOST
@@ -18,6 +19,7 @@ HEADER_BYTES = 1024
 def session_limits(settings: Settings, notes: Notes) -> dict[str, Any]:
     """Return fields of `spec.mqtt`. Raises `InputError`."""
     limits: dict[str, Any] = {"maxSessionExpiry": "365d"}  # By default, Mosquitto keeps sessions forever.
+    limits["backlogOverflow"] = BacklogOverflow.TRIM_OFFLINE.value  # It never holds up a publisher for a session.
     if expiry := settings.get("persistent_client_expiration"):
         if not (match := re.fullmatch(r"([0-9]{1,9})([hdwmy])", expiry.word)):
             raise expiry.invalid("a number with h, d, w, m or y, such as 14d")

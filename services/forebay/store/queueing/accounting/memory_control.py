@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable
+from dataclasses import replace
 from math import inf
 
 from forebay.runtime.clock import Clock
@@ -31,6 +32,8 @@ class MemoryControl:
         self.intake = Intake(shares.intake, shares.largest_message, process.can_receive, process.spare)
         self.deliveries = TransferBudget(shares.deliveries)
         self.shares = shares
+        self.unused: Callable[[], float] = lambda: inf
+        """Returns the memory that the state of clients leaves for the cache."""
         self.process = process
         self.problem = ""
         """Describes lasting pressure, for the alarm; empty if there is none."""
@@ -62,7 +65,10 @@ class MemoryControl:
         self.check_process()
         for listener in self.check_listeners:
             listener()
-        used = self.queues.check(self.shares)
+        shares = self.shares
+        if (unused := max(self.unused(), shares.deliveries)) < shares.cache:
+            shares = replace(shares, cache=int(unused))
+        used = self.queues.check(shares)
         # The queues of a fanout share one body, which the intake has counted once.
         return used - max(0, self.queues.uncommitted - self.intake.pinned)
 

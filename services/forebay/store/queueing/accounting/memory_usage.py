@@ -111,6 +111,10 @@ class MemoryMonitor:
         self._measure(self._due())
         return self._cache + self._held
 
+    def unpageable(self) -> int:
+        """Return the bytes that paging cannot free, as of the last measurement."""
+        return self._held + self.publishers
+
     def check(self, shares: MemoryShares) -> int:
         """Measure the queues that have changed and some others, and enforce the shares. Returns the bytes in use."""
         self.stored_bytes()
