@@ -84,8 +84,9 @@ async def test_loopback_only_user_admits_no_foreign_page(server, open_socket):
     server.users["guest"]["loopbackOnly"] = True
     await server.applied()
     for origin in (FOREIGN, "null", "http://localhost.example", "http://["):
-        assert log_in(open_socket(origin=origin)) == 4
-    assert log_in(open_socket(origin="http://rebound.example", host="rebound.example")) == 4
+        assert log_in(open_socket(origin=origin)) == 5
+    assert log_in(open_socket(origin="http://rebound.example", host="rebound.example")) == 5
+    assert {reason for _, reason in await events(server)} & {"ORIGIN_REFUSED", "LOGIN_FAILED"} == {"ORIGIN_REFUSED"}
     assert [log_in(open_socket(origin="http://localhost:3000")), log_in(open_socket(suppress_origin=True))] == [0, 0]
 
 

@@ -17,6 +17,10 @@ FREE_GUESSES, GUESS_SECONDS = 10, 5.0
 MAX_TRACKED = 10_000
 
 
+class LoopbackOnlyError(UnauthenticatedError):
+    """A user may not log in from the client's address or web page, whatever its credentials."""
+
+
 class Authenticator:
     """Identifies users. Its errors state the cause, so they are for the log and not for an unknown client."""
 
@@ -133,7 +137,7 @@ class Authenticator:
 def _check_origin(user: User, loopback: bool) -> None:
     if user.spec.loopback_only and not loopback:
         remedy = "connect over loopback, and from a web page only if it is local or in the listener's allowedOrigins"
-        raise _failed(f"{user.name!r} has spec.loopbackOnly: {remedy}")
+        raise LoopbackOnlyError(f"{user.name!r} has spec.loopbackOnly: {remedy}", reason="LOGIN_FAILED")
 
 
 def _failed(problem: str, reason: str = "LOGIN_FAILED") -> UnauthenticatedError:

@@ -8,6 +8,9 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError
 from forebay.store.access.principal import Principal
 
+ORIGIN_REFUSED = "ORIGIN_REFUSED"
+"""The reason of an error that may be due to the client's web page."""
+
 
 class Client(Protocol):
     """The listener's side of a connection."""

@@ -31,13 +31,13 @@ from forebay.runtime.grpc.refusals import Refusals
 from forebay.runtime.grpc.socket_context import SocketContext
 from forebay.runtime.network.address import Address
 from forebay.runtime.security.peer_certificates import PeerCertificate
-from forebay.store.access.authenticator import Authenticator
+from forebay.store.access.authenticator import Authenticator, LoopbackOnlyError
 from forebay.store.access.fleet import NO_ENTRY
 from forebay.store.access.principal import Principal
 from forebay.store.access.user import MqttClient, PasswordHash, User
 from forebay.store.budgets.memory_shares import STREAM_BYTES
 from forebay.store.budgets.quotas import Quota, Quotas
-from forebay.store.listeners.client import ChannelStatus, ClientProtocol
+from forebay.store.listeners.client import ORIGIN_REFUSED, ChannelStatus, ClientProtocol
 from forebay.store.listeners.events import MAX_MESSAGE_LENGTH, ClientEvents
 from forebay.store.listeners.tls import ListenerTls, subject_and_expiry, trust_anchor
 from forebay.store.listeners.usage import ConnectionUsage
@@ -91,6 +91,8 @@ class Connection(asyncio.Protocol):
         self.has_certificate = False
         self.is_local = address.is_loopback
         """Whether it may log in as a `loopbackOnly` user."""
+        self.origin_problem = ""
+        """Set if only its web page keeps it from being local."""
         self.since = time.time()
         self.started = time.monotonic()
         self.deadline = self.started + HANDSHAKE_SECONDS
@@ -178,9 +180,13 @@ class Connection(asyncio.Protocol):
         try:
             yield
         except UnauthenticatedError as error:
-            self.refused(error.reason, error.message)
+            if self.origin_problem and isinstance(error, LoopbackOnlyError):
+                self.refused(ORIGIN_REFUSED, f"its user has spec.loopbackOnly, and {self.origin_problem}")
+            else:
+                self.refused(error.reason, error.message)
             await asyncio.sleep(FAILURE_SECONDS)
-            raise login_refused() from None
+            # Such a page gets the same answer for every cause, or it could find out which users exist.
+            raise (_page_refused() if self.origin_problem else login_refused()) from None
 
     def opened(self, virtual_host: str) -> None:
         """See `Client`."""
@@ -331,6 +337,11 @@ def login_refused() -> UnauthenticatedError:
     """Return the error of a failed login, which hides its cause from the client."""
     problem = "the login was refused: check the credentials; `forebay store client-events` shows the cause"
     return UnauthenticatedError(problem, reason="LOGIN_FAILED")
+
+
+def _page_refused() -> UnauthenticatedError:
+    problem = "the login was refused: check the listener's allowedOrigins, and the credentials"
+    return UnauthenticatedError(f"{problem}; `forebay store client-events` shows the cause", reason=ORIGIN_REFUSED)
 
 
 def _descriptor_budget() -> int:

@@ -14,7 +14,7 @@ from wsproto.utilities import RemoteProtocolError
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError, UnavailableError
-from forebay.store.listeners.client import ClientProtocol
+from forebay.store.listeners.client import ORIGIN_REFUSED, ClientProtocol
 from forebay.store.listeners.connections import Connection
 from forebay.store.listeners.origins import trust_of
 
@@ -196,9 +196,11 @@ class WebSocket(ClientProtocol):
         if request.subprotocols and not subprotocol:
             self._reject(HTTPStatus.BAD_REQUEST, _EXPECTED)
         elif not trust.connect:
-            self._reject(HTTPStatus.FORBIDDEN, self._origin_problem(), "ORIGIN_REFUSED")
+            self._reject(HTTPStatus.FORBIDDEN, self._origin_problem(), ORIGIN_REFUSED)
         else:
-            self._client.is_local &= trust.address
+            if self._client.is_local and not trust.address:
+                self._client.is_local = False
+                self._client.origin_problem = self._origin_problem()
             self._client.has_certificate &= trust.certificate
             self._socket.write(handshake.send(events.AcceptConnection(subprotocol)))
             self._framed = FramedTransport(self._socket, self._protocol, self._refuse_frame)
@@ -252,7 +254,7 @@ class WebSocket(ClientProtocol):
             after = trust_of(self._origin, self._host, origins)
             self._checked_origins = origins
             if any(had and not has for had, has in zip(before, after, strict=True)):
-                error = UnavailableError(self._origin_problem(), reason="ORIGIN_REFUSED")
+                error = UnavailableError(self._origin_problem(), reason=ORIGIN_REFUSED)
                 self._client.refused(error.reason, error.message)
                 self._client.end(error)
         self._protocol.tick(now)

@@ -12,7 +12,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError, UnauthenticatedError
 from forebay.store.broker.broker import Broker
 from forebay.store.budgets.intake import SMALL_BYTES
-from forebay.store.listeners.client import Client, ClientProtocol
+from forebay.store.listeners.client import ORIGIN_REFUSED, Client, ClientProtocol
 from forebay.store.listeners.output import Output
 from forebay.store.mqtt import handshake, packets
 from forebay.store.mqtt.delivering import Delivering
@@ -20,7 +20,17 @@ from forebay.store.mqtt.errors import MqttError, Reason, malformed, violation
 from forebay.store.mqtt.fields import P, read_varint
 from forebay.store.mqtt.link import Link
 from forebay.store.mqtt.oversized import OVERSIZED, SUMMARY, OversizedPacket
-from forebay.store.mqtt.packets import CONNECT, DISCONNECT, PINGREQ, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL
+from forebay.store.mqtt.packets import (
+    CONNECT,
+    DISCONNECT,
+    MAX_CONTROL_BYTES,
+    PINGREQ,
+    PUBACK,
+    PUBCOMP,
+    PUBLISH,
+    PUBREC,
+    PUBREL,
+)
 from forebay.store.mqtt.publishing import Publishing, with_remedy
 from forebay.store.mqtt.server import MqttServer
 from forebay.store.mqtt.sessions import Ending
@@ -29,8 +39,6 @@ from forebay.util.qualified_names import DEFAULT_HOST
 
 log = structlog.stdlib.get_logger(__name__)
 
-MAX_CONTROL_BYTES = 256 << 10
-"""Size of a packet other than PUBLISH."""
 MAX_HELD_BYTES, HELD_OVERHEAD = 64 << 10, 100
 """Packets that may wait for their turn before nothing more is read."""
 ALARM_POLL_SECONDS = 0.5
@@ -429,7 +437,8 @@ class MqttConnection(ClientProtocol):
 
     def _fail_on(self, error: BaseException) -> None:
         if isinstance(error, UnauthenticatedError):  # The listener has counted it, with its cause.
-            self._close(MqttError.of(error))
+            code = Reason.NOT_AUTHORIZED if error.reason == ORIGIN_REFUSED else Reason.BAD_CREDENTIALS
+            self._close(MqttError(code, error.message, error.reason))
         elif isinstance(error, MqttError) and self._accepted and not self._failing:
             # The earlier messages get their acknowledgements first, or the client would send them again each time.
             self._link.client.refused(error.reason, str(error))

@@ -18,6 +18,8 @@ VERSIONS = {3: "3.1", 4: "3.1.1", 5: "5"}
 BRIDGE = 0x80
 """The bit with which Mosquitto marks the protocol level of a bridge."""
 MAX_PACKET_BYTES = 1 << 28
+MAX_CONTROL_BYTES = 256 << 10
+"""Size of a packet other than PUBLISH."""
 MAX_CLIENT_ID_BYTES = 255
 FORWARDED = (P.PAYLOAD_FORMAT, P.CONTENT_TYPE, P.RESPONSE_TOPIC, P.CORRELATION_DATA, P.USER)
 """The properties of a message that subscribers receive unchanged."""
