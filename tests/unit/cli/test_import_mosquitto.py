@@ -61,6 +61,7 @@ def test_included_limits_are_converted_and_other_settings_are_named(run):
         "dropRefusedMessages": True,
         "maxSessionExpiry": "14d",
         "maxSessionMessages": 10_000_000,
+        "maxSessionBytes": 1 << 40,
         "maxInflightMessages": 20,
     }
     assert (store["messages"], store["virtualHosts"][0]["limits"]) == ({"maxSize": 5120}, {"maxConnections": 50})
@@ -129,3 +130,12 @@ def test_large_password_file_is_divided_and_plain_passwords_are_left_out(run, mo
 def test_invalid_line_is_named(run, configuration, acl, problem):
     with pytest.raises(InputError, match=problem):
         run(configuration, acl=acl)
+
+
+def test_implicit_limits_are_carried_over_and_stricter_ones_are_named(run):
+    found, notes = run("listener 1 127.0.0.1\nprotocol websockets\nallow_anonymous true")
+    limits = {"maxSessionMessages": 1000, "maxSessionBytes": 1 << 40, "maxInflightMessages": 20}
+    assert found["main"]["mqtt"].items() >= limits.items()
+    assert found["main"]["messages"] == {"maxSize": 64 << 20}
+    assert "spec.listeners.ws.allowedOrigins" in notes["websockets_origin"]
+    assert notes.keys() >= {"message_size_limit", "topics and filters", "retained messages", "offline sessions"}

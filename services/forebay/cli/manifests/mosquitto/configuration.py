@@ -12,6 +12,8 @@ LIMITS = (
     *("max_queued_messages", "max_queued_bytes", "message_size_limit", "max_packet_size"),
     *("persistent_client_expiration", "max_inflight_messages"),
 )
+DEFAULTS = {"max_queued_messages": 1000, "max_queued_bytes": 0, "max_inflight_messages": 20, "message_size_limit": 0}
+"""The limits that Mosquitto 2 applies without a line. 0 means none."""
 PLUGINS = ("plugin", "auth_plugin", "global_plugin", "plugin_load")
 SECURITY = ("allow_anonymous", "password_file", "acl_file")
 """These belong to a listener if `per_listener_settings` is true."""
@@ -26,7 +28,8 @@ _OF_BRIDGE = (
     "username",
 )
 _REASONS = {
-    ("persistence", "autosave_"): "the Store always syncs to disk; sessions and retained messages are not imported",
+    ("persistence", "autosave_"): "the Store always syncs to disk; `forebay migrate mosquitto` loads mosquitto.db",
+    ("queue_qos0_messages",): "a session collects only messages with QoS 1 or 2 while it is offline",
     ("log_", "connection_messages", "websockets_log_level"): "the Store logs to standard error",
     ("clientid_prefixes",): "every client ID is accepted",
     _OF_BRIDGE: "part of an outgoing bridge",
@@ -102,6 +105,8 @@ def read_configuration(paths: list[Path], files: Files, notes: Notes) -> Configu
             found.settings[each.name] = each
             if each.name not in (*SECURITY, *LIMITS, "per_listener_settings", "port", "bind_address"):
                 notes.append(each.note(f"dropped: {_reason(each.name)}"))
+    for name, value in DEFAULTS.items():
+        found.settings.setdefault(name, Setting(paths[0], 0, name, str(value)))
     for listener in found.listeners:
         listener.settings |= {name: found.settings[name] for name in SECURITY if name in found.settings}
     _complete_default(found, notes)

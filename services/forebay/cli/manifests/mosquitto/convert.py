@@ -10,7 +10,7 @@ from forebay.cli.errors import InputError
 from forebay.cli.manifests.mosquitto.acl import USERNAME, Acl
 from forebay.cli.manifests.mosquitto.configuration import PLUGINS, Listener, read_configuration
 from forebay.cli.manifests.mosquitto.files import Files, Notes, Setting, is_configuration, settings_of
-from forebay.cli.manifests.mosquitto.limits import session_limits, store_limits
+from forebay.cli.manifests.mosquitto.limits import session_limits, store_limits, stricter_limits
 from forebay.cli.manifests.mosquitto.listeners import bind_address, has_logins, is_local, select_listeners
 
 Manifest = dict[str, Any]
@@ -44,6 +44,8 @@ class MosquittoImport:
         if not self.users:
             reason = "no client can log in: add a StoreUser or, for Mosquitto 1.x, import with allow_anonymous true"
             self.notes.append((str(paths[0]), "allow_anonymous", reason))
+        self._note_origin_rules()
+        self.notes += stricter_limits(str(paths[0]), self._settings)
         unused = (path for path in sources if path.resolve() not in self._files.used)
         self.notes += ((str(path), "(skipped)", "no imported setting names this file") for path in unused)
 
@@ -72,6 +74,20 @@ class MosquittoImport:
             secret = self._add_pem_secret(kind, {key: listener.settings[name] for key, name in keys.items()})
             spec["tls"]["secretRef"] = {"name": secret}
         return spec
+
+    def _note_origin_rules(self) -> None:
+        """Name the web pages that Mosquitto serves, and a Store does not."""
+        has_local_user = any(user["spec"].get("loopbackOnly") for user in self.users)
+        for kind, listener in self._listeners.items():
+            if (
+                kind.startswith("ws")
+                and not listener.origins
+                and (has_local_user or listener.identifies_by_certificate)
+            ):
+                login = "as a user with loopbackOnly" if has_local_user else "with a certificate"
+                problem = f"stricter than Mosquitto: a web page from another host cannot log in {login}"
+                remedy = f"list it in spec.listeners.{kind}.allowedOrigins"
+                self.notes.append(listener.start._replace(name="websockets_origin").note(f"{problem}: {remedy}"))
 
     def _add_devices(self) -> None:
         listeners = list(filter(has_logins, self._listeners.values()))

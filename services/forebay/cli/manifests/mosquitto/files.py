@@ -37,6 +37,7 @@ class Setting(NamedTuple):
 
     file: Path
     line: int
+    """0 for a default."""
     name: str
     value: str
 
@@ -47,7 +48,7 @@ class Setting(NamedTuple):
 
     def note(self, reason: str) -> tuple[str, str, str]:
         """Return an entry of `Notes`. It omits the value, which may be a password."""
-        return f"{self.file}:{self.line}", self.name, reason
+        return f"{self.file}:{self.line or 'default'}", self.name, reason
 
     def invalid(self, expected: str) -> InputError:
         """Return the error for its value."""
