@@ -26,6 +26,8 @@ from forebay.cli.errors import InputError
 from forebay.cli.manifests.mosquitto.acl import Acl
 from forebay.cli.manifests.mosquitto.files import settings_of
 from forebay.cli.manifests.rabbitmq.convert import convert_definitions
+from forebay.cli.migrate.mosquitto import batches
+from forebay.cli.migrate.mosquitto.database import DatabaseError, parse_database
 from forebay.cli.options import ArticleForm
 from forebay.cli.outfeed.article_formats import ArticleFormatError, split_articles
 from forebay.console import formats, forms, widgets
@@ -350,6 +352,16 @@ def mosquitto_files(data):
     )
     with suppress(InputError):
         Acl(settings_of(Path("acl"), text(data)), "{clientId}", []).device_rules()
+
+
+@target(*files("../mosquitto"))
+def mosquitto_database(data):
+    with suppress(DatabaseError):
+        database = parse_database(data)
+        list(map(batches.session_entry, database.sessions))
+        list(map(batches.message_entry, database.retained))
+        list(batches.queued_entries(database.sessions))
+        list(batches.unreleased_entries(database.sessions))
 
 
 @target(b"http://[::1]:3000", b"https://app.example.com")

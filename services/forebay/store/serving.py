@@ -23,6 +23,7 @@ from forebay.store.management.node import Node
 from forebay.store.mqtt import administration
 from forebay.store.mqtt.connection import MqttConnection
 from forebay.store.mqtt.gateway import Gateway
+from forebay.store.mqtt.loading.loader import StateLoader
 from forebay.store.mqtt.server import MqttServer
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.service_metrics import service_metrics
@@ -50,7 +51,8 @@ class ServingStore:
         self.mqtt = MqttServer(self.broker, clock, connections.authenticator.principal, connections.refusals.record)
         hub.memory.unused = self.mqtt.unused_memory
         self.broker.mqtt = Gateway(self.mqtt)
-        self.mqtt_administration = administration.MqttAdministration(self.mqtt, lambda: self.broker.hosts)
+        loader = StateLoader(self.broker, self.mqtt, connections.authenticator)
+        self.mqtt_administration = administration.MqttAdministration(self.mqtt, lambda: self.broker.hosts, loader)
         self.imports = Imports(self.broker)
         self.claims = RevokedClaims(hub, connections.authenticator)
         self.started = False

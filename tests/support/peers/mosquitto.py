@@ -1,4 +1,4 @@
-"""Debian's Mosquitto on a free loopback port, without persistence."""
+"""Debian's Mosquitto on a free loopback port."""
 
 import hashlib
 import os
@@ -21,8 +21,17 @@ PROGRAM = Path("/usr/sbin/mosquitto")
 
 class Mosquitto(NamedTuple):
     port: int
-    pid: int
+    process: subprocess.Popen[bytes]
     configuration: Path
+
+    @property
+    def pid(self) -> int:
+        return self.process.pid
+
+    def stop(self) -> None:
+        """Let it save its state, and exit."""
+        self.process.terminate()
+        self.process.wait()
 
 
 def password_line(name: str, password: str) -> str:
@@ -32,25 +41,25 @@ def password_line(name: str, password: str) -> str:
     return f"{name}:$7$101${b64encode(salt).decode()}${b64encode(digest).decode()}\n"
 
 
-def _start(directory: Path, port: int, settings: str) -> subprocess.Popen[bytes]:
+def _start(program: Path, directory: Path, port: int, settings: str) -> subprocess.Popen[bytes]:
     common = f"listener {port} 127.0.0.1\nuser {pwd.getpwuid(os.getuid()).pw_name}\nconnection_messages false\n"
     (directory / "conf").write_text(f"{common}{settings}\n")
     with (directory / "log").open("wb") as log:
-        return subprocess.Popen([PROGRAM, "-c", directory / "conf"], stderr=log, preexec_fn=die_with_parent)
+        return subprocess.Popen([program, "-c", directory / "conf"], stderr=log, preexec_fn=die_with_parent)
 
 
 @asynccontextmanager
-async def run_mosquitto(settings: str = "allow_anonymous true") -> AsyncIterator[Mosquitto]:
-    if not os.access(PROGRAM, os.X_OK):
+async def run_mosquitto(settings: str = "allow_anonymous true", program: Path = PROGRAM) -> AsyncIterator[Mosquitto]:
+    if not os.access(program, os.X_OK):
         missing("mosquitto is not installed")
     with (
         tempfile.TemporaryDirectory(prefix="mosquitto-") as name,
-        _start(Path(name), port := free_port(), settings) as process,
+        _start(program, Path(name), port := free_port(), settings) as process,
     ):
         read_log = Path(name, "log").read_text
         try:
             await eventually(lambda: " running\n" in read_log() or process.poll() is not None)
             assert process.poll() is None, read_log()
-            yield Mosquitto(port, process.pid, Path(name, "conf"))
+            yield Mosquitto(port, process, Path(name, "conf"))
         finally:
             process.kill()

@@ -20,11 +20,6 @@ DUPLICATES_FILE = Path("possible-duplicates.jsonl")
 group = typer.Typer(no_args_is_help=True, help="Move the definitions and messages of another broker to a Store.")
 
 
-@group.callback()
-def _migrate() -> None:
-    """Keep the name of the broker in the command line, which Typer would omit for a single command."""
-
-
 @group.command(epilog="Example: `forebay migrate rabbitmq http://admin@rabbit:15672 --to broker --move`")
 def rabbitmq(
     url: Annotated[
@@ -136,3 +131,35 @@ def rabbitmq(
     )
     with logged_in(username, ""):
         run_loop(migrate_rabbitmq(read_endpoint(url, amqp_url, ca_file), address, tls, job))
+
+
+@group.command(epilog="Example: `forebay migrate mosquitto /var/lib/mosquitto/mosquitto.db`")
+def mosquitto(
+    path: Annotated[
+        Path, typer.Argument(metavar="FILE", exists=True, help="Mosquitto's mosquitto.db, or its directory.")
+    ],
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Show what the file holds, and load nothing.")] = False,
+    allow_snapshot: Annotated[
+        bool, typer.Option("--allow-snapshot", help="Accept a file that Mosquitto did not write while it stopped.")
+    ] = False,
+    virtual_host: Annotated[
+        str, typer.Option("--virtual-host", metavar="NAME", help="The virtual host of the devices. Default: /.")
+    ] = "",
+    retry_timeout: Annotated[
+        float, duration_option("--retry-timeout", "How long to wait for a Store that goes down or is blocked.")
+    ] = 120.0,
+    address: StoreAddressOption = DEFAULT_STORE,
+    tls: TlsOption = None,
+    username: UsernameOption = "",
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Load the retained messages, sessions, subscriptions and queued messages of a stopped Mosquitto into a Store.
+
+    First convert mosquitto.conf with `forebay import`, and start the Store. You can repeat the command: it replaces no
+    newer value, and loads nothing twice. The exit status is 1 if anything is left.
+    """
+    from forebay.cli.async_runner import run_loop
+    from forebay.cli.migrate.mosquitto.run import Job, migrate_mosquitto
+
+    with logged_in(username, virtual_host):
+        run_loop(migrate_mosquitto(address, tls, Job(path, dry_run, allow_snapshot, retry_timeout, output)))

@@ -58,9 +58,9 @@ class QueueCounts:
         return asdict(self) | {"arrived": self.arrived, "removed": self.removed}
 
 
-def describe_progress(queues: Sequence[QueueCounts]) -> str:
+def describe_progress(queues: Sequence[QueueCounts], unit: str = "messages") -> str:
     """Return one line with the totals."""
-    line = f"Moved {sum(each.moved for each in queues):,} messages; {sum(each.left for each in queues):,} are left"
+    line = f"Moved {sum(each.moved for each in queues):,} {unit}; {sum(each.left for each in queues):,} are left"
     stuck = [each for each in queues if each.may_have_messages and each.problem]
     if not stuck:
         return line
@@ -86,14 +86,19 @@ def print_counts(queues: Sequence[QueueCounts]) -> None:
     """Print the counts of the queues that had messages, and why any are left."""
     used = [each for each in queues if each.before or each.moved or each.may_have_messages]
     fields = ("before", "arrived", "removed", "moved", "left", "possible_duplicates", "in_store")
-    rows = [(each.queue, *(_number(getattr(each, field)) for field in fields)) for each in used]
     totals = ("(total)", *(_number(sum(getattr(each, field) or 0 for each in used)) for field in fields))
-    print_listing(("queue", *(f">{field.replace('_', ' ')}" for field in fields)), [*rows, totals])
+    print_columns("queue", fields, used, totals)
     for each in used:
         if each.may_have_messages:
             echo_line(f"{each.queue}: {each.left_text} left: {each.problem}")
         if each.discarded:
             echo_line(f"{each.queue}: {each.discarded:,} expired in the Store, or exceeded the queue's limit there")
+
+
+def print_columns(heading: str, fields: Sequence[str], counts: Sequence[QueueCounts], *last: Sequence[str]) -> None:
+    """Print a table of these fields, which ends with the rows in `last`."""
+    rows = [(each.queue, *(_number(getattr(each, field)) for field in fields)) for each in counts]
+    print_listing((heading, *(f">{field.replace('_', ' ')}" for field in fields)), [*rows, *last])
 
 
 def _number(count: int | None) -> str:

@@ -13,6 +13,7 @@ from forebay.runtime import errors
 
 MAX_CONTENT_BYTES = 64 << 20
 """No Store accepts a larger message."""
+TOO_LARGE = "it exceeds 64 MiB, which no Store accepts"
 STORED = (pb.OUTCOME_CONFIRMED, pb.OUTCOME_DUPLICATE)
 TEMPORARY_ERRORS = (
     errors.AbortedError,
@@ -63,7 +64,7 @@ class QueueWriter:
         Raises `ServiceError` if a retry cannot succeed, such as for a missing queue or permission.
         """
         too_large = {number for number, content in contents.items() if len(content) > MAX_CONTENT_BYTES}
-        outcome = Outcome(rejected=dict.fromkeys(too_large, "it exceeds 64 MiB, which no Store accepts"))
+        outcome = Outcome(rejected=dict.fromkeys(too_large, TOO_LARGE))
         numbers = [number for number in contents if number not in too_large]
         if not numbers:
             return outcome

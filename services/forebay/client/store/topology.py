@@ -273,6 +273,21 @@ class TopologyCalls(ABC):
         )
         return (await self._call(lambda stub: stub.DeleteRetained(request, timeout=TIMEOUT))).deleted
 
+    async def load_mqtt_state(self, request: pb.LoadMqttStateRequest) -> pb.LoadMqttStateResponse:
+        """Load a batch of another broker's MQTT sessions or messages, as an administrator. It is safe to repeat.
+
+        Args:
+            request: The sessions or the messages. An empty one asks for the totals.
+
+        Returns:
+            The outcome of each item, once it is durable.
+
+        Raises:
+            PermissionDeniedError: The caller lacks full access to the virtual host.
+            InvalidArgumentError: The request is too large, or a number is out of range.
+        """
+        return await self._call(lambda stub: stub.LoadMqttState(request, timeout=TIMEOUT))
+
     async def _list(self, method: str, request: Any, field: str) -> AsyncIterator[Any]:
         while True:
             page = await self._inspect(lambda stub: getattr(stub, method)(request, timeout=TIMEOUT))

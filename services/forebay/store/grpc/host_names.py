@@ -64,7 +64,7 @@ def qualify_request(host: str, request: Any) -> None:
         elif host != DEFAULT_HOST:
             request.exchange = qualify(host, TOPIC_EXCHANGE)
         return
-    if isinstance(request, pb.DeleteRetainedRequest):
+    if isinstance(request, pb.DeleteRetainedRequest | pb.LoadMqttStateRequest):
         request.virtual_host = request.virtual_host or host
     if isinstance(request, pb.DeclareQueueRequest):
         request.queue.SetInParent()

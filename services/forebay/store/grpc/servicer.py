@@ -333,12 +333,16 @@ class StoreServicer(GeneratedServicer):
     async def DeleteRetained(self, request: pb.DeleteRetainedRequest, context: Context) -> pb.DeleteRetainedResponse:
         """Delete retained MQTT messages."""
         session = self._session(context)
-        host = request.virtual_host = request.virtual_host or DEFAULT_HOST
         if not request.filter:
             raise invalid_field("filter", "is empty: name a topic, or # for all")
-        if host not in session.broker.hosts or not session.principal.may_enter(host):
-            raise invalid_field("virtual_host", f"{host!r:.260} does not exist, or is not permitted: name another")
+        request.virtual_host = _permitted_host(session, request.virtual_host or DEFAULT_HOST)
         return pb.DeleteRetainedResponse(deleted=await self._mqtt().delete_retained(session, request))
+
+    async def LoadMqttState(self, request: pb.LoadMqttStateRequest, context: Context) -> pb.LoadMqttStateResponse:
+        """Load the MQTT state of another broker."""
+        session = self._session(context)
+        request.virtual_host = _permitted_host(session, request.virtual_host or DEFAULT_HOST)
+        return await self._mqtt().load_state(session, request)
 
     async def CloseConnections(
         self, request: pb.CloseConnectionsRequest, context: Context
@@ -350,6 +354,12 @@ class StoreServicer(GeneratedServicer):
     def _session(self, context: Context) -> Session:
         certificate, peer = current_client()
         return Session(self._broker(), self._principal(context), peer, certificate)
+
+
+def _permitted_host(session: Session, host: str) -> str:
+    if host not in session.broker.hosts or not session.principal.may_enter(host):
+        raise invalid_field("virtual_host", f"{host!r:.260} does not exist, or is not permitted: name another")
+    return host
 
 
 def _read_request(request: bytes) -> PublishBatch:

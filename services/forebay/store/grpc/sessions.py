@@ -104,3 +104,7 @@ class MqttSessions(Protocol):
     async def delete_retained(self, session: Session, request: pb.DeleteRetainedRequest) -> int:
         """Delete the matching messages that the caller may read, and return their number."""
         ...
+
+    async def load_state(self, session: Session, request: pb.LoadMqttStateRequest) -> pb.LoadMqttStateResponse:
+        """Load the sessions or messages of another broker, durably."""
+        ...

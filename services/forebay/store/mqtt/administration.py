@@ -14,6 +14,7 @@ from forebay.store.broker.session import Session
 from forebay.store.mqtt.context import Drop
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.feeds import missed_by
+from forebay.store.mqtt.loading.loader import StateLoader
 from forebay.store.mqtt.retained import RetainedTopic
 from forebay.store.mqtt.retained_deletion import delete_topics
 from forebay.store.mqtt.server import MqttServer
@@ -28,7 +29,8 @@ LISTED_FILTERS = 20
 class MqttAdministration:
     """Answers the administrative calls. `hosts` returns the virtual hosts."""
 
-    def __init__(self, server: MqttServer, hosts: Callable[[], Iterable[str]]) -> None:
+    def __init__(self, server: MqttServer, hosts: Callable[[], Iterable[str]], loader: StateLoader) -> None:
+        self._loader = loader
         self._server = server
         self._sessions = server.sessions
         self._context = server.context
@@ -82,6 +84,10 @@ class MqttAdministration:
             await delete_topics(session, request, topics)
             await self._sessions.dispatcher.catch_up()
         return len(topics)
+
+    async def load_state(self, session: Session, request: pb.LoadMqttStateRequest) -> pb.LoadMqttStateResponse:
+        """See `StateLoader`."""
+        return await self._loader.load(session, request)
 
     async def list_retained(
         self, caller: Principal, request: pb.ListRetainedRequest

@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterator
 
 from forebay.store.access.scope import Scope
 from forebay.store.access.topic_access import is_in_scope
+from forebay.store.mqtt.addressed import FindSession, pass_to_recipients
 from forebay.store.mqtt.feed import Feed, FeedKey, Reader
 from forebay.store.mqtt.message_log import Entry, MessageLog
 from forebay.store.mqtt.messages import Publication
@@ -15,13 +16,14 @@ from forebay.store.mqtt.topics import TopicTree
 class Feeds:
     """They route from the start, but take messages only after `reset`."""
 
-    def __init__(self, routes_changed: Callable[[], None]) -> None:
+    def __init__(self, routes_changed: Callable[[], None], find_session: FindSession) -> None:
         self.woken: dict[ClientSession, None] = {}
         """The connected sessions that have something new to send."""
         self.grown: set[Feed[ClientSession]] = set()
         """The feeds whose sessions may have exceeded their limits."""
         self._log: MessageLog
         self._routes_changed = routes_changed
+        self._find_session = find_session
         self._by_key: dict[FeedKey, Feed[ClientSession]] = {}
         self._tree: TopicTree[list[Feed[ClientSession]]] = TopicTree()
 
@@ -75,6 +77,10 @@ class Feeds:
 
     def distribute(self, entry: Entry, message: Publication) -> tuple[int, int]:
         """Pass a message to its subscribers. Returns a measure of the work, and how many offline ones miss it."""
+        if message.recipients is not None:
+            reached = pass_to_recipients(self._log, entry, message.recipients, self._find_session)
+            self.woken |= {session: None for session in reached if session.connection}
+            return len(message.recipients), 0
         storing = []
         passing = []
         for siblings in self._tree.filters_matching(entry.host, message.topic) if message.topic else ():

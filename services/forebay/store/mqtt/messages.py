@@ -79,6 +79,7 @@ class Publication:
         "expires_ms",
         "payload",
         "qos",
+        "recipients",
         "retain",
         "sender",
         "sent",
@@ -101,10 +102,13 @@ class Publication:
         if has_origin and not origin.forwarded:
             self.qos = min(origin.qos, 2)
             self.retain = origin.retain
+            self.recipients = origin.recipients if origin.loaded else None
+            """The only sessions that get it, if it was loaded from another broker."""
             sender = host, origin.user, origin.device, origin.client_id
         else:
             self.qos = 2
             self.retain = message.retain
+            self.recipients = None
             sender = host, "", "", ""
         self.sender = tuple.__new__(ClientKey, sender)  # Equal to `sender_of`, and much faster.
         # MQTT counts whole seconds, and an interval of 0 must still reach the connected subscribers.

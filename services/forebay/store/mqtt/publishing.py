@@ -4,7 +4,6 @@ import asyncio
 from collections import deque
 from collections.abc import Callable
 from functools import partial
-from zlib import crc32
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import PermissionDeniedError
@@ -20,7 +19,7 @@ from forebay.store.mqtt.link import Link
 from forebay.store.mqtt.messages import stored_message
 from forebay.store.mqtt.packets import PUBACK, PUBCOMP, PUBLISH, PUBREC, RETAIN, Publish
 from forebay.store.mqtt.presence import check_not_reserved
-from forebay.store.mqtt.receipts import RECEIVE_MAXIMUM, Receipt, Receipts
+from forebay.store.mqtt.receipts import RECEIVE_MAXIMUM, Receipt, Receipts, checksum_of
 from forebay.store.mqtt.routes import Envelope, RecentRoutes, Routes
 from forebay.store.mqtt.topics import is_bridge_state, swap_separators
 from forebay.store.queueing.publishing.pending_confirm import TooLarge
@@ -277,7 +276,7 @@ class Publishing:
         if len(self._unreleased) > RECEIVE_MAXIMUM and self._link.codec.version == 5:
             problem = f"more than {RECEIVE_MAXIMUM} messages await their PUBREL: obey the Receive Maximum"
             raise MqttError(Reason.RECEIVE_MAXIMUM_EXCEEDED, problem)
-        checksum = crc32(payload, crc32(envelope.message.address.encode()))
+        checksum = checksum_of(envelope.message.address, payload)
         receipt = receipts.find(session, packet_id, checksum)
         if receipt and receipt.refusal is None:
             self._after_earlier(partial(self._answer, receipt))

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from functools import partial
 from itertools import count
 from struct import Struct
+from zlib import crc32
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.broker.shared_publisher import OnConfirm, Origin, SharedPublisher
@@ -24,6 +25,11 @@ RECEIVE_MAXIMUM = 1024
 RECEIPT_BYTES, ALWAYS_ALLOWED = 1200, 20
 """Estimated memory of a receipt, and the number that a session gets even if others have used up the memory."""
 _REFUSED_BEFORE = "a queue has refused the message: send it again"
+
+
+def checksum_of(address: str, payload: bytes | memoryview) -> int:
+    """Return what tells a repeated message from another with the same packet identifier."""
+    return crc32(payload, crc32(address.encode()))
 
 
 @dataclass(slots=True, eq=False)
@@ -79,6 +85,10 @@ class Receipts:
         """Return the receipt of a repeated message. A client that has lost its state reuses identifiers for others."""
         receipt = self._by_session.get(session, {}).get(packet_id)
         return receipt if receipt and receipt.checksum == checksum else None
+
+    def has(self, session: ClientSession, packet_id: int) -> bool:
+        """Return whether a packet identifier is in use."""
+        return packet_id in self._by_session.get(session, ())
 
     def create(self, session: ClientSession, packet_id: int, checksum: int) -> Receipt:
         """Add a receipt, which `store` must follow. Raises `MqttError` at a limit."""

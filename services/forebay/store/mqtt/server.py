@@ -28,6 +28,7 @@ from forebay.store.mqtt.messages import ClientKey, sender_of
 from forebay.store.mqtt.presence import Presence, check_not_reserved
 from forebay.store.mqtt.receipts import Receipts
 from forebay.store.mqtt.routes import Routes
+from forebay.store.mqtt.session import ClientSession
 from forebay.store.mqtt.sessions import Sessions
 from forebay.store.mqtt.shared_groups import SharedGroups
 from forebay.store.mqtt.subscriptions import Subscriptions
@@ -55,7 +56,7 @@ class MqttServer:
         """`report` is that of `Context`."""
         context = Context(broker.mqtt_state, broker.route, lambda: broker.shares, clock, report, broker.quotas)
         groups = SharedGroups(context, broker)
-        feeds = Feeds(broker.topology.changed)
+        feeds = Feeds(broker.topology.changed, self._find_session)
         self.context = context
         self.space = BacklogSpace(context, feeds)
         self.admission = LogAdmission(self.space, self._check_retained)
@@ -92,6 +93,9 @@ class MqttServer:
             with self._queue.running() as queue:
                 queue.skip_to(self._first_unused)
                 self._started_at = queue.end
+
+    def _find_session(self, key: ClientKey) -> ClientSession | None:
+        return self.sessions.by_key.get(key)
 
     def _use(self) -> None:
         if not self.in_use.is_set():

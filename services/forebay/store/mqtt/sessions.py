@@ -124,6 +124,15 @@ class Sessions:
         self.dispatcher.save(session)
         return session
 
+    def create_offline(self, key: ClientKey, expiry: int, ends_ms: int) -> ClientSession:
+        """Add a persistent session for a client that has none. Raises `MqttError` at the limit."""
+        self.prepare(key, clean=False)
+        session = self._add(ClientSession(key, secrets.token_hex(8), expiry))
+        session.outbox = Outbox(self.dispatcher.log)
+        self._store(session, ends_ms)
+        self._expire_in(session, (ends_ms - self._context.now_ms) / 1000)
+        return session
+
     def detach(self, session: ClientSession, ending: Ending, relay_works: asyncio.Future[bool] | None) -> None:
         """Handle the end of a session's connection. With `relay_works`, a mirror may be the cause."""
         session.connection = None

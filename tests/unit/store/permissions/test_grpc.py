@@ -142,7 +142,7 @@ LISTINGS = {
     "ListSessions": "owner",
 }
 """With a text that only the user `owner` may see."""
-TESTED_BELOW = {"GetStore", "GetPublisher", "DeleteSession", "Resend"}
+TESTED_BELOW = {"GetStore", "GetPublisher", "DeleteSession", "Resend", "LoadMqttState"}
 
 
 @table.each_row(ROWS)
@@ -209,6 +209,21 @@ async def test_letters_that_are_set_aside_need_an_administrator_with_full_access
                 assert not await is_listed(user)
                 with pytest.raises(PermissionDeniedError, match="no access to dead letters"):
                     await store.call(rpc, user, queue=SET_ASIDE)
+
+
+async def test_mqtt_state_is_loaded_only_by_an_administrator_with_full_access(store):
+    message = pb.LoadedMessage(topic="old", payload=b"state")
+    store.spec = {"virtualHosts": [{"name": "shop"}]}
+    store.user("untagged", EVERYTHING)
+    store.user("reader", EVERYTHING | {"write": "^amq"}, tags=["administrator"])
+    store.user("admin", EVERYTHING, tags=["administrator"])
+    async with store.running():
+        for user in ("untagged", "reader"):
+            with pytest.raises(PermissionDeniedError, match="may not load MQTT state"):
+                await store.call("LoadMqttState", user, messages=[message])
+        with pytest.raises(InvalidArgumentError, match="is not permitted"):
+            await store.call("LoadMqttState", "admin", virtual_host="shop", messages=[message])
+        assert (await store.call("LoadMqttState", "admin", messages=[message])).outcomes == [pb.LOAD_OUTCOME_LOADED]
 
 
 async def test_publisher_names_of_two_users_do_not_collide(shared):

@@ -48,6 +48,15 @@ class QueueState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     QUEUE_STATE_RECOVERING: _ClassVar[QueueState]
     QUEUE_STATE_RUNNING: _ClassVar[QueueState]
     QUEUE_STATE_CRASHED: _ClassVar[QueueState]
+
+class LoadOutcome(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    LOAD_OUTCOME_UNSPECIFIED: _ClassVar[LoadOutcome]
+    LOAD_OUTCOME_LOADED: _ClassVar[LoadOutcome]
+    LOAD_OUTCOME_LOADED_BEFORE: _ClassVar[LoadOutcome]
+    LOAD_OUTCOME_SUPERSEDED: _ClassVar[LoadOutcome]
+    LOAD_OUTCOME_EXPIRED: _ClassVar[LoadOutcome]
+    LOAD_OUTCOME_REFUSED: _ClassVar[LoadOutcome]
 DEATH_REASON_UNSPECIFIED: DeathReason
 DEATH_REASON_REJECTED: DeathReason
 DEATH_REASON_EXPIRED: DeathReason
@@ -71,6 +80,12 @@ QUEUE_STATE_UNSPECIFIED: QueueState
 QUEUE_STATE_RECOVERING: QueueState
 QUEUE_STATE_RUNNING: QueueState
 QUEUE_STATE_CRASHED: QueueState
+LOAD_OUTCOME_UNSPECIFIED: LoadOutcome
+LOAD_OUTCOME_LOADED: LoadOutcome
+LOAD_OUTCOME_LOADED_BEFORE: LoadOutcome
+LOAD_OUTCOME_SUPERSEDED: LoadOutcome
+LOAD_OUTCOME_EXPIRED: LoadOutcome
+LOAD_OUTCOME_REFUSED: LoadOutcome
 
 class Message(_message.Message):
     __slots__ = ("address", "body", "headers", "ttl_ms", "priority", "transient", "taken_ms", "deaths", "publisher", "number", "exchange", "content_type", "content_encoding", "correlation_id", "reply_to", "message_id", "delay_ms", "amqp_properties", "mqtt", "retain", "only_queue", "held")
@@ -136,7 +151,7 @@ class DelayedRoute(_message.Message):
     def __init__(self, exchanges: _Optional[_Iterable[str]] = ..., disposable: _Optional[bool] = ...) -> None: ...
 
 class MqttOrigin(_message.Message):
-    __slots__ = ("client_id", "user", "device", "qos", "retain", "properties", "forwarded")
+    __slots__ = ("client_id", "user", "device", "qos", "retain", "properties", "forwarded", "loaded", "recipients")
     CLIENT_ID_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
     DEVICE_FIELD_NUMBER: _ClassVar[int]
@@ -144,6 +159,8 @@ class MqttOrigin(_message.Message):
     RETAIN_FIELD_NUMBER: _ClassVar[int]
     PROPERTIES_FIELD_NUMBER: _ClassVar[int]
     FORWARDED_FIELD_NUMBER: _ClassVar[int]
+    LOADED_FIELD_NUMBER: _ClassVar[int]
+    RECIPIENTS_FIELD_NUMBER: _ClassVar[int]
     client_id: str
     user: str
     device: str
@@ -151,7 +168,29 @@ class MqttOrigin(_message.Message):
     retain: bool
     properties: bytes
     forwarded: bool
-    def __init__(self, client_id: _Optional[str] = ..., user: _Optional[str] = ..., device: _Optional[str] = ..., qos: _Optional[int] = ..., retain: _Optional[bool] = ..., properties: _Optional[bytes] = ..., forwarded: _Optional[bool] = ...) -> None: ...
+    loaded: bool
+    recipients: _containers.RepeatedCompositeFieldContainer[MqttRecipient]
+    def __init__(self, client_id: _Optional[str] = ..., user: _Optional[str] = ..., device: _Optional[str] = ..., qos: _Optional[int] = ..., retain: _Optional[bool] = ..., properties: _Optional[bytes] = ..., forwarded: _Optional[bool] = ..., loaded: _Optional[bool] = ..., recipients: _Optional[_Iterable[_Union[MqttRecipient, _Mapping]]] = ...) -> None: ...
+
+class MqttRecipient(_message.Message):
+    __slots__ = ("client_id", "user", "device", "session", "qos", "retain", "identifiers", "packet_id")
+    CLIENT_ID_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    DEVICE_FIELD_NUMBER: _ClassVar[int]
+    SESSION_FIELD_NUMBER: _ClassVar[int]
+    QOS_FIELD_NUMBER: _ClassVar[int]
+    RETAIN_FIELD_NUMBER: _ClassVar[int]
+    IDENTIFIERS_FIELD_NUMBER: _ClassVar[int]
+    PACKET_ID_FIELD_NUMBER: _ClassVar[int]
+    client_id: str
+    user: str
+    device: str
+    session: str
+    qos: int
+    retain: bool
+    identifiers: _containers.RepeatedScalarFieldContainer[int]
+    packet_id: int
+    def __init__(self, client_id: _Optional[str] = ..., user: _Optional[str] = ..., device: _Optional[str] = ..., session: _Optional[str] = ..., qos: _Optional[int] = ..., retain: _Optional[bool] = ..., identifiers: _Optional[_Iterable[int]] = ..., packet_id: _Optional[int] = ...) -> None: ...
 
 class Death(_message.Message):
     __slots__ = ("queue", "reason", "count", "first_ms", "last_ms", "address", "original_ttl_ms", "exchange", "refused_by", "copies", "first")
@@ -1216,6 +1255,103 @@ class DeleteRetainedResponse(_message.Message):
     DELETED_FIELD_NUMBER: _ClassVar[int]
     deleted: int
     def __init__(self, deleted: _Optional[int] = ...) -> None: ...
+
+class LoadMqttStateRequest(_message.Message):
+    __slots__ = ("virtual_host", "sessions", "messages")
+    VIRTUAL_HOST_FIELD_NUMBER: _ClassVar[int]
+    SESSIONS_FIELD_NUMBER: _ClassVar[int]
+    MESSAGES_FIELD_NUMBER: _ClassVar[int]
+    virtual_host: str
+    sessions: _containers.RepeatedCompositeFieldContainer[LoadedSession]
+    messages: _containers.RepeatedCompositeFieldContainer[LoadedMessage]
+    def __init__(self, virtual_host: _Optional[str] = ..., sessions: _Optional[_Iterable[_Union[LoadedSession, _Mapping]]] = ..., messages: _Optional[_Iterable[_Union[LoadedMessage, _Mapping]]] = ...) -> None: ...
+
+class LoadedSession(_message.Message):
+    __slots__ = ("client_id", "user", "expiry_seconds", "ends_ms", "subscriptions", "uncompleted")
+    CLIENT_ID_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    EXPIRY_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    ENDS_MS_FIELD_NUMBER: _ClassVar[int]
+    SUBSCRIPTIONS_FIELD_NUMBER: _ClassVar[int]
+    UNCOMPLETED_FIELD_NUMBER: _ClassVar[int]
+    client_id: str
+    user: str
+    expiry_seconds: int
+    ends_ms: int
+    subscriptions: _containers.RepeatedCompositeFieldContainer[LoadedSubscription]
+    uncompleted: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, client_id: _Optional[str] = ..., user: _Optional[str] = ..., expiry_seconds: _Optional[int] = ..., ends_ms: _Optional[int] = ..., subscriptions: _Optional[_Iterable[_Union[LoadedSubscription, _Mapping]]] = ..., uncompleted: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class LoadedSubscription(_message.Message):
+    __slots__ = ("filter", "qos", "no_local", "retain_as_published", "identifier")
+    FILTER_FIELD_NUMBER: _ClassVar[int]
+    QOS_FIELD_NUMBER: _ClassVar[int]
+    NO_LOCAL_FIELD_NUMBER: _ClassVar[int]
+    RETAIN_AS_PUBLISHED_FIELD_NUMBER: _ClassVar[int]
+    IDENTIFIER_FIELD_NUMBER: _ClassVar[int]
+    filter: str
+    qos: int
+    no_local: bool
+    retain_as_published: bool
+    identifier: int
+    def __init__(self, filter: _Optional[str] = ..., qos: _Optional[int] = ..., no_local: _Optional[bool] = ..., retain_as_published: _Optional[bool] = ..., identifier: _Optional[int] = ...) -> None: ...
+
+class LoadedMessage(_message.Message):
+    __slots__ = ("id", "topic", "payload", "qos", "retain", "properties", "expires_ms", "client_id", "user", "recipients", "packet_id")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    PAYLOAD_FIELD_NUMBER: _ClassVar[int]
+    QOS_FIELD_NUMBER: _ClassVar[int]
+    RETAIN_FIELD_NUMBER: _ClassVar[int]
+    PROPERTIES_FIELD_NUMBER: _ClassVar[int]
+    EXPIRES_MS_FIELD_NUMBER: _ClassVar[int]
+    CLIENT_ID_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    RECIPIENTS_FIELD_NUMBER: _ClassVar[int]
+    PACKET_ID_FIELD_NUMBER: _ClassVar[int]
+    id: int
+    topic: str
+    payload: bytes
+    qos: int
+    retain: bool
+    properties: bytes
+    expires_ms: int
+    client_id: str
+    user: str
+    recipients: _containers.RepeatedCompositeFieldContainer[MqttRecipient]
+    packet_id: int
+    def __init__(self, id: _Optional[int] = ..., topic: _Optional[str] = ..., payload: _Optional[bytes] = ..., qos: _Optional[int] = ..., retain: _Optional[bool] = ..., properties: _Optional[bytes] = ..., expires_ms: _Optional[int] = ..., client_id: _Optional[str] = ..., user: _Optional[str] = ..., recipients: _Optional[_Iterable[_Union[MqttRecipient, _Mapping]]] = ..., packet_id: _Optional[int] = ...) -> None: ...
+
+class LoadMqttStateResponse(_message.Message):
+    __slots__ = ("outcomes", "reasons", "totals")
+    class ReasonsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: int
+        value: str
+        def __init__(self, key: _Optional[int] = ..., value: _Optional[str] = ...) -> None: ...
+    OUTCOMES_FIELD_NUMBER: _ClassVar[int]
+    REASONS_FIELD_NUMBER: _ClassVar[int]
+    TOTALS_FIELD_NUMBER: _ClassVar[int]
+    outcomes: _containers.RepeatedScalarFieldContainer[LoadOutcome]
+    reasons: _containers.ScalarMap[int, str]
+    totals: MqttTotals
+    def __init__(self, outcomes: _Optional[_Iterable[_Union[LoadOutcome, str]]] = ..., reasons: _Optional[_Mapping[int, str]] = ..., totals: _Optional[_Union[MqttTotals, _Mapping]] = ...) -> None: ...
+
+class MqttTotals(_message.Message):
+    __slots__ = ("retained", "sessions", "subscriptions", "queued", "dropped")
+    RETAINED_FIELD_NUMBER: _ClassVar[int]
+    SESSIONS_FIELD_NUMBER: _ClassVar[int]
+    SUBSCRIPTIONS_FIELD_NUMBER: _ClassVar[int]
+    QUEUED_FIELD_NUMBER: _ClassVar[int]
+    DROPPED_FIELD_NUMBER: _ClassVar[int]
+    retained: int
+    sessions: int
+    subscriptions: int
+    queued: int
+    dropped: int
+    def __init__(self, retained: _Optional[int] = ..., sessions: _Optional[int] = ..., subscriptions: _Optional[int] = ..., queued: _Optional[int] = ..., dropped: _Optional[int] = ...) -> None: ...
 
 class RetainedMessage(_message.Message):
     __slots__ = ("virtual_host", "topic", "qos", "size", "time", "expires")

@@ -172,6 +172,11 @@ class StoreServiceStub:
                 request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.DeleteRetainedRequest.SerializeToString,
                 response_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.DeleteRetainedResponse.FromString,
                 _registered_method=True)
+        self.LoadMqttState = channel.unary_unary(
+                '/forebay.store.v1.StoreService/LoadMqttState',
+                request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.LoadMqttStateRequest.SerializeToString,
+                response_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.LoadMqttStateResponse.FromString,
+                _registered_method=True)
         self.CloseConnections = channel.unary_unary(
                 '/forebay.store.v1.StoreService/CloseConnections',
                 request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.CloseConnectionsRequest.SerializeToString,
@@ -412,6 +417,13 @@ class StoreServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def LoadMqttState(self, request, context):
+        """Loads another broker's MQTT sessions or messages, durably and each only once. It needs an administrator with full access.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def CloseConnections(self, request, context):
         """Closes connections. Unacknowledged deliveries return to their queues, and persistent sessions remain.
         """
@@ -571,6 +583,11 @@ def add_StoreServiceServicer_to_server(servicer, server):
                     servicer.DeleteRetained,
                     request_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.DeleteRetainedRequest.FromString,
                     response_serializer=forebay_dot_store_dot_v1_dot_store__pb2.DeleteRetainedResponse.SerializeToString,
+            ),
+            'LoadMqttState': grpc.unary_unary_rpc_method_handler(
+                    servicer.LoadMqttState,
+                    request_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.LoadMqttStateRequest.FromString,
+                    response_serializer=forebay_dot_store_dot_v1_dot_store__pb2.LoadMqttStateResponse.SerializeToString,
             ),
             'CloseConnections': grpc.unary_unary_rpc_method_handler(
                     servicer.CloseConnections,
@@ -1394,6 +1411,33 @@ class StoreService:
             '/forebay.store.v1.StoreService/DeleteRetained',
             forebay_dot_store_dot_v1_dot_store__pb2.DeleteRetainedRequest.SerializeToString,
             forebay_dot_store_dot_v1_dot_store__pb2.DeleteRetainedResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def LoadMqttState(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/forebay.store.v1.StoreService/LoadMqttState',
+            forebay_dot_store_dot_v1_dot_store__pb2.LoadMqttStateRequest.SerializeToString,
+            forebay_dot_store_dot_v1_dot_store__pb2.LoadMqttStateResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -1,0 +1,1 @@
+"""Loads the retained messages and sessions of another MQTT broker."""

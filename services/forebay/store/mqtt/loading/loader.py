@@ -1,0 +1,118 @@
+"""Answers `LoadMqttState`: checks the caller and the request, and serves one request at a time."""
+
+import asyncio
+from collections.abc import Iterable
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import PermissionDeniedError, UnavailableError
+from forebay.store.access.authenticator import Authenticator
+from forebay.store.broker.arguments import invalid
+from forebay.store.broker.broker import Broker
+from forebay.store.broker.session import Session
+from forebay.store.mqtt.loading.ledger import Ledger
+from forebay.store.mqtt.loading.logins import Logins
+from forebay.store.mqtt.loading.message_loader import MessageLoader
+from forebay.store.mqtt.loading.session_loader import SessionLoader
+from forebay.store.mqtt.outbox import MAX_PACKET_ID
+from forebay.store.mqtt.server import MqttServer
+
+MAX_ENTRIES = 1000
+"""Sessions or messages per request."""
+MAX_PARTS = 100_000
+"""Subscriptions or recipients per request."""
+MAX_IDENTIFIER = (1 << 28) - 1
+
+
+class StateLoader:
+    """Loads the state of another broker."""
+
+    def __init__(self, broker: Broker, server: MqttServer, authenticator: Authenticator) -> None:
+        self._broker = broker
+        self._server = server
+        self._logins = Logins(server.context, authenticator)
+        self._ledger = Ledger(server.context)
+        self._turn = asyncio.Lock()
+
+    async def load(self, caller: Session, request: pb.LoadMqttStateRequest) -> pb.LoadMqttStateResponse:
+        """Return when the request's items are on the in-sync replicas. Raises `ServiceError`."""
+        _check_access(caller, request.virtual_host)
+        _check_request(request)
+        await self._turn.acquire()
+        # A caller that gives up must not leave stored messages without their record.
+        work = asyncio.ensure_future(self._load(caller, request))
+        work.add_done_callback(self._end_turn)
+        return await asyncio.shield(work)
+
+    def _end_turn(self, work: asyncio.Future[pb.LoadMqttStateResponse]) -> None:
+        self._turn.release()
+        if not work.cancelled():
+            work.exception()  # Nobody else may be left to retrieve it.
+
+    async def _load(self, caller: Session, request: pb.LoadMqttStateRequest) -> pb.LoadMqttStateResponse:
+        server = self._server
+        host = request.virtual_host
+        await server.open()
+        _check_access(caller, host)
+        if not (request.sessions or request.messages):
+            return pb.LoadMqttStateResponse(totals=self._totals(host))
+        if (gate := self._broker.gates[host]).congested:
+            problem = gate.blocked or "too many messages are unconfirmed"
+            raise UnavailableError(f"nothing can be loaded now: {problem}", retry_after=1.0)
+        if request.sessions:
+            loader = SessionLoader(server.context, server.sessions, self._logins, self._ledger)
+            outcomes = loader.load(host, request.sessions)
+        else:
+            outcomes = await MessageLoader(self._broker, server, self._logins, self._ledger, host).load(
+                request.messages
+            )
+        await server.context.table.flush()
+        if count := len(outcomes.final):
+            caller.record("MQTT state loaded", virtual_host=host, items=count)
+        return outcomes.response()
+
+    def _totals(self, host: str) -> pb.MqttTotals:
+        sessions = [each for each in self._server.sessions.by_key.values() if each.id and each.key.host == host]
+        retained = self._server.sessions.dispatcher.retained.all(self._server.context.now_ms)
+        return pb.MqttTotals(
+            retained=sum(each.host == host for each in retained),
+            sessions=len(sessions),
+            subscriptions=sum(len(each.subscriptions) for each in sessions),
+            queued=sum(each.outbox.unsent + sum(map(bool, each.outbox.in_flight.values())) for each in sessions),
+            dropped=sum(each.dropped for each in sessions),
+        )
+
+
+def _check_access(caller: Session, host: str) -> None:
+    """The caller acts for every client of the virtual host."""
+    if not caller.principal.has_full_access(host):
+        problem = f"user '{caller.principal.name}' may not load MQTT state into the virtual host {host!r}"
+        remedy = "give it the tag administrator, and read and write on everything in that vhost"
+        raise PermissionDeniedError(f"{problem}: {remedy}", reason="ACCESS_DENIED")
+
+
+def _check_request(request: pb.LoadMqttStateRequest) -> None:
+    if request.sessions and request.messages:
+        raise invalid("messages", len(request.messages), "none in a request with sessions")
+    _check_range("sessions or messages", [len(request.sessions) + len(request.messages)], 0, MAX_ENTRIES)
+    subscriptions = [each for session in request.sessions for each in session.subscriptions]
+    recipients = [each for message in request.messages for each in message.recipients]
+    _check_range("subscriptions or recipients", [len(subscriptions) + len(recipients)], 0, MAX_PARTS)
+    for parts in subscriptions, recipients, request.messages:
+        _check_range("qos", (each.qos for each in parts), 0, 2)
+    _check_range("identifier", (each.identifier for each in subscriptions), 0, MAX_IDENTIFIER)
+    _check_range(
+        "uncompleted", (each for session in request.sessions for each in session.uncompleted), 1, MAX_PACKET_ID
+    )
+    for recipient in recipients:
+        _check_range("packet_id", [recipient.packet_id], 0, MAX_PACKET_ID if recipient.qos else 0)
+        _check_range("identifiers", recipient.identifiers, 1, MAX_IDENTIFIER)
+        if len(set(recipient.identifiers)) < len(recipient.identifiers):
+            raise invalid("identifiers", recipient.identifiers[:10], "each only once")
+    for message in request.messages:
+        _check_range("packet_id", [message.packet_id], 0, 0 if message.recipients else MAX_PACKET_ID)
+
+
+def _check_range(field: str, values: Iterable[int], low: int, high: int) -> None:
+    for value in values:
+        if not low <= value <= high:
+            raise invalid(field, value, f"{low} to {high}")

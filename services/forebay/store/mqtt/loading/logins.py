@@ -1,0 +1,55 @@
+"""Finds the session that a client of another broker will have when it logs in to the Store."""
+
+from forebay.store.access.authenticator import Authenticator
+from forebay.store.mqtt.context import Context
+from forebay.store.mqtt.default_hosts import default_host
+from forebay.store.mqtt.errors import MqttError, Reason
+from forebay.store.mqtt.fields import is_valid_text
+from forebay.store.mqtt.messages import ClientKey
+from forebay.store.mqtt.packets import MAX_CLIENT_ID_BYTES
+
+
+class Logins:
+    """Applies the rules of the handshake to a name whose password or certificate is unknown."""
+
+    def __init__(self, context: Context, authenticator: Authenticator) -> None:
+        self._context = context
+        self._authenticator = authenticator
+
+    def key_of(self, host: str, login: str, client_id: str) -> ClientKey:
+        """Return the key of a client's session. Raises `MqttError` or `ServiceError` if it cannot connect there."""
+        if not (0 < len(client_id.encode()) <= MAX_CLIENT_ID_BYTES and is_valid_text(client_id)):
+            expected = f"1 to {MAX_CLIENT_ID_BYTES} bytes without control characters"
+            raise MqttError(Reason.INVALID_CLIENT_ID, f"the client ID {client_id!r:.80} is invalid: use {expected}")
+        stated, separator, name = login.partition(":")
+        if not (separator and stated in self._authenticator.users.hosts):
+            stated = ""
+            name = login
+        username, device = self._identify(name)
+        user = self._authenticator.principal(username, device)
+        if not user.may_enter(host) or (stated or default_host(self._context.table, user)) != host:
+            problem = f"the clients of the user {username!r} do not use the virtual host {host!r}"
+            raise MqttError(Reason.NOT_AUTHORIZED, f"{problem}: name theirs, or change the user's permissions")
+        return ClientKey(host, username, device, client_id)
+
+    def _identify(self, name: str) -> tuple[str, str]:
+        """Return the user and the device."""
+        users = self._authenticator.users
+        settings = self._context.settings
+        if name in users.by_device:
+            return users.by_device[name].name, name
+        if self._authenticator.has_password(name):
+            return name, ""
+        if user := users.by_certificate.get(name):
+            return user.name, ""
+        fleets = {each.name for each in users.by_authority.values()} if name else set()
+        if len(fleets) > 1:
+            problem = f"{name!r:.140} can be a device of any user with spec.devices.caFrom"
+            raise MqttError(Reason.NOT_AUTHORIZED, f"{problem}: load the sessions while there is only one")
+        if fleets:
+            return fleets.pop(), name
+        if settings.anonymous_user and (settings.ignore_unknown_logins or not name):
+            return settings.anonymous_user, ""
+        if name:
+            raise MqttError(Reason.NOT_AUTHORIZED, f"no user or device has the name {name!r:.140}: add its login")
+        raise MqttError(Reason.NOT_AUTHORIZED, "the client has no user name: set spec.mqtt.anonymousUser")

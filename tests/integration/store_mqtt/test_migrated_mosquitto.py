@@ -1,0 +1,184 @@
+"""`forebay migrate mosquitto`, with files that real Mosquitto wrote and real clients."""
+
+import json
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from forebay.cli.errors import IncompleteError, InputError
+from forebay.cli.migrate.mosquitto.run import Job, migrate_mosquitto
+from forebay.cli.options import Output
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import InvalidArgumentError
+from integration.store_mqtt.clients import PUBCOMP, PUBREC, PUBREL, Raw
+from support.peers.mosquitto import password_line, run_mosquitto
+from support.peers.mosquitto_state import DEVICES, PASSWORD, connect, write_database
+
+RECORDED = Path(__file__).parents[2] / "data/mosquitto/2.0.11.db"
+EVERYTHING = {"retained messages": 2, "sessions": 3, "subscriptions": 4, "queued messages": 7, "unreleased messages": 1}
+
+
+async def add_devices(server, names=DEVICES):
+    server.secrets["passwords"] = {"file": "".join(password_line(each, PASSWORD) for each in names)}
+    server.user("devices", devices={"passwordsFrom": [{"secretRef": {"name": "passwords", "key": "file"}}]})
+    await server.applied()
+
+
+@pytest.fixture
+async def migrate(server, capsys):
+    """Return a function that runs the command, and returns the counts other than 0 by column and kind."""
+    await add_devices(server)
+
+    async def migrate(path=RECORDED, *, is_complete=True):
+        run = migrate_mosquitto(server.address, None, Job(path, False, False, 120, Output.JSON))
+        if is_complete:
+            await run
+        else:
+            with pytest.raises(IncompleteError):
+                await run
+        found = {}
+        for row in json.loads(capsys.readouterr().out)["state"]:
+            assert row["in_file"] == sum(
+                row[each] for each in ("moved", "moved_before", "superseded", "expired", "left")
+            )
+            for column, count in row.items():
+                if count and column != "kind":
+                    found.setdefault(column, {})[row["kind"]] = count
+        return found
+
+    return migrate
+
+
+def seen(client):
+    def describe(message):
+        properties = message.properties.json() if message.properties else {}
+        expires = bool(properties.pop("MessageExpiryInterval", 0))
+        return message.topic, message.payload, message.qos, message.retain, expires, properties
+
+    return list(map(describe, client.drain()))
+
+
+def return_of_the_fleet(port):
+    """Let each client of `mosquitto_state.fill` return, and report what it gets."""
+    with closing(Raw(port, "slow")) as slow:
+        packets = sorted(slow.read() for _ in range(3))
+        slow.publish("commands/oven", b"unreleased", 2, packet_id=9, flags=8)
+        slow.expect(PUBREC, 9)
+        slow.send(PUBREL, 9)
+        slow.expect(PUBCOMP, 9)
+        # Each broker numbers the messages that it has not sent yet.
+        found = {"slow": [(head, body[-7:] if head == 0x32 else body) for head, body in packets]}
+    with connect(port, "app") as app:
+        app.subscribe("#", 2)
+        found["app"] = sorted(seen(app), key=str)
+        app.publish("settings/b", retain=True)
+    for name, version in ("oven", 4), ("viewer", 5):
+        with connect(port, name, version=version, persistent=True) as client:
+            found[name] = client.present, seen(client)
+    return found
+
+
+@pytest.mark.external
+async def test_fleet_gets_from_the_store_what_it_would_get_from_mosquitto(server, migrate, tmp_path_factory):
+    directory = tmp_path_factory.mktemp("mosquitto")
+    assert (await migrate(await write_database(directory)))["moved"] == EVERYTHING
+    settings = (directory / "mosquitto.conf").read_text().split("\n", 3)[3]
+    async with run_mosquitto(settings) as mosquitto:
+        expected = return_of_the_fleet(mosquitto.port)
+    await server.kill()
+    await server.start()
+    assert return_of_the_fleet(server.mqtt_port) == expected
+
+
+async def test_counts_reconcile_and_only_the_owners_get_the_messages(server, migrate, paho):
+    (bystander := paho()).subscribe("#")
+    counts = await migrate()
+    assert counts["moved"] == counts["in_file"] == EVERYTHING
+    assert counts["in_store"] == {"retained messages": 2, "sessions": 3, "subscriptions": 4, "queued messages": 8}
+    assert [each.payload for each in bystander.drain()] == [b"unreleased"]
+
+
+async def test_rerun_after_a_crash_repeats_and_replaces_nothing(server, migrate, port):
+    await migrate()
+    await server.kill()
+    await server.start()
+    with connect(port, "oven", version=4, persistent=True) as oven:
+        assert sorted(each.payload for each in oven.drain()) == [b"", b"heat", b"unreleased", b"update"]
+        oven.unsubscribe("/all/#")
+    with connect(port, "viewer") as viewer:  # This ends its session.
+        viewer.publish("settings/a", b"newer", retain=True)
+        viewer.publish("état/v1.2", b"", retain=True)
+    await server.kill()
+    await server.start()
+    counts = await migrate()
+    assert counts["moved_before"] == EVERYTHING
+    assert counts["in_store"] == {"retained messages": 1, "sessions": 2, "subscriptions": 2, "queued messages": 2}
+    with connect(port, "oven", version=4, persistent=True) as oven:
+        oven.subscribe("#")
+        assert [each.payload for each in oven.drain()] == [b"newer"]
+
+
+async def test_client_that_came_first_keeps_its_newer_state_and_gets_its_backlog(migrate, port):
+    with connect(port, "viewer", persistent=True) as viewer:
+        viewer.publish("settings/a", b"newer", retain=True)
+        viewer.subscribe("settings/+", 0, retainHandling=2)
+        assert (await migrate())["superseded"] == {"retained messages": 1, "sessions": 1, "subscriptions": 1}
+        assert [each.payload for each in viewer.drain()] == [b"old", b"new"]
+        viewer.subscribe("settings/a")
+        assert viewer.receive().payload == b"newer"
+
+
+async def test_rerun_loads_what_was_refused(server, migrate, port):
+    server.spec["mqtt"]["maxSessionMessages"] = 2
+    await add_devices(server, ["oven"])
+    counts = await migrate(is_complete=False)
+    assert counts["left"] == {"sessions": 1, "subscriptions": 1, "queued messages": 3}
+    assert counts["reasons"]["sessions"] == {"no user or device has the name 'viewer': add its login": 1}
+    assert "raise spec.mqtt.maxSessionMessages" in str(counts["reasons"]["queued messages"])
+    del server.spec["mqtt"]["maxSessionMessages"]
+    await add_devices(server)
+    assert (await migrate())["moved"] == counts["left"]
+    with connect(port, "viewer", persistent=True) as viewer:
+        assert [each.payload for each in viewer.drain()] == [b"old", b"new"]
+
+
+async def test_snapshot_of_a_running_mosquitto_is_refused(migrate, tmp_path):
+    data = bytearray(RECORDED.read_bytes())
+    data[39] = 0
+    (tmp_path / "mosquitto.db").write_bytes(data)
+    with pytest.raises(InputError, match="periodic snapshot"):
+        await migrate(tmp_path)
+
+
+async def test_loaded_value_gives_way_only_to_a_later_one(server, paho):
+    async with server.client() as store:
+
+        async def load(number, **fields):
+            message = pb.LoadedMessage(**{"id": number, "topic": "a", "payload": b"%d" % number} | fields)
+            [outcome] = (await store.load_mqtt_state(pb.LoadMqttStateRequest(messages=[message]))).outcomes
+            return pb.LoadOutcome.Name(outcome).removeprefix("LOAD_OUTCOME_")
+
+        assert [await load(each) for each in (5, 7, 6, 5)] == ["LOADED", "LOADED", "SUPERSEDED", "LOADED_BEFORE"]
+        assert [await load(8, expires_ms=1), await load(8, topic="a/#")] == ["EXPIRED", "REFUSED"]
+        (client := paho()).subscribe("a")
+        assert client.receive().payload == b"7"
+        client.publish("a", retain=True)
+        assert await load(9) == "SUPERSEDED"
+        with pytest.raises(InvalidArgumentError, match="qos"):
+            await load(10, qos=3)
+
+
+@pytest.mark.external
+async def test_messages_that_the_store_trims_during_the_load_are_reported(server, tmp_path_factory, capsys):
+    def fill(port):
+        with closing(Raw(port, "sleeper")) as sleeper:
+            sleeper.subscribe("images").leave()
+        with closing(Raw(port)) as camera:
+            camera.publish_all("images", [bytes(300_000)] * 6)
+
+    server.spec["mqtt"] |= {"maxBacklogBytes": "1MiB", "backlogOverflow": "TrimOffline"}
+    await server.applied()
+    path = await write_database(tmp_path_factory.mktemp("mosquitto"), fill)
+    await migrate_mosquitto(server.address, None, Job(path, False, False, 120, Output.TABLE))
+    assert "Warning: sessions dropped" in capsys.readouterr().out
