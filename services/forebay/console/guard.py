@@ -18,7 +18,7 @@ HEADERS = {
     "Cross-Origin-Resource-Policy": "same-origin",
     "Cache-Control": "no-store",
 }
-SIGN_IN = "Open the console with the URL, including its token, that the command printed. It changes at every start.\n"
+SIGN_IN = "Open the console with the URL that the command printed or saved. Its token changes at every start.\n"
 
 
 class Guard:

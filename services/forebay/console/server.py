@@ -11,6 +11,7 @@ from forebay.console.guard import HEADERS, Guard
 from forebay.runtime.closing import Closing
 from forebay.runtime.errors import AddressError
 from forebay.runtime.network.address import Address
+from forebay.runtime.network.dual_stack import localhost_socket
 
 if TYPE_CHECKING:
     from forebay.console.site import ConsoleSite
@@ -52,6 +53,8 @@ class ConsoleServer(Closing):
                 reason = os.strerror(error.errno) if error.errno and error.errno > 0 else error.strerror
                 raise AddressError(f"the console cannot listen on {host}: {reason}; choose another address") from error
         port = int(self._runner.addresses[0][1])
+        if sock := localhost_socket(host, port):
+            await web.SockSite(self._runner, sock).start()
         if wanted not in (0, port):
             log.info("the console's port is in use, so it listens on another", wanted=wanted, port=port)
         return f"http://{Address(LOOPBACK.get(host, host), port)}/?token={self._guard.token}"

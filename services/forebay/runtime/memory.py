@@ -43,14 +43,32 @@ def headroom(limit: int) -> int:
 
 def resident_bytes() -> int:
     """Return the resident memory of this process, without the file pages that the kernel can reclaim."""
-    _, resident, shared, *_ = os.pread(_statm(os.getpid()), 200, 0).split()
+    descriptor = _statm(os.getpid())
+    if descriptor is None:
+        return _portable_resident_bytes()
+    _, resident, shared, *_ = os.pread(descriptor, 200, 0).split()
     return (int(resident) - int(shared)) * mmap.PAGESIZE
 
 
 @cache
-def _statm(pid: int) -> int:
+def _statm(pid: int) -> int | None:
     """Keep the file open, so that measuring works when descriptors have run out. A fork gets its own."""
-    return os.open("/proc/self/statm", os.O_RDONLY)
+    try:
+        return os.open("/proc/self/statm", os.O_RDONLY)
+    except FileNotFoundError:
+        return None
+
+
+def _portable_resident_bytes() -> int:
+    """Return 0 if it is unknown, so that only the service's own estimates apply."""
+    try:
+        import psutil
+    except ImportError:
+        return 0
+    try:
+        return int(psutil.Process().memory_info().rss)
+    except (OSError, psutil.Error):
+        return 0
 
 
 class ProcessMemory:

@@ -1,6 +1,7 @@
 """File operations that not every Python build or file system has, each with a fallback."""
 
 import errno
+import fcntl
 import os
 from collections.abc import Sequence
 from contextlib import suppress
@@ -28,7 +29,20 @@ def read_into(descriptor: int, buffer: memoryview, offset: int) -> int:
 
 def sync_data(descriptor: int) -> None:
     """Make the content of a file durable."""
+    if full_sync := getattr(fcntl, "F_FULLFSYNC", None):  # On macOS, `fsync` leaves the data in the drive's cache.
+        try:
+            fcntl.fcntl(descriptor, full_sync)
+        except OSError as error:
+            if error.errno not in (*UNSUPPORTED, errno.ENOTSUP):
+                raise
+        else:
+            return
     getattr(os, "fdatasync", os.fsync)(descriptor)
+
+
+def open_descriptors() -> list[int]:
+    """Return the numbers of this process's open files."""
+    return list(map(int, os.listdir("/proc/self/fd" if os.path.isdir("/proc/self/fd") else "/dev/fd")))
 
 
 def drop_cache(descriptor: int) -> None:

@@ -7,22 +7,22 @@ address is converted to text and back.
 import ctypes
 import mmap
 import socket
+import sys
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from forebay.announcer.frontends.single_datagrams import MAX_PACKET_BYTES, MAX_PACKETS
 from forebay.announcer.wire.addresses import unmapped
 
-MAX_PACKETS = 64
-"""Packets handled before yielding to the event loop; less than a millisecond of work."""
-MAX_PACKET_BYTES = 2048
-"""Longer requests are truncated, and longer responses are not sent."""
-IP_PKTINFO = 8
-"""Linux socket option that Python defines only from 3.12."""
+IP_PKTINFO, IPV6_RECVPKTINFO = 8, 49
+"""Linux socket options that not every Python defines."""
 _WILDCARDS = ("0.0.0.0", "::")  # noqa: S104 only compared
 
 _libc = ctypes.CDLL(None)
-_libc.recvmmsg.argtypes = (ctypes.c_int, ctypes.c_void_p, ctypes.c_uint, ctypes.c_int, ctypes.c_void_p)
-_libc.sendmmsg.argtypes = (ctypes.c_int, ctypes.c_void_p, ctypes.c_uint, ctypes.c_int)
+IS_AVAILABLE = sys.platform == "linux" and hasattr(_libc, "recvmmsg")
+if IS_AVAILABLE:
+    _libc.recvmmsg.argtypes = (ctypes.c_int, ctypes.c_void_p, ctypes.c_uint, ctypes.c_int, ctypes.c_void_p)
+    _libc.sendmmsg.argtypes = (ctypes.c_int, ctypes.c_void_p, ctypes.c_uint, ctypes.c_int)
 
 
 class _Header(ctypes.Structure):
@@ -59,7 +59,7 @@ class _Layout(NamedTuple):
 
 _LAYOUTS = {
     socket.AF_INET: _Layout(16, 4, 4, 12, 0, (socket.IPPROTO_IP, IP_PKTINFO)),
-    socket.AF_INET6: _Layout(28, 8, 16, 20, 16, (socket.IPPROTO_IPV6, socket.IPV6_RECVPKTINFO)),
+    socket.AF_INET6: _Layout(28, 8, 16, 20, 16, (socket.IPPROTO_IPV6, IPV6_RECVPKTINFO)),
 }
 # A slot holds the client's address, the ancillary data with the address that was asked, and the packet.
 _CONTROL_AT, _PACKET_AT = 32, 128

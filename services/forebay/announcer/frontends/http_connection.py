@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import socket
 from contextlib import suppress
-from socket import MSG_MORE, SHUT_WR
 from typing import TYPE_CHECKING
 
 import structlog
 
 if TYPE_CHECKING:
-    from socket import socket
-
     from forebay.announcer.frontends.http_server_protocol import HttpServerProtocol
     from forebay.announcer.frontends.proxies import TrustedProxies
     from forebay.runtime import Clock
@@ -19,6 +17,8 @@ if TYPE_CHECKING:
 READ_BYTES = 64 * 1024
 
 log = structlog.stdlib.get_logger(__name__)
+
+MSG_MORE = getattr(socket, "MSG_MORE", 0)
 
 
 class HttpConnection:
@@ -31,7 +31,7 @@ class HttpConnection:
     __slots__ = ("_clock", "_connections", "_protocol", "_socket", "is_reading", "last_active", "unsent")
 
     def __init__(
-        self, sock: socket, protocol: HttpServerProtocol, connections: set[HttpConnection], clock: Clock
+        self, sock: socket.socket, protocol: HttpServerProtocol, connections: set[HttpConnection], clock: Clock
     ) -> None:
         """The connection is a member of `connections` while it is open. Call `read` to start it."""
         self.last_active = clock.monotonic()
@@ -126,7 +126,7 @@ class HttpConnection:
         if not self.unsent:
             # This pushes the last response out. Closing alone would discard it if the client has sent more.
             with suppress(OSError):
-                self._socket.shutdown(SHUT_WR)
+                self._socket.shutdown(socket.SHUT_WR)
             self.abort()
 
     def abort(self) -> None:

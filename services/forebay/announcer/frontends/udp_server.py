@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 import socket
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import structlog
 
-from forebay.announcer.frontends.datagram_batch import DatagramBatch
+from forebay.announcer.frontends.datagram_batch import IS_AVAILABLE, DatagramBatch
+from forebay.announcer.frontends.single_datagrams import SingleDatagrams
 from forebay.runtime.errors import AddressError
 
 if TYPE_CHECKING:
@@ -20,6 +21,8 @@ RECEIVE_BUFFER_BYTES = 4 << 20
 """Requested socket buffer size. The kernel may grant less."""
 
 log = structlog.stdlib.get_logger(__name__)
+
+Datagrams = DatagramBatch | SingleDatagrams
 
 
 class UdpServer:
@@ -47,7 +50,7 @@ class UdpServer:
             self._socket.close()
             self._socket = None
 
-    def _read(self, batch: DatagramBatch) -> None:
+    def _read(self, batch: Datagrams) -> None:
         """Answer a batch of received packets."""
         packets, now = batch.receive(), self._clock.monotonic()
         try:
@@ -61,7 +64,7 @@ class UdpServer:
         # UDP clients must tolerate lost responses.
         self.handler.counters.ignored += batch.respond(responses)
 
-    def _handle(self, batch: DatagramBatch, index: int, packet: bytes, address: bytes, now: float) -> bytes | None:
+    def _handle(self, batch: Datagrams, index: int, packet: bytes, address: bytes, now: float) -> bytes | None:
         try:
             response = self.handler.handle(packet, address, now)
         except Exception:  # a bug triggered by one packet must not stop the server
@@ -72,11 +75,11 @@ class UdpServer:
         response.add_done_callback(partial(self._send_deferred, batch, batch.return_path(index)))
         return None
 
-    def _send_deferred(self, batch: DatagramBatch, return_path: bytes, response: asyncio.Future[bytes]) -> None:
+    def _send_deferred(self, batch: Datagrams, return_path: Any, response: asyncio.Future[bytes]) -> None:
         self.handler.counters.ignored += batch.respond_later(return_path, response.result())
 
 
-async def _bind(address: Address) -> tuple[socket.socket, DatagramBatch]:
+async def _bind(address: Address) -> tuple[socket.socket, Datagrams]:
     found = await asyncio.get_running_loop().getaddrinfo(address.host, address.port, type=socket.SOCK_DGRAM)
     family, kind, protocol, _, bind_address = found[0]
     sock = socket.socket(family, kind, protocol)
@@ -85,7 +88,7 @@ async def _bind(address: Address) -> tuple[socket.socket, DatagramBatch]:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, RECEIVE_BUFFER_BYTES)
         if family == socket.AF_INET6:
             sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, address.host != "::")
-        batch = DatagramBatch(sock, str(bind_address[0]))
+        batch = DatagramBatch(sock, str(bind_address[0])) if IS_AVAILABLE else SingleDatagrams(sock)
         sock.bind(bind_address)
     except OSError:
         sock.close()

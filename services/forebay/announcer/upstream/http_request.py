@@ -1,4 +1,4 @@
-"""Builds HTTP announce requests for upstream trackers (BEP 3, 7, 21, 23)."""
+"""Builds HTTP announce requests for upstream trackers (BEP 3, 7, 23)."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def announce_query(spec: ForwarderSpec, announce: Announce, tracker_id: bytes = 
         query += f"&numwant={announce.numwant}"
     if announce.key:
         query += f"&key={_quoted(announce.key)}"
-    if announce.event:
+    if announce.event and announce.event is not Event.PAUSED:  # Some trackers refuse an event that BEP 3 lacks.
         query += f"&event={announce.event}"
     if tracker_id:
         query += f"&trackerid={_quoted(tracker_id)}"

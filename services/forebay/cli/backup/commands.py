@@ -68,7 +68,10 @@ def _back_up(kind: str, file: Path, address: str, tls: Path | None, output: Outp
 def upload(
     location: LocationArgument,
     address: Annotated[
-        str, typer.Option("--address", metavar="HOST:PORT", help="gRPC address of the Store or Outfeed.")
+        str,
+        typer.Option(
+            "--address", metavar="HOST:PORT", envvar="FOREBAY_STORE", help="gRPC address of the Store or Outfeed."
+        ),
     ] = DEFAULT_STORE,
     tls: TlsOption = None,
     keep_last: Annotated[int | None, typer.Option(min=1, help="Keep this many of the newest backups.")] = None,

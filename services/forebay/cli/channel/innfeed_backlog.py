@@ -1,6 +1,7 @@
 """Implements `forebay channel --backlog`: queues the articles in innfeed's backlog files for their peers."""
 
 import asyncio
+import os
 from collections.abc import Iterator
 from contextlib import suppress
 from itertools import islice
@@ -66,8 +67,8 @@ def backlog_files(directory: Path) -> list[BacklogFile]:
     """Return the non-empty files, each peer's in the order that innfeed sends them. Raises `InputError`, `OSError`."""
     paths = [path for path in directory.iterdir() if path.is_file() and path.stat().st_size]
     for lock in (path for path in paths if path.suffix == ".lock"):
-        with suppress(ValueError):
-            if Path(f"/proc/{int(lock.read_bytes()[:32])}").exists():
+        with suppress(ValueError, OverflowError):
+            if _is_running(int(lock.read_bytes()[:32])):
                 raise InputError(
                     f"{lock} belongs to a running process", "Stop innfeed, so that its files are complete."
                 )
@@ -109,3 +110,13 @@ async def take_over(target: ChannelTarget, spool: NewsSpool, directory: Path) ->
     print_table(f"{len(files)} backlog files in {directory}", ("file", "peer", "queued", "missing", "failed"), rows)
     if problems:
         raise IncompleteError("; ".join(problems), "Fix the cause and run the command again; peers refuse duplicates.")
+
+
+def _is_running(pid: int) -> bool:
+    if pid <= 0:
+        return False
+    try:
+        os.kill(pid, 0)
+    except OSError as error:
+        return isinstance(error, PermissionError)
+    return True

@@ -13,7 +13,8 @@ AddressOption = Annotated[
     typer.Option(
         "--address",
         metavar="HOST:PORT",
-        help=f"gRPC address of the Store (usually {DEFAULT_STORE}) or Outfeed (usually {DEFAULT_ADDRESS}).",
+        envvar="FOREBAY_STORE",
+        help=f"gRPC address of the Store or Outfeed (usually {DEFAULT_ADDRESS}).",
     ),
 ]
 SourceArgument = Annotated[str, typer.Argument(metavar="NAME|ID", help="Name or ID of the data, as shown by `list`.")]
@@ -27,8 +28,8 @@ SwapOption = Annotated[
 group = typer.Typer(no_args_is_help=True, help=HELP)
 
 
-@group.command("list", epilog=f"Example: `forebay detached list --address {DEFAULT_STORE}`")
-def list_(address: AddressOption, tls: TlsOption = None, output: OutputOption = Output.TABLE) -> None:
+@group.command("list", epilog="Example: `forebay detached list`")
+def list_(address: AddressOption = DEFAULT_STORE, tls: TlsOption = None, output: OutputOption = Output.TABLE) -> None:
     """List detached data, with its message count and the time until it is purged."""
     from forebay.cli import async_runner
     from forebay.cli.detached import views
@@ -36,10 +37,10 @@ def list_(address: AddressOption, tls: TlsOption = None, output: OutputOption = 
     async_runner.run_call(views.list_detached(address, tls, output))
 
 
-@group.command(epilog=f"Example: `forebay detached reattach ordres --to orders --address {DEFAULT_STORE}`")
+@group.command(epilog="Example: `forebay detached reattach ordres --to orders`")
 def reattach(
     source: SourceArgument,
-    address: AddressOption,
+    address: AddressOption = DEFAULT_STORE,
     target: TargetOption = "",
     swap: SwapOption = False,
     tls: TlsOption = None,
@@ -52,9 +53,12 @@ def reattach(
     async_runner.run_call(views.reattach(source, target, swap, address, tls, output))
 
 
-@group.command(epilog=f"Example: `forebay detached purge ordres --address {DEFAULT_STORE}`")
+@group.command(epilog="Example: `forebay detached purge ordres`")
 def purge(
-    source: SourceArgument, address: AddressOption, tls: TlsOption = None, output: OutputOption = Output.TABLE
+    source: SourceArgument,
+    address: AddressOption = DEFAULT_STORE,
+    tls: TlsOption = None,
+    output: OutputOption = Output.TABLE,
 ) -> None:
     """Delete detached data now. This cannot be undone."""
     from forebay.cli import async_runner

@@ -3,6 +3,7 @@
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import structlog
@@ -22,6 +23,8 @@ if TYPE_CHECKING:
     from forebay.cli.hosting.service_group import ServiceGroup
 
 log = structlog.stdlib.get_logger(__name__)
+
+URL_FILE = "console-url"
 
 
 class LocalSource:
@@ -94,3 +97,15 @@ async def open_console(
         except AddressError as error:
             log.warning("continuing without the console", problem=str(error))
         yield url
+
+
+def hide_url(url: str, data: Path) -> str:
+    """Write the console's URL to a private file, since output is often logged. Returns what to print instead."""
+    path = data / URL_FILE
+    try:
+        path.unlink(missing_ok=True)
+        path.touch(mode=0o600, exist_ok=False)
+        path.write_text(f"{url}\n")
+    except OSError as error:  # A full disk must not keep the services from starting.
+        return f"unavailable, because {path} cannot be written: {error.strerror}"
+    return f"its URL is in {path}"

@@ -26,7 +26,6 @@ from forebay.runtime.network.address import Address
 from forebay.util.sizes import MEBIBYTE
 
 USERNAME = "FOREBAY_USERNAME"
-CONSOLE_FILE = "console-url"
 LOOPBACK = "127.0.0.1"
 URLS = {
     "amqp": "amqp://{login}{address}",
@@ -134,18 +133,10 @@ class DefaultBroker:
                 urls[name] = template.format(login=login, mqtt_login=login if self._login else "", address=address)
         return urls
 
-    def console_to_print(self, url: str) -> str:
-        """Return the console's URL. With a chosen password its token is a secret too, and goes to a private file."""
-        if not (url and self._login):
-            return url
-        path = self._hosting.data / CONSOLE_FILE
-        try:
-            path.unlink(missing_ok=True)
-            path.touch(mode=0o600, exist_ok=False)
-            path.write_text(f"{url}\n")
-        except OSError as error:  # A full disk must not keep the broker from starting.
-            return f"unavailable, because {path} cannot be written: {error.strerror}"
-        return f"its URL is in {path}"
+    @property
+    def has_login(self) -> bool:
+        """Whether the user has chosen a password."""
+        return self._login is not None
 
     def notes(self) -> Iterator[str]:
         """Yield what the URLs do not show."""

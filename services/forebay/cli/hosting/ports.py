@@ -7,6 +7,7 @@ from forebay.api.v1alpha1 import Service, Store
 from forebay.cli.errors import CliError
 from forebay.runtime.network.acceptor import bind
 from forebay.runtime.network.address import Address
+from forebay.runtime.network.dual_stack import IPV4_LOCALHOST, IPV6_LOOPBACK
 
 STOP_OTHER = "Stop the program that listens there, such as RabbitMQ, Mosquitto or another `forebay up`"
 
@@ -18,6 +19,8 @@ def bind_error(address: Address) -> int:
             listener.close()
     except OSError as error:
         return error.errno or errno.EINVAL
+    if address.host in IPV4_LOCALHOST and bind_error(Address(IPV6_LOOPBACK, address.port)) == errno.EADDRINUSE:
+        return errno.EADDRINUSE  # `localhost` would lead to the other program.
     return 0
 
 

@@ -17,7 +17,7 @@ from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.hosting.addresses import grpc_address
 from forebay.cli.hosting.archives import run_archives
 from forebay.cli.hosting.compaction import BacklogCompaction
-from forebay.cli.hosting.console import open_console
+from forebay.cli.hosting.console import hide_url, open_console
 from forebay.cli.hosting.drain_timeout import exit_on_drain_timeout
 from forebay.cli.hosting.ports import check_store_ports
 from forebay.cli.hosting.selection import (
@@ -92,8 +92,10 @@ async def up(config: ServiceGroupConfig, options: UpOptions) -> None:
     async with (
         open_service_group(config, select) as group,
         run_archives(group, config) as archives,
-        open_console(address, group, config.hosting, archives) as console,
+        open_console(address, group, config.hosting, archives) as url,
     ):
+        is_secret = (address and not address.is_loopback) or (config.broker and config.broker.has_login)
+        console = hide_url(url, config.hosting.data) if url and is_secret else url
         check_store_ports(group.resources.values())
         if config.files and os.environ.get(PASSWORD):
             log.warning(f"{PASSWORD} has no effect with -f: only the StoreUsers in the manifests can log in")

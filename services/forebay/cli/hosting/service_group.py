@@ -128,7 +128,6 @@ class ServiceGroup:
                 await host.started.wait()
         self.started.set()
         if output and (broker := self._config.broker):
-            console = broker.console_to_print(console)
             print_summary(self.resources.values(), self._config.hosting, delayed, output, console, broker.urls())
             for note in broker.notes():
                 echo(note, err=True)

@@ -10,8 +10,8 @@ HELP = "List or clear the record of what a Store or an Outfeed has found missing
 group = typer.Typer(no_args_is_help=True, help=HELP)
 
 
-@group.command("list", epilog=f"Example: `forebay losses list --address {DEFAULT_STORE}`")
-def list_(address: AddressOption, tls: TlsOption = None, output: OutputOption = Output.TABLE) -> None:
+@group.command("list", epilog="Example: `forebay losses list`")
+def list_(address: AddressOption = DEFAULT_STORE, tls: TlsOption = None, output: OutputOption = Output.TABLE) -> None:
     """List the losses that have not been cleared."""
     from forebay.cli import async_runner
     from forebay.cli.losses import views
@@ -19,8 +19,8 @@ def list_(address: AddressOption, tls: TlsOption = None, output: OutputOption = 
     async_runner.run_call(views.list_losses(address, tls, output))
 
 
-@group.command(epilog=f"Example: `forebay losses clear --address {DEFAULT_STORE}`")
-def clear(address: AddressOption, tls: TlsOption = None, output: OutputOption = Output.TABLE) -> None:
+@group.command(epilog="Example: `forebay losses clear`")
+def clear(address: AddressOption = DEFAULT_STORE, tls: TlsOption = None, output: OutputOption = Output.TABLE) -> None:
     """Clear all losses, which ends their conditions, and list them a last time. No message is restored or deleted."""
     from forebay.cli import async_runner
     from forebay.cli.losses import views

@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from forebay.cli.errors import InputError
-from forebay.cli.options import AnyFilesOption, DataOption, Output, OutputOption, RedisOption
+from forebay.cli.options import DEFAULT_STORE, AnyFilesOption, DataOption, Output, OutputOption, RedisOption
 
 group = typer.Typer(no_args_is_help=True)
 CoresOption = Annotated[
@@ -32,7 +32,10 @@ TlsOption = Annotated[
     ),
 ]
 StoreOption = Annotated[
-    str, typer.Option("--store", metavar="ADDRESS", help="The Store's host:port, as every machine reaches it.")
+    str,
+    typer.Option(
+        "--store", metavar="ADDRESS", envvar="FOREBAY_STORE", help="The Store's host:port, as every machine reaches it."
+    ),
 ]
 SchemaOption = Annotated[
     str | None,
@@ -105,14 +108,16 @@ def spark() -> None:
     epilog="Example: `forebay spark archive --store 127.0.0.1:7672 --queue orders --output lake --format delta`"
 )
 def archive(
+    *,
     stores: Annotated[
         list[str],
         typer.Option(
             "--store",
             metavar="ADDRESS",
+            envvar="FOREBAY_STORE",
             help="The Store's host:port, as every machine reaches it. For several Stores, repeat it as NAME=host:port.",
         ),
-    ],
+    ] = [DEFAULT_STORE],  # noqa: B006 it is not changed
     queues: Annotated[
         list[str],
         typer.Option(
@@ -330,7 +335,8 @@ def gaps(
 
 @group.command(epilog="Example: `forebay spark replay --store 127.0.0.1:7672 --input lake --from 2026-03-01`")
 def replay(
-    store: StoreOption,
+    *,
+    store: StoreOption = DEFAULT_STORE,
     location: Annotated[str, typer.Option("--input", metavar="URI", help="The archive.")],
     queues: Annotated[
         list[str] | None,

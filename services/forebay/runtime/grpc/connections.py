@@ -3,11 +3,16 @@
 import os
 import resource
 import socket
+import stat
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from urllib.parse import unquote
 
+from forebay.util.os_features import open_descriptors
+
 MAX_OPEN_FILES = 1 << 20
+MACOS_OPEN_FILES = 10_240
+"""What macOS always allows, although it reports no hard limit."""
 RESERVED_FILES = 512
 """Descriptors that connections may not use, so that a service can always open its files."""
 CONNECTION_BYTES, TLS_CONNECTION_BYTES = 16 << 10, 66 << 10
@@ -17,8 +22,10 @@ CONNECTION_BYTES, TLS_CONNECTION_BYTES = 16 << 10, 66 << 10
 def raise_open_file_limit() -> None:
     """Raise the soft limit of open files, often only 1,024, to the hard limit."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if soft < (wanted := min(hard, MAX_OPEN_FILES)):
-        resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
+    for wanted in (min(hard, MAX_OPEN_FILES), min(hard, MACOS_OPEN_FILES)):
+        with suppress(ValueError, OSError):
+            resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, wanted), hard))
+            return
 
 
 def connection_limit() -> int:
@@ -52,14 +59,14 @@ def close_connections(port: int, peers: Collection[str]) -> None:
 
 def disconnect_sockets(is_wanted: Callable[[socket.socket], bool] = lambda _: True) -> None:
     """Shut down sockets of this process, whoever owns them: by default, all."""
-    names: list[str] = []
+    descriptors: list[int] = []
     with suppress(OSError):  # without a free descriptor; the next attempt may have one
-        names = os.listdir("/proc/self/fd")
-    for name in names:
+        descriptors = open_descriptors()
+    for descriptor in descriptors:
         with suppress(OSError):
             # Closing any descriptor of a file would release the process's locks on it, so only sockets are duplicated.
-            if os.readlink(f"/proc/self/fd/{name}").startswith("socket:"):
-                _close_if_wanted(int(name), is_wanted)
+            if stat.S_ISSOCK(os.fstat(descriptor).st_mode):
+                _close_if_wanted(descriptor, is_wanted)
 
 
 def _close_if_wanted(descriptor: int, is_wanted: Callable[[socket.socket], bool]) -> None:

@@ -15,6 +15,7 @@ from forebay.runtime.grpc.limits import MESSAGE_LIMIT as MESSAGE_LIMIT
 from forebay.runtime.grpc.limits import MIN_PING_SECONDS, UNLIMITED_GRACE, keepalive_options
 from forebay.runtime.memory import headroom
 from forebay.runtime.network.address import Address, check_plaintext, parse_address
+from forebay.runtime.network.dual_stack import IPV6_LOOPBACK, localhost_socket
 from forebay.runtime.security.certificates import CertificateDirectory
 from forebay.runtime.security.tls import server_credentials
 
@@ -135,12 +136,20 @@ def bind(server: grpc.aio.Server, settings: GrpcSettings, certificates: Certific
 
 
 def _add_port(server: grpc.aio.Server, address: Address, credentials: grpc.ServerCredentials | None, name: str) -> int:
-    try:
+    def add(target: Address) -> int:
         if credentials is None:
-            return server.add_insecure_port(str(address))
-        return server.add_secure_port(str(address), credentials)
+            return server.add_insecure_port(str(target))
+        return server.add_secure_port(str(target), credentials)
+
+    try:
+        port = add(address)
+        # gRPC would log an error for an address that it cannot bind.
+        if probe := localhost_socket(address.host, port):
+            probe.close()
+            add(Address(IPV6_LOOPBACK, port))
     except RuntimeError as error:
         raise AddressError(
             f"cannot listen on {address}: the port is in use, or the address does not belong to this machine; "
             f"free the port, or change spec.listeners.{name}"
         ) from error
+    return port

@@ -10,7 +10,7 @@ from prometheus_client import CollectorRegistry
 from forebay.runtime.errors import AddressError
 from forebay.runtime.monitoring.metrics import rendered
 from forebay.runtime.network.address import Address
-from forebay.runtime.network.dual_stack import dualstack_socket
+from forebay.runtime.network.dual_stack import dualstack_socket, localhost_socket
 from forebay.runtime.state import ServiceState
 
 
@@ -40,7 +40,10 @@ class MonitoringServer:
             raise AddressError(
                 f"cannot listen on {address} for metrics and probes: {reason}; free the port or choose another"
             ) from error
-        return int(self._runner.addresses[0][1])
+        port = int(self._runner.addresses[0][1])
+        if sock := localhost_socket(address.host, port):
+            await web.SockSite(self._runner, sock).start()
+        return port
 
     def _site(self, address: Address) -> web.BaseSite:
         if sock := dualstack_socket(address.host, address.port):

@@ -1,8 +1,26 @@
-"""Creates sockets that listen on all IPv4 and IPv6 addresses."""
+"""Creates sockets that listen on both IPv4 and IPv6."""
 
 import socket
 
 EVERYWHERE = "::" if socket.has_dualstack_ipv6() else "0.0.0.0"  # noqa: S104 binding to all interfaces is the purpose
+IPV6_LOOPBACK = "::1"
+IPV4_LOCALHOST = ("127.0.0.1", "0.0.0.0")  # noqa: S104 only compared
+"""The listen addresses that `localhost` reaches over IPv4 alone."""
+
+
+def localhost_socket(host: str, port: int, backlog: int | None = None) -> socket.socket | None:
+    """Return a listener on ::1 to go with one on `host`, since some clients try only that address of `localhost`.
+
+    Returns None if `host` needs none, if IPv6 is turned off, or if the port is in use there.
+    """
+    if host not in IPV4_LOCALHOST:
+        return None
+    try:
+        listener = socket.create_server((IPV6_LOOPBACK, port), family=socket.AF_INET6, backlog=backlog)
+    except OSError:
+        return None
+    listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    return listener
 
 
 def dualstack_socket(host: str, port: int) -> socket.socket | None:

@@ -1,12 +1,13 @@
 """Builds mutual TLS credentials for gRPC and for plain sockets."""
 
 import ssl
-import tempfile
 from codecs import BOM_UTF8
+from contextlib import closing
 
 import grpc
 
 from forebay.runtime.security.certificates import CHAIN, KEY, CertificateDirectory, Certificates
+from forebay.util.private_file import PrivateFile
 
 
 def server_credentials(directory: CertificateDirectory, *, verify_clients: bool = True) -> grpc.ServerCredentials:
@@ -41,10 +42,8 @@ def listener_context(pem: bytes, authorities: bytes = b"") -> ssl.SSLContext:
     With `authorities`, a client may present a certificate, which is then verified.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    # `ssl` loads keys only from files. This one has no name, so no key is left behind.
-    with tempfile.TemporaryFile(buffering=0) as file:
-        file.write(pem.replace(BOM_UTF8, b""))
-        context.load_cert_chain(f"/proc/self/fd/{file.fileno()}", password="")
+    with closing(PrivateFile(pem.replace(BOM_UTF8, b""))) as file:
+        context.load_cert_chain(file.path, password="")
     if authorities:
         context.load_verify_locations(cadata=authorities.decode("ascii", "ignore"))
         verify_clients(context, required=False)

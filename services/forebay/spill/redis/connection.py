@@ -6,8 +6,6 @@ connection, and a lease is tied to one server process, so this connection never 
 
 import asyncio
 import ssl
-import tempfile
-import weakref
 from collections import deque
 from collections.abc import Callable, Coroutine, Sequence
 from functools import lru_cache
@@ -24,6 +22,7 @@ from forebay.spill.redis.replies import Reply
 from forebay.spill.redis.scripts import Command
 from forebay.spill.redis.tcp import TcpConnection, TlsConnection
 from forebay.spill.settings import SpillSettings, TlsFiles
+from forebay.util.private_file import PrivateFile
 
 KEEPALIVE_SECONDS = 2.0
 """Interval of the commands that keep a server or proxy from closing a connection as idle."""
@@ -204,14 +203,6 @@ def _as_file(pem: str) -> str:
     return _cached_file(pem).path
 
 
-class _UnnamedFile:
-    """A file without a directory entry, so that no key is left behind even after SIGKILL."""
-
-    def __init__(self, pem: str) -> None:
-        file = tempfile.TemporaryFile(buffering=0)  # noqa: SIM115 closed by the finalizer
-        weakref.finalize(self, file.close)
-        file.write(pem.replace("\ufeff", "").encode())
-        self.path = f"/proc/self/fd/{file.fileno()}"
-
-
-_cached_file = lru_cache(64)(_UnnamedFile)
+@lru_cache(64)
+def _cached_file(pem: str) -> PrivateFile:
+    return PrivateFile(pem.replace("\ufeff", "").encode())

@@ -18,9 +18,9 @@ from forebay.runtime.errors import FieldError, FieldViolation, ServiceError, Una
 from forebay.runtime.grpc.server import GrpcSettings
 from forebay.runtime.grpc.stream_monitor import MIN_UNREAD
 from forebay.runtime.memory import PROCESS, headroom
-from forebay.runtime.network.acceptor import Acceptor, attach, bind, peer_address
+from forebay.runtime.network.acceptor import BACKLOG, Acceptor, attach, bind, peer_address
 from forebay.runtime.network.address import Address, parse_address
-from forebay.runtime.network.dual_stack import EVERYWHERE
+from forebay.runtime.network.dual_stack import EVERYWHERE, localhost_socket
 from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor
 from forebay.store.listeners.connections import HANDSHAKE_SECONDS, MANAGEMENT, Connection, Connections
@@ -162,7 +162,10 @@ class Listeners:
 
     def _open(self, name: str, address: Address) -> Acceptor:
         refused = self._connections.refusals.record
-        return Acceptor(bind(address), partial(self._accept, name), refused, self._connections.make_room)
+        listeners = bind(address)
+        if other := localhost_socket(address.host, listeners[0].getsockname()[1], BACKLOG):
+            listeners.append(other)
+        return Acceptor(listeners, partial(self._accept, name), refused, self._connections.make_room)
 
     def _accept(self, name: str, accepted: socket.socket, peer: Any) -> None:
         connection = Connection(self._connections, name, peer_address(peer))

@@ -12,6 +12,7 @@ from forebay.runtime.errors import NotFoundError
 from forebay.store.broker.broker import Broker
 from forebay.store.listeners.server import OpenListener
 from forebay.store.management.routes import Json, Request, Route
+from forebay.util.os_features import open_descriptors
 
 NODE = f"forebay@{socket.gethostname()}"
 PROTOCOLS = {
@@ -59,7 +60,7 @@ class NodeReports:
             "uptime": int((time.monotonic() - self._started) * 1000),
             "os_pid": str(os.getpid()),
             "processors": os.cpu_count() or 1,
-            "fd_used": _open_files(),
+            "fd_used": len(open_descriptors()),
             "fd_total": resource.getrlimit(resource.RLIMIT_NOFILE)[0],
             "mem_used": snapshot.resident,
             **({"mem_limit": snapshot.resident_limit} if snapshot.resident_limit else {}),
@@ -92,7 +93,3 @@ def _protocol(listener: OpenListener) -> str:
     if listener.name == "management":
         return "https" if listener.expires else "http"
     return PROTOCOLS.get(listener.name, listener.name)
-
-
-def _open_files() -> int:
-    return len(os.listdir("/proc/self/fd" if os.path.isdir("/proc/self/fd") else "/dev/fd"))

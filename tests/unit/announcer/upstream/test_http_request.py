@@ -36,9 +36,13 @@ def test_event_numwant_key_and_tracker_id_are_sent():
     assert sent["trackerid"] == "id%2F1"
 
 
-@pytest.mark.parametrize("event", [Event.STARTED, Event.STOPPED, Event.COMPLETED, Event.PAUSED])
+@pytest.mark.parametrize("event", [Event.STARTED, Event.STOPPED, Event.COMPLETED])
 def test_each_event_is_sent_in_the_event_parameter(event):
     assert parameters(announce_url(event=event))["event"] == event.value
+
+
+def test_partial_seed_is_forwarded_without_an_event():
+    assert "event" not in parameters(announce_url(event=Event.PAUSED))
 
 
 def test_unset_optional_parameters_are_omitted():

@@ -111,7 +111,9 @@ class SourceConnection:
             heartbeat=HEARTBEAT_SECONDS,
             client_properties={"connection_name": CONNECTION_NAME},
             # The library's default of one second would end the connection on a slow link.
-            socket_settings={socket.TCP_USER_TIMEOUT: 1000 * HEARTBEAT_SECONDS},
+            socket_settings=(
+                {socket.TCP_USER_TIMEOUT: 1000 * HEARTBEAT_SECONDS} if hasattr(socket, "TCP_USER_TIMEOUT") else None
+            ),
         )
 
     @property

@@ -1,0 +1,19 @@
+"""Gives a path to a secret, for libraries such as `ssl` that load keys only from files."""
+
+import os
+import tempfile
+import weakref
+
+_DESCRIPTORS = "/proc/self/fd"
+
+
+class PrivateFile:
+    """A file that lasts as long as this object. On Linux it has no name, so nothing is left behind after SIGKILL."""
+
+    def __init__(self, content: bytes) -> None:
+        can_reopen = os.path.isdir(_DESCRIPTORS)
+        create = tempfile.TemporaryFile if can_reopen else tempfile.NamedTemporaryFile
+        file = create(buffering=0)
+        self.close = weakref.finalize(self, file.close)
+        file.write(content)
+        self.path = f"{_DESCRIPTORS}/{file.fileno()}" if can_reopen else str(file.name)
