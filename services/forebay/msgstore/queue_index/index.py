@@ -665,6 +665,11 @@ class QueueIndex:
         with self._buffer_lock:
             return self._table.holding(seqs)
 
+    def may_have_stored(self, seqs: range) -> bool:
+        """Return False if all messages in a range are certain to be embedded."""
+        with self._buffer_lock:
+            return any(segment.stored for segment, _ in self._table.known(seqs))
+
     def delivery_counts(self, seqs: range) -> list[tuple[range, int]]:
         """Return the held numbers of a range that were delivered, grouped by how often."""
         with self._buffer_lock:

@@ -503,6 +503,11 @@ class LoggedIndex(QueueIndex):
         self._move_young_in(seqs)
         return super().read_batches(seqs)
 
+    def may_have_stored(self, seqs: range) -> bool:
+        """See `QueueIndex`."""
+        self._move_young_in(seqs)
+        return super().may_have_stored(seqs)
+
     def delivery_counts(self, seqs: range) -> list[tuple[range, int]]:
         """See `QueueIndex`."""
         self._move_young_in(seqs)

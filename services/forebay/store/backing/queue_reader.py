@@ -113,6 +113,17 @@ class QueueReader:
                     done(run)
         return removed
 
+    async def forget_ready(self) -> int | None:
+        """Empty the stages without reading them, and return the first sequence number that they had."""
+        stages = self._stages
+        async with self._lock:
+            head = stages.head
+            for queue in (stages.q4, stages.q3, stages.q2, stages.q1):
+                while queue.count:
+                    queue.pop_first()
+            stages.delta.clear()
+        return head.first if head else None
+
     def count(self, seqs: range) -> int:
         """Return how many messages in a range are indexed and neither acknowledged nor held."""
         return sum(map(len, self._pending.without(self._index.holding(seqs))))

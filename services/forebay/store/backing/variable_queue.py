@@ -62,7 +62,7 @@ class VariableQueue:
         )
         self._writer = QueueWriter(index, self._stages, self._rates)
         self._expiry = ExpiryScanner(self._stages, self._pager, self._reader)
-        self.shelf = Shelf(index, bodies, self._pending, self._loader, self._writer)
+        self.shelf = Shelf(index, bodies, self._pending, self._loader, self._writer, self._drop_unreadable)
         self.lost = 0
         """Number of messages found damaged since the queue was opened."""
         self._lost_entries = 0
@@ -240,6 +240,14 @@ class VariableQueue:
         """See `HeldMessages.unpark`."""
         self._pending.unpark(seqs, size_bytes, runs)
         self._after_operation()
+
+    async def hand_over(self) -> range:
+        """Give up all ready messages unread, and return their range. The caller must add each to the `shelf`."""
+        first = await self._reader.forget_ready()
+        arriving = self._writer.arrivals
+        end = arriving[0].first if arriving else self.next_seq
+        self._after_operation()
+        return range(end if first is None else first, end)
 
     # Overflow, expiry and purge
     def drop(self, count: int) -> list[Run]:

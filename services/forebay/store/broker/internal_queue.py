@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 class RunningQueue:
-    """An internal queue from one start until it stops or crashes. The next start reads all held messages again."""
+    """An internal queue from one start until it stops or crashes. After the next start, all messages are unread."""
 
     def __init__(self, live: LiveQueue, router: MessageRouter) -> None:
         self._live = live
@@ -94,6 +94,39 @@ class RunningQueue:
         contents = _by_position(runs)
         self._core.grew(sum(map(len, contents.values())))
         return contents
+
+    async def skip_unread(self) -> range:
+        """Return the range of the unread messages, each of which then needs `shelve_unread` or `shelve_first`."""
+        skipped = await self._level.hand_over()
+        self.check()
+        return skipped
+
+    def stored(self, within: range) -> list[range]:
+        """Return the positions that still have a message, for a range that has been read or skipped."""
+        return self._level.shelf.stored(within)
+
+    def shelve_unread(self, within: range, count: int, size_bytes: int) -> None:
+        """Put skipped messages of this total size on the `Shelf`."""
+        self._level.shelf.add_unread(within, count, size_bytes)
+
+    async def shelve_first(self, positions: Sequence[int], max_bytes: int) -> tuple[dict[int, bytes], int]:
+        """Shelve and return the first of these skipped messages, and the position from which to continue."""
+        self.check()
+        runs, stop = await self._level.shelf.add_first(positions, max_bytes)
+        self.check()
+        self._core.request_lazy_commit()
+        return _by_position(runs), stop
+
+    def can_remove(self, positions: Iterable[int]) -> bool:
+        """Return whether `remove_shelved` may be called. A message that was never read can need `prepare_removal`."""
+        return self._level.shelf.unidentified(positions) is None
+
+    async def prepare_removal(self, positions: Iterable[int]) -> None:
+        """Take one step toward `can_remove`."""
+        if block := self._level.shelf.unidentified(positions):
+            self.check()
+            await self._level.shelf.identify(block)
+            self.check()
 
     async def read_again(self, positions: Iterable[int]) -> dict[int, bytes]:
         """Return shelved messages by position, without the damaged ones."""

@@ -36,9 +36,9 @@ class Backlog:
         """Include a reader that was idle."""
         heappush(self.heads, (position, reader))
 
-    def note_repeated(self, size: int) -> None:
-        """Count a message only once that one more of its feeds lists."""
-        self._repeated += 1
+    def note_repeated(self, size: int, count: int = 1) -> None:
+        """Count messages of this total size only once that one more of their feeds lists."""
+        self._repeated += count
         self._repeated_bytes += size
 
     def take(self) -> Delivery:

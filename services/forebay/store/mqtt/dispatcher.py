@@ -4,7 +4,6 @@ import asyncio
 from collections import deque
 from collections.abc import Callable, Collection
 from math import inf
-from operator import itemgetter
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.access.topic_access import is_in_scope
@@ -12,11 +11,13 @@ from forebay.store.broker.internal_queue import RunningQueue
 from forebay.store.budgets.intake import Intake
 from forebay.store.mqtt.backlog_space import BacklogSpace
 from forebay.store.mqtt.context import Context, Drop
-from forebay.store.mqtt.feed import Delivery, Reader
-from forebay.store.mqtt.feeds import Feeds, set_offline
+from forebay.store.mqtt.feed import Delivery
+from forebay.store.mqtt.feed_records import FeedRecords
+from forebay.store.mqtt.feeds import Feeds
 from forebay.store.mqtt.message_log import Entry, MessageLog
 from forebay.store.mqtt.messages import Publication, sender_of
-from forebay.store.mqtt.outbox import Outbox, Progress
+from forebay.store.mqtt.outbox import Progress
+from forebay.store.mqtt.recovery import Recovery
 from forebay.store.mqtt.retained import RetainedMessages
 from forebay.store.mqtt.session import ClientSession
 from forebay.store.mqtt.topics import swap_separators
@@ -57,12 +58,10 @@ class Dispatcher:
         self._feeds = feeds
         self._intake = intake
         self._sessions = sessions
-        self._changes: list[tuple[int, bool, Reader[ClientSession]]] = []
-        """The positions at which the recovery will open (True) or close readers, in descending order."""
+        self._records = FeedRecords(context, self.log)
         self._unstored: deque[tuple[int, bytes]] = deque()
         """Messages with QoS 0, each with the position of the stored message that follows it."""
         self._work = 0
-        self._recovering = True
         self._reading = False
         self._catching_up: deque[tuple[int, asyncio.Event]] = deque()
 
@@ -72,60 +71,16 @@ class Dispatcher:
         return self._queue.end
 
     async def recover(self) -> None:
-        """Rebuild the outboxes and the retained messages by reading the whole log."""
-        await self._context.table.flush()
-        log = self.log
-        end = self._queue.committed_end
-        stored = {each: Progress.parse(self._context.table.values.get(PROGRESS + each.id)) for each in self._sessions}
-        wanted = {position for progress in stored.values() for _, position, *_ in progress.in_flight}
+        """Rebuild the outboxes and the retained messages."""
+        table = self._context.table
+        await table.flush()
+        stored = {each: Progress.parse(table.values.get(PROGRESS + each.id)) for each in self._sessions}
+        await Recovery(self.log, self._feeds, self._records, self.retained).run(stored)
         for session, progress in stored.items():
-            session.outbox = Outbox(log, progress.cursor, progress.last_id)
-            self._plan_readers(session, progress.cursor)
-        self._changes.sort(key=itemgetter(0, 1), reverse=True)
-        self._feeds.reset(log)
-        entries: dict[int, Entry] = {}
-        while self._queue.unread and log.next < end:
-            messages = await log.read()
-            entries |= {entry.position: log.hold(entry) for entry, _ in messages if entry.position in wanted}
-            await self._dispatch(messages)
-        log.next = max(log.next, end)
-        self._change_readers(inf)
-        self._recovering = False
-        for session, progress in stored.items():
-            self._restore(session, progress, entries)
-        for entry in entries.values():
-            log.release(entry)
+            for name, first, last in progress.snapshots:
+                if name in session.subscriptions:
+                    self.add_retained(session, name, first, last)
         await self.trimmer.run()
-
-    def _plan_readers(self, session: ClientSession, cursor: int) -> None:
-        for name, subscription in session.subscriptions.items():
-            lasting = iter(subscription.readers)
-            for scope, since, until in subscription.grants:
-                start = max(since, cursor)
-                if until is None:
-                    self._changes.append((start, True, next(lasting)))
-                elif start < until:
-                    reader = self._feeds.join(session, name, scope, subscription.options)
-                    self._changes += (start, True, reader), (until, False, reader)
-
-    def _change_readers(self, position: float) -> None:
-        while self._changes and self._changes[-1][0] <= position:
-            _, opens, reader = self._changes.pop()
-            if opens:
-                reader.feed.open(reader)
-            else:
-                self._feeds.leave(reader)
-
-    def _restore(self, session: ClientSession, progress: Progress, entries: dict[int, Entry]) -> None:
-        set_offline(session)
-        for packet_id, position, qos, retain, identifiers in progress.in_flight:
-            if entry := entries.get(position):
-                session.outbox.start(packet_id, Delivery(self.log.hold(entry), qos, retain, tuple(identifiers)))
-            elif qos == 2:  # A message leaves the log only after its PUBREC.
-                session.outbox.in_flight[packet_id] = None
-        for name, first, last in progress.snapshots:
-            if name in session.subscriptions:
-                self.add_retained(session, name, first, last)
 
     def check_retained(self, message: pb.Message, size: int) -> None:
         """Raise `MqttError` unless there is room to retain a message of this stored size."""
@@ -195,8 +150,6 @@ class Dispatcher:
         for entry, message in messages:
             if self._unstored:
                 await self._dispatch_unstored(entry.position)
-            if self._changes:
-                self._change_readers(entry.position)
             self.log.next = entry.position + 1
             if message.retain:
                 self.retained.add(entry, message)
@@ -206,7 +159,7 @@ class Dispatcher:
         if self._unstored and not self._queue.unread:
             await self._dispatch_unstored(self._queue.committed_end)
         await self._send([entry for entry, _ in messages])
-        if messages and not self._recovering and self.space.measure(self.log).keys() - self.space.full.keys():
+        if messages and self.space.measure(self.log).keys() - self.space.full.keys():
             await self.trimmer.run()
 
     async def _dispatch_unstored(self, position: int) -> None:
@@ -228,7 +181,7 @@ class Dispatcher:
     def _distribute(self, entry: Entry, message: Publication) -> None:
         work, missed = self._feeds.distribute(entry, message)
         self._work += MESSAGE_WORK + work
-        if missed and not self._recovering:
+        if missed:
             self._context.drops["offline"] += missed
 
     async def _send(self, entries: Collection[Entry] = ()) -> None:
@@ -278,3 +231,5 @@ class Dispatcher:
         for session in list(self.unsaved):
             self.save(session)
         self.log.flush()
+        if not self._queue.ended:
+            self._records.save(self._feeds.unrecorded)

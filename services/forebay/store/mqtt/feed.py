@@ -2,7 +2,10 @@
 
 from array import array
 from bisect import bisect_left
+from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import accumulate
+from operator import sub
 from typing import Generic, NamedTuple, TypeVar
 
 from forebay.store.access.scope import Scope
@@ -18,6 +21,21 @@ MESSAGE_BYTES, FEED_BYTES = 32, 1200
 _POSITION, _TOTAL, _DETAILS, _WIDTH = range(4)
 """The numbers of a message. The total is the size of all so far; the details are its expiry, QoS and retain flag."""
 _MAX_EXPIRY = (1 << 61) - 1
+
+
+def pack_details(entry: Entry, qos: int, retain: bool) -> int:
+    """Return the expiry, QoS and retain flag of a message as one number, which `FeedRecords` also store."""
+    return min(entry.expires_ms, _MAX_EXPIRY) << 3 | qos << 1 | retain
+
+
+def expiry_of(details: int) -> int:
+    """Return a part of `pack_details`."""
+    return details >> 3
+
+
+def is_retained(details: int) -> bool:
+    """Return a part of `pack_details`."""
+    return details & 1 == 1
 
 
 class Delivery(NamedTuple):
@@ -122,6 +140,36 @@ class Feed(Generic[S]):
         if online:
             self.online[reader.session] = reader
 
+    def restore(self, log: MessageLog, messages: "array[int]") -> None:
+        """Fill an empty feed with pinned messages, given as the position, size and details of each in turn."""
+        rows = self._rows
+        rows.extend(messages)
+        rows[_TOTAL::_WIDTH] = array("Q", accumulate(rows[_TOTAL::_WIDTH]))
+        self.end = len(messages) // _WIDTH
+        log.feed_bytes[self.key.host] += MESSAGE_BYTES * self.end + (0 if self.members else FEED_BYTES)
+
+    def reopen(self, reader: Reader[S], position: int) -> bool:
+        """Start a reader at a position of a restored feed, and return whether it has messages."""
+        if self.members:
+            self.open(reader)
+        reader.index = index = self._index_at(position)
+        if index < self.end:
+            self.idle.pop(reader, None)
+            self._places[index] = self._places.get(index, 0) + 1
+        return index < self.end
+
+    def _index_at(self, position: int) -> int:
+        if self.first == self.end or position <= self.position(self.first):
+            return self.first
+        return bisect_left(range(self.end), position, lo=self.first, key=self.position)
+
+    def messages_from(self, position: int) -> Iterator[tuple[int, int, int]]:
+        """Return the position, size and details of each message from a position on."""
+        rows = self._rows
+        at = (self._index_at(position) - self._base) * _WIDTH
+        sizes = map(sub, rows[at + _TOTAL :: _WIDTH], rows[at + _TOTAL - _WIDTH :: _WIDTH])
+        return zip(rows[at::_WIDTH], sizes, rows[at + _DETAILS :: _WIDTH], strict=True)
+
     def close(self, log: MessageLog, reader: Reader[S]) -> None:
         """Remove a reader. It takes its unread messages with it, in a feed that no longer grows."""
         if (index := reader.index) < self.end:
@@ -150,8 +198,7 @@ class Feed(Generic[S]):
     def append(self, log: MessageLog, entry: Entry, qos: int, retain: bool) -> list[Reader[S]]:
         """Add a message, and return the readers that were idle."""
         rows = self._rows
-        details = min(entry.expires_ms, _MAX_EXPIRY) << 3 | qos << 1 | retain
-        rows.fromlist([entry.position, rows[_TOTAL - _WIDTH] + entry.size, details])
+        rows.fromlist([entry.position, rows[_TOTAL - _WIDTH] + entry.size, pack_details(entry, qos, retain)])
         log.pin(entry.position)
         log.feed_bytes[entry.host] += MESSAGE_BYTES
         woken = [*self.idle]

@@ -1,16 +1,38 @@
 """The feeds of all subscriptions, indexed by filter. A message costs the same however many sessions are offline."""
 
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
 
 from forebay.store.access.scope import Scope
 from forebay.store.access.topic_access import is_in_scope
 from forebay.store.mqtt.addressed import FindSession, pass_to_recipients
 from forebay.store.mqtt.feed import Feed, FeedKey, Reader
 from forebay.store.mqtt.message_log import Entry, MessageLog
-from forebay.store.mqtt.messages import Publication
+from forebay.store.mqtt.messages import ClientKey, Publication
 from forebay.store.mqtt.packets import Options
 from forebay.store.mqtt.session import ClientSession
 from forebay.store.mqtt.topics import TopicTree
+
+BYTES_PER_READ = 4096
+"""Content that takes about as long to read as another message."""
+
+
+@dataclass(slots=True)
+class Unrecorded:
+    """What has happened since the last of the `FeedRecords`."""
+
+    feeds: set[Feed[ClientSession]] = field(default_factory=set)
+    """Those that may have later messages."""
+    own: list[tuple[int, ClientKey]] = field(default_factory=list)
+    """The position and sender of each message that a subscription of that sender has excluded."""
+    effort: int = 0
+    """That of reading the new messages again, in small messages."""
+
+
+def feed_key(session: ClientSession, name: str, scope: Scope, options: Options) -> FeedKey:
+    """Return the key for a part of the filter `name`."""
+    excluded = session.key if options.no_local else None
+    return FeedKey(session.key.host, name, scope, options.qos > 0, bool(session.id), excluded)
 
 
 class Feeds:
@@ -21,6 +43,7 @@ class Feeds:
         """The connected sessions that have something new to send."""
         self.grown: set[Feed[ClientSession]] = set()
         """The feeds whose sessions may have exceeded their limits."""
+        self.unrecorded = Unrecorded()
         self._log: MessageLog
         self._routes_changed = routes_changed
         self._find_session = find_session
@@ -37,13 +60,13 @@ class Feeds:
         self._log = log
         self.woken = {}
         self.grown = set()
+        self.unrecorded = Unrecorded()
         for feed in self._by_key.values():
             feed.reset()
 
     def join(self, session: ClientSession, name: str, scope: Scope, options: Options) -> Reader[ClientSession]:
         """Return a reader, not yet opened, for a part of the filter `name`."""
-        excluded = session.key if options.no_local else None
-        key = FeedKey(session.key.host, name, scope, options.qos > 0, bool(session.id), excluded)
+        key = feed_key(session, name, scope, options)
         if (feed := self._by_key.get(key)) is None:
             feed = self._by_key[key] = Feed(key)
             if not (siblings := self._tree.setdefault(key.host, scope.pattern, [])):
@@ -57,6 +80,9 @@ class Feeds:
         feed = reader.feed
         key = feed.key
         feed.close(self._log, reader)
+        if reader.feed is not feed:
+            self.unrecorded.feeds.add(reader.feed)
+            self.unrecorded.effort += 1
         feed.members -= 1
         if not feed.members:
             del self._by_key[key]
@@ -83,15 +109,20 @@ class Feeds:
             return len(message.recipients), 0
         storing = []
         passing = []
+        is_own = False
         for siblings in self._tree.filters_matching(entry.host, message.topic) if message.topic else ():
             for feed in siblings:
-                if feed.readers and feed.key.excluded != message.sender and is_in_scope(feed.key.scope, message.topic):
+                if feed.key.excluded == message.sender:
+                    is_own = True
+                elif feed.readers and is_in_scope(feed.key.scope, message.topic):
                     self.grown.add(feed)
                     if message.qos and feed.key.acknowledged:
                         storing.append(feed)
                     else:
                         passing.append(feed)
         work = self._store(storing, entry, message) if storing else 0
+        if is_own and storing:
+            self.unrecorded.own.append((entry.position, message.sender))
         missed = 0
         for feed in passing:
             self._pass_on(feed, entry, message, storing)
@@ -101,6 +132,8 @@ class Feeds:
 
     def _store(self, feeds: list[Feed[ClientSession]], entry: Entry, message: Publication) -> int:
         work = len(feeds)
+        self.unrecorded.feeds.update(feeds)
+        self.unrecorded.effort += work + entry.size // BYTES_PER_READ
         for feed in feeds:
             for reader in feed.append(self._log, entry, message.qos, message.retain):
                 reader.session.outbox.backlog.wake(reader, entry.position)

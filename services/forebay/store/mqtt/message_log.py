@@ -6,7 +6,7 @@ its `Entry`, which exists only while the message is about to be delivered.
 
 import asyncio
 from collections import Counter, OrderedDict
-from collections.abc import Callable, Iterable
+from collections.abc import AsyncIterator, Callable, Iterable
 from dataclasses import dataclass
 from itertools import islice
 
@@ -49,10 +49,16 @@ class MessageLog:
         """The stored bytes of each virtual host."""
         self.feed_bytes: Counter[str] = Counter()
         """The memory of the feeds of each virtual host, which they maintain."""
+        self.record_bytes = 0
+        """The memory of the `FeedRecords`, which they maintain."""
+        self.removals = 0
+        """The number of flushes that have removed something."""
         self.in_flight = 0
         """The unacknowledged deliveries of all outboxes, which they maintain."""
         self.work = asyncio.Event()
         """Set when `read` or `load` has something to do."""
+        self.stored = queue.stored
+        """Returns the positions in a range before `next` that still have a message."""
         self._queue = queue
         self._cache_bytes = cache_bytes
         self._cache: OrderedDict[int, tuple[Publication, int]] = OrderedDict()
@@ -63,6 +69,7 @@ class MessageLog:
         """A message with a single pin, as in most backlogs, is not listed."""
         self._on_removal: dict[int, Callable[[], None]] = {}
         self._removed: list[int] = []
+        self._flush_waits = False
         self._requests: dict[Callable[[], None], list[Entry]] = {}
         queue.notify(self.work.set)
 
@@ -75,7 +82,7 @@ class MessageLog:
     def index_bytes(self) -> int:
         """Estimated memory for finding the stored messages."""
         pins = PIN_BYTES * len(self._further_pins) + CALLBACK_BYTES * len(self._on_removal)
-        return self.feed_bytes.total() + pins + self._queue.shelf_memory_bytes
+        return self.feed_bytes.total() + self.record_bytes + pins + self._queue.shelf_memory_bytes
 
     def entry_bytes(self) -> int:
         """Estimate the memory of the messages in use, except those in flight."""
@@ -85,7 +92,30 @@ class MessageLog:
 
     async def read(self) -> list[tuple[Entry, Publication]]:
         """Return the next messages, each with one reference."""
-        contents = await self._queue.read(READ_MESSAGES, READ_BYTES, shelve=True)
+        return self._enter(await self._queue.read(READ_MESSAGES, READ_BYTES, shelve=True))
+
+    async def skip_stored(self) -> range:
+        """Move `next` to the end. Each message in the returned range then needs `adopt` or `read_skipped`."""
+        skipped = await self._queue.skip_unread()
+        self.next = skipped.stop
+        return skipped
+
+    def adopt(self, within: range, count: int, sizes: Counter[str]) -> None:
+        """Give one pin each to skipped messages, without reading them. `sizes` has their bytes by virtual host."""
+        self._queue.shelve_unread(within, count, sizes.total())
+        self.count += count
+        self.sizes.update(sizes)
+
+    async def read_skipped(self, positions: Iterable[int]) -> AsyncIterator[list[tuple[Entry, Publication]]]:
+        """Like `read`, for skipped messages in ascending order."""
+        remaining = iter(positions)
+        batch: list[int] = []
+        while batch := [*batch, *islice(remaining, READ_MESSAGES - len(batch))]:
+            contents, stop = await self._queue.shelve_first(batch, READ_BYTES)
+            batch = [position for position in batch if position >= stop]
+            yield self._enter(contents)
+
+    def _enter(self, contents: dict[int, bytes]) -> list[tuple[Entry, Publication]]:
         self._trim_cache()
         found = []
         for position, content in contents.items():
@@ -155,9 +185,14 @@ class MessageLog:
             self._on_removal.pop(position)()
 
     def flush(self) -> None:
-        """Acknowledge the released messages, oldest first."""
-        if not self._queue.ended:  # Otherwise, the next run finds that nothing refers to them.
+        """Acknowledge the released messages, oldest first. If some were never read, `load` may do that later."""
+        if self._removed and not self._queue.ended:  # Otherwise, the next run finds that nothing refers to them.
+            self._flush_waits = not self._queue.can_remove(self._removed)
+            if self._flush_waits:
+                self.work.set()
+                return
             self._queue.remove_shelved(self._removed, self._removed_bytes)
+            self.removals += 1
         self._removed = []
         self._removed_bytes = 0
 
@@ -181,6 +216,9 @@ class MessageLog:
             await self._load(self._requests.pop(done))
             done()
             await asyncio.sleep(0)
+        if self._flush_waits:
+            await self._queue.prepare_removal(self._removed)
+            self.flush()
 
     async def _load(self, entries: list[Entry]) -> None:
         wanted = dict[int, Entry]()

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.dispatcher import PROGRESS, Dispatcher
 from forebay.store.mqtt.errors import MqttError, Reason
+from forebay.store.mqtt.feed_records import recorded_spans
 from forebay.store.mqtt.feeds import set_offline, set_online
 from forebay.store.mqtt.messages import ClientKey
 from forebay.store.mqtt.outbox import Outbox, Progress
@@ -67,6 +68,7 @@ class Sessions:
             positions += progress.cursor, *(position + 1 for _, position, *_ in progress.in_flight)
             if session_id not in by_id:
                 context.table.delete(PROGRESS + session_id)
+        positions += (span.stop for span in recorded_spans(context))
         return max(positions, default=0)
 
     def start_timers(self) -> None:

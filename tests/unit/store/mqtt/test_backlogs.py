@@ -58,8 +58,8 @@ async def test_sessions_with_overlapping_filters_get_their_newest_messages_once_
         await catch_up(name)
     log = core.mqtt.sessions.dispatcher.log
     log.flush()
+    await core.until(lambda: not log.record_bytes and not core.broker.mqtt_log.process.inspect().messages)
     assert (log.size_bytes, log.index_bytes, log.entry_bytes(), log.in_flight) == (0, 0, 0, 0)
-    assert core.broker.mqtt_log.process.inspect().messages == 0
 
 
 async def test_broadcasts_are_read_back_from_disk_and_need_no_memory_per_session(core):

@@ -21,8 +21,8 @@ async def load(core, monkeypatch):
     [key] = core.mqtt.sessions.by_key
     monkeypatch.setattr(Logins, "key_of", lambda *names: ClientKey(*key[:3], names[-1]))
 
-    async def load(*payloads):
-        recipients = [pb.MqttRecipient(client_id="device", qos=1)]
+    async def load(*payloads, packet_id=0):
+        recipients = [pb.MqttRecipient(client_id="device", qos=1, packet_id=packet_id)]
         messages = (pb.LoadedMessage(topic="orders", payload=each, qos=1, recipients=recipients) for each in payloads)
         loader = StateLoader(core.broker, core.mqtt, Authenticator(core.mqtt.context.clock))
         request = pb.LoadMqttStateRequest(virtual_host="/", messages=messages)
@@ -54,3 +54,11 @@ async def test_crash_between_the_messages_and_their_record_repeats_nothing(core,
     peer = await connect(core)
     assert await peer.payloads(2) == [b"1", b"2"]
     await peer.assert_idle()
+
+
+async def test_loaded_message_with_a_packet_identifier_stays_behind_older_ones_through_restarts(core, load):
+    (await subscriber(core)).send(DISCONNECT)
+    await core.publish("orders", b"older")
+    await load(b"loaded", packet_id=7)
+    await core.restart(clean=True)
+    assert await (await connect(core)).payloads(2) == [b"older", b"loaded"]

@@ -1,0 +1,185 @@
+"""Stores which messages of the log wait in which feeds, so that a start need not read them.
+
+A record covers a range of positions. For each message that it lists, it names all scopes whose sessions waited for it
+when their progress was last stored. That stays true whatever happens later, also under a release without such records.
+A recovery reads and matches every message that is not listed, so a record can be deleted at any time.
+"""
+
+import json
+import zlib
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain, groupby, starmap
+from operator import itemgetter
+from struct import Struct
+from typing import NamedTuple
+
+from forebay.store.mqtt.context import Context
+from forebay.store.mqtt.feed import FeedKey, is_retained
+from forebay.store.mqtt.feeds import BYTES_PER_READ, Unrecorded
+from forebay.store.mqtt.message_log import MessageLog
+from forebay.store.mqtt.messages import ClientKey
+
+PREFIX = "feeds/"
+"""A key continues with `START-STOP`. Its value is compressed: a JSON array of labels, a line feed, and the rows."""
+_ROW = Struct(">QIIQ")
+"""The position, the number of a label, the size, and the details as in a `Feed`."""
+RECORD_EFFORT = 2048
+"""New messages after which a record is due. This and the next count large messages several times."""
+MIN_EFFORT = 128
+"""Messages that are too few for a record."""
+MAX_ROWS = 16_384
+CHECKS_PER_SAVE = 4
+RECORD_BYTES = 600
+"""Estimated memory of a record, without its value."""
+
+Row = tuple[int, str, int, int]
+"""Like `_ROW`, with the label itself. That of a sender has no size and no details."""
+
+
+def scope_label(key: FeedKey) -> str:
+    """Return the name of a feed in the records. It omits the options, because a subscription can change them."""
+    pattern, denied, expression = key.scope
+    return "\0".join((key.host, pattern, *denied, "", *expression))
+
+
+def sender_label(sender: ClientKey) -> str:
+    """Return the label of the messages that a client has published, and does not want itself."""
+    return "\0".join(("", *sender))
+
+
+def recorded_spans(context: Context) -> list[range]:
+    """Return the positions that each record covers, in ascending order."""
+    bounds = sorted(tuple(map(int, key.split("-"))) for key, _ in context.records(PREFIX))
+    return list(starmap(range, bounds))
+
+
+class FeedRecord(NamedTuple):
+    """The content of a record."""
+
+    labels: list[str]
+    packed_rows: bytes
+
+    @classmethod
+    def parse(cls, value: bytes) -> "FeedRecord":
+        """Undo `serialize`."""
+        labels, _, rows = zlib.decompress(value).partition(b"\n")
+        return cls(json.loads(labels), rows)
+
+    def rows(self) -> Iterator[tuple[int, int, int, int]]:
+        """Return the fields of each `_ROW`, by position."""
+        return _ROW.iter_unpack(self.packed_rows)
+
+
+def serialize(rows: Iterable[Row]) -> bytes:
+    """Return the value of a record."""
+    numbers: dict[str, int] = {}
+    packed = [
+        _ROW.pack(position, numbers.setdefault(label, len(numbers)), size, details)
+        for position, label, size, details in rows
+    ]
+    return zlib.compress(b"".join([json.dumps(list(numbers)).encode(), b"\n", *packed]), 1)
+
+
+class FeedRecords:
+    """Serves one run of the log. Nothing is written while the subscribers keep up."""
+
+    def __init__(self, context: Context, log: MessageLog) -> None:
+        self._table = context.table
+        self._log = log
+        self._spans: dict[range, int | None] = dict.fromkeys(recorded_spans(context))
+        """For each record, the number of stored messages at which half of those that it lists can be gone."""
+        self._unchecked: list[range] = []
+        self._checked_removals = -1
+        self.end = max((span.stop for span in self._spans), default=0)
+        """The position from which nothing is recorded."""
+        log.record_bytes = sum(map(self._memory, self._spans))
+
+    @property
+    def spans(self) -> list[range]:
+        """The positions that each record covers, in ascending order."""
+        return list(self._spans)
+
+    def read(self, span: range) -> FeedRecord:
+        """Return a record."""
+        return FeedRecord.parse(self._table.values[_key(span)])
+
+    def save(self, unrecorded: Unrecorded) -> None:
+        """Record new messages, and shrink old records. The table must have the present progress of all sessions."""
+        if unrecorded.effort >= RECORD_EFFORT:
+            self._record_new(unrecorded)
+        if not self._unchecked and self._checked_removals != self._log.removals:
+            self._checked_removals = self._log.removals
+            self._unchecked = self.spans[::-1]
+        for _ in range(min(CHECKS_PER_SAVE, len(self._unchecked))):
+            self._shrink(self._unchecked.pop())
+
+    def _record_new(self, unrecorded: Unrecorded) -> None:
+        rows = set[Row]()
+        waiting = set()
+        for feed in unrecorded.feeds:
+            if feed.key.persistent and feed.first < feed.end:
+                label = scope_label(feed.key)
+                for position, size, details in feed.messages_from(self.end):
+                    if not is_retained(details):  # The index of retained messages needs its content.
+                        rows.add((position, label, size, details))
+                        waiting.add(feed)
+        positions = {row[0] for row in rows}
+        own = [(position, sender) for position, sender in unrecorded.own if position in positions]
+        unrecorded.effort = 0
+        if _is_worth_a_record(rows):
+            rows.update((position, sender_label(sender), 0, 0) for position, sender in own)
+            self.append(sorted(rows))
+            unrecorded.feeds = set()
+            unrecorded.own = []
+        else:
+            unrecorded.feeds = waiting
+            unrecorded.own = own
+
+    def append(self, rows: Sequence[Row]) -> None:
+        """Record all rows of some messages from `end` on, in ascending order."""
+        part: list[Row] = []
+        for position, of_message in groupby(rows, itemgetter(0)):
+            part += of_message
+            if len(part) >= MAX_ROWS or position == rows[-1][0]:
+                self.end = position + 1
+                self._put(range(part[0][0], self.end), part)
+                part = []
+
+    def _shrink(self, span: range) -> None:
+        stored = self._log.stored(span)
+        count = sum(map(len, stored))
+        if (due := self._spans[span]) is not None and count > due:
+            return
+        record = self.read(span)
+        positions = set(chain.from_iterable(stored))
+        rows = [
+            (position, record.labels[number], size, details)
+            for position, number, size, details in (record.rows() if count else ())
+            if position in positions
+        ]
+        if not _is_worth_a_record(rows):
+            self._log.record_bytes -= self._memory(span)
+            self._table.delete(_key(span))
+            del self._spans[span]
+            return
+        if 2 * len(rows) * _ROW.size <= len(record.packed_rows):
+            self._put(span, rows)
+        self._spans[span] = count - (len({row[0] for row in rows}) + 1) // 2
+
+    def _put(self, span: range, rows: Sequence[Row]) -> None:
+        if span in self._spans:
+            self._log.record_bytes -= self._memory(span)
+        self._table.put(_key(span), serialize(rows))
+        self._log.record_bytes += self._memory(span)
+        self._spans[span] = None
+
+    def _memory(self, span: range) -> int:
+        return RECORD_BYTES + len(self._table.values[_key(span)])
+
+
+def _key(span: range) -> str:
+    return f"{PREFIX}{span.start}-{span.stop}"
+
+
+def _is_worth_a_record(rows: Iterable[Row]) -> bool:
+    return sum(1 + size // BYTES_PER_READ for _, _, size, _ in rows) >= MIN_EFFORT
