@@ -15,10 +15,10 @@ from forebay.api.v1alpha1.storeuser import Permission as HostPermission
 from forebay.runtime.errors import UnauthenticatedError
 from forebay.store.access.filters import Rules, TopicFilters
 from forebay.store.access.fleet import Fleet
-from forebay.store.access.pattern_inclusion import includes
 from forebay.store.access.patterns import compile_pattern, matches, with_names
 from forebay.store.access.principal import Permission, Principal
 from forebay.store.access.topic_access import TopicAccess
+from forebay.util.pattern_inclusion import includes
 from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
 
 SALT_BYTES = 4

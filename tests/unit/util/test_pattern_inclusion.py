@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.store.access.pattern_inclusion import includes
 from forebay.store.access.patterns import compile_pattern
+from forebay.util.pattern_inclusion import includes
 
 NAMES = [f"app-{number}[.]jobs" for number in range(100)]
 
