@@ -1,7 +1,7 @@
 """The DNS names in server and client certificates."""
 
 from forebay.api.v1alpha1 import StoreUser
-from forebay.runtime.security.access import USER_DOMAIN
+from forebay.runtime.security.access import CLIENT_DOMAIN, USER_DOMAIN
 
 OPERATOR = "operator.forebay"
 """The operator's principal."""
@@ -30,7 +30,7 @@ def server_names(workload: str, namespace: str) -> tuple[str, ...]:
 
 def client_names(client: str, namespace: str) -> tuple[str, ...]:
     """Return the principal of a client listed in `spec.clients`."""
-    return (f"{client}.{namespace}.client.forebay",)
+    return (f"{client}.{namespace}{CLIENT_DOMAIN}",)
 
 
 def user_name(user: StoreUser) -> str:

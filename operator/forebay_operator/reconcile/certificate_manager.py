@@ -5,6 +5,7 @@ from collections.abc import Collection
 
 from forebay.api.v1alpha1 import ServerTls, Service
 from forebay.api.v1alpha1.workload import CaReference
+from forebay.runtime.security.access import KUBECTL
 from forebay.runtime.security.certificates import AUTHORITIES, Certificates
 from forebay_operator.body import Body
 from forebay_operator.certificates import Authority, certificates_in, renewed, secret_problem, with_operator_ca
@@ -16,9 +17,6 @@ from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.secret_store import secret_bytes
 from forebay_operator.resources import ServiceNames, recorded_clients, server_secret
 from forebay_operator.resources.connection import client_secret
-
-KUBECTL = "kubectl"
-"""The client that every service has, for the kubectl plugin."""
 
 
 class CertificateManager:

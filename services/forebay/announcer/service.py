@@ -36,7 +36,6 @@ class AnnouncerService(BaseService[Announcer, Selection]):
     name = "announcer"
     kind = "Announcer"
     watched = (f"{SERVICE}/ListForwarders", f"{SERVICE}/GetQueue")
-    rule_fields = ("torrents",)
 
     def __init__(
         self, identity: NamespacedName, directory: Path, environment: AnnouncerEnvironment, clock: Clock | None = None

@@ -9,7 +9,7 @@ from forebay.api import ParsedManifest, apply_defaults, read_objects
 from forebay.api.v1alpha1 import Auth, Durability, NntpListener, NntpListenerTls, Outfeed, Peerfeed, Spill, TlsMode
 from forebay.outfeed.environment import OutfeedEnvironment
 from forebay.outfeed.errors import PatternError
-from forebay.outfeed.incoming.access import ListenerAccess, parse_network
+from forebay.outfeed.incoming.access import ListenerAccess
 from forebay.outfeed.peering.peer_options import HostPort, PeerOptions, options, rules
 from forebay.outfeed.sending.handshake import Login, argument_problem
 from forebay.outfeed.sending.peer_tls import TlsSettings, ssl_context
@@ -20,6 +20,7 @@ from forebay.runtime.errors import FieldError, FieldViolation
 from forebay.runtime.security.secret import Secret
 from forebay.runtime.security.tls import listener_context
 from forebay.spill.resource import is_used, spill_url
+from forebay.util.networks import parse_network
 
 
 @dataclass

@@ -1,38 +1,12 @@
-"""Applies the restrictions of the NNTP listener from a configuration that cannot be applied whole."""
+"""Applies the restrictions of the NNTP listener from a configuration whose Secrets are not all usable."""
 
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any
 
-from forebay.api.v1alpha1 import NntpListener, Outfeed, OutfeedSpec
-from forebay.outfeed.incoming.access import ListenerAccess, parse_network
+from forebay.api.v1alpha1 import NntpListener
+from forebay.outfeed.incoming.access import ListenerAccess
 from forebay.runtime.security.secret import Secret
-
-
-def with_stated_listener_rules(previous: Outfeed, spec: Any) -> Outfeed:
-    """Return the last valid Outfeed restricted to the networks, users and TLS that an invalid `spec` states.
-
-    Nobody new is admitted, because the invalid part may be the restriction that was meant for them.
-    An invalid network admits nobody, and an invalid user keeps the previous password. A missing field changes nothing.
-    The listener is removed if a stated list admits nobody, or if the spec clearly has none.
-    """
-    listener = previous.spec.listeners.nntp
-    stated = _field(_field(spec, "listeners"), "nntp")
-    if listener is None:
-        return previous
-    names = [_field(user, "username") for user in _items(stated, "users")]
-    users = {user.username: user for user in listener.users or () if user.username in names}
-    users |= {
-        user.username: user for user in _valid_items(stated, "users") if user.username in users or not listener.users
-    }
-    lists = {"allow": _common_networks(listener.allow, _valid_items(stated, "allow")), "users": tuple(users.values())}
-    rules = {name: items for name, items in lists.items() if _field(stated, name) is not None}
-    tls = _validated("tls", _field(stated, "tls")) or listener.tls
-    is_removed = not all(rules.values()) or (stated is None and _is_spelled_correctly(spec, previous.spec))
-    restricted = None if is_removed else listener.model_copy(update={**rules, "tls": tls})
-    listeners = previous.spec.listeners.model_copy(update={"nntp": restricted})
-    return previous.model_copy(update={"spec": previous.spec.model_copy(update={"listeners": listeners})})
+from forebay.util.networks import parse_network
 
 
 def restricted_access(
@@ -48,41 +22,3 @@ def restricted_access(
         return None
     networks = tuple(map(parse_network, wanted.allow or ()))
     return replace(access, networks=networks or access.networks, passwords=kept or access.passwords)
-
-
-def _common_networks(previous: Sequence[str] | None, stated: Sequence[str]) -> tuple[str, ...]:
-    """Return the networks that both lists allow. Of two that overlap, one contains the other."""
-    if not previous or tuple(previous) == tuple(stated):
-        return tuple(stated)
-    networks = {text: parse_network(text) for text in (*previous, *stated)}
-    pairs = [(new, old) for new in stated for old in previous if networks[new].overlaps(networks[old])]
-    return tuple(dict.fromkeys(max(pair, key=lambda text: networks[text].prefixlen) for pair in pairs))
-
-
-def _is_spelled_correctly(spec: Any, valid: OutfeedSpec) -> bool:
-    """Return whether a spec has no unknown field that may be a misspelled or misplaced listener."""
-    try:
-        type(valid.listeners).model_validate(_field(spec, "listeners") or {})
-    except ValueError:
-        return False
-    return isinstance(spec, Mapping) and spec.keys() <= {each.alias for each in OutfeedSpec.model_fields.values()}
-
-
-def _field(parent: Any, name: str) -> Any:
-    return parent.get(name) if isinstance(parent, Mapping) else None
-
-
-def _items(parent: Any, name: str) -> list[Any]:
-    value = _field(parent, name)
-    return list(value) if isinstance(value, list | tuple) else [value]
-
-
-def _valid_items(listener: Any, name: str) -> list[Any]:
-    return [valid for item in _items(listener, name) for valid in _validated(name, [item]) or ()]
-
-
-def _validated(name: str, value: Any) -> Any:
-    """Return the parsed value of one field of a listener, or None if it is invalid."""
-    with suppress(ValueError):
-        return getattr(NntpListener.model_validate({name: value}), name)
-    return None

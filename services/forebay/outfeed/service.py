@@ -5,7 +5,6 @@ from contextlib import suppress
 from dataclasses import replace
 from itertools import chain
 from pathlib import Path
-from typing import Any
 
 import grpc
 import structlog
@@ -32,7 +31,7 @@ from forebay.outfeed.masterfeed import Masterfeed
 from forebay.outfeed.pages.status_page import PATH, StatusPage
 from forebay.outfeed.peer_manager import PeerManager
 from forebay.outfeed.peering.peer_status import backlog_sample
-from forebay.outfeed.revocation import restricted_access, with_stated_listener_rules
+from forebay.outfeed.revocation import restricted_access
 from forebay.outfeed.service_metrics import service_metrics
 from forebay.outfeed.servicer import OutfeedServicer
 from forebay.pb.outfeed.v1 import outfeed_pb2
@@ -109,9 +108,6 @@ class OutfeedService(BaseService[Outfeed, Selection]):
             return self._selector.select(document)
         environment = replace(self._environment, managed_url=planned_url(self._environment.managed_url))
         return Selector(self._identity, environment, self._applied).select(document)
-
-    def _with_revocations(self, previous: Outfeed, spec: Any) -> Outfeed:
-        return with_stated_listener_rules(previous, spec)
 
     def _can_run(self, selection: Selection) -> bool:
         return bool(selection.url or self._components)

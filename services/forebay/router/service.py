@@ -43,7 +43,6 @@ class RouterService(BaseService[Router, Selection]):
     name = "router"
     kind = "Router"
     watched = (f"{SERVICE}/GetRouter", f"{SERVICE}/ListAlarms")
-    rule_fields = ("names", "domains")
 
     def __init__(
         self, identity: NamespacedName, directory: Path, environment: RouterEnvironment, clock: Clock | None = None

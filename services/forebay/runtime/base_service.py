@@ -2,7 +2,6 @@
 
 from abc import abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Generic, TypeVar, cast
@@ -12,14 +11,17 @@ import structlog
 from forebay.api import ParsedManifest
 from forebay.api.kinds import parent_field
 from forebay.api.manifests import identify
-from forebay.api.v1alpha1 import AccessRule, Announcer, ConduitNode, Outfeed, Router, Shovel, Store
-from forebay.api.v1alpha1.metadata import MAX_ACCESS_RULES
+from forebay.api.model import Model
+from forebay.api.narrowing.services import common_access, narrowed_service
+from forebay.api.narrowing.stated import stated_field
+from forebay.api.v1alpha1 import KINDS, AccessRule, Announcer, ConduitNode, Outfeed, Router, Shovel, Store
 from forebay.runtime.clock import Clock, SystemClock
 from forebay.runtime.config.changes import Plan
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult
 from forebay.runtime.data_directory import DataDirectoryLock
 from forebay.runtime.errors import FieldError, FieldViolation
+from forebay.runtime.security.access import is_unlisted_client
 from forebay.runtime.service import Degradation, ResourceService
 from forebay.runtime.tasks import Supervisor
 
@@ -94,8 +96,6 @@ class BaseService(ResourceService, Generic[R, S]):
 
     kind: str
     """Kind of the resource that configures the service."""
-    rule_fields: tuple[str, ...] = ()
-    """Further fields of the spec that can revoke something, and so apply even if other fields are invalid."""
 
     def __init__(self, identity: NamespacedName, directory: Path, clock: Clock | None = None) -> None:
         self.resource = self.kind, *identity
@@ -107,7 +107,9 @@ class BaseService(ResourceService, Generic[R, S]):
         self._applied: R | None = None
         """The last valid resource. Set by `_configure`."""
         self._access: Sequence[AccessRule] = ()
-        """The newest valid access rules, which may belong to a resource that is otherwise invalid."""
+        """The last valid access rules, less what later ones have taken away."""
+        self._clients: Sequence[str] | None = None
+        """Likewise `spec.clients`; None outside Kubernetes, where nobody issues certificates for them."""
 
     async def start(self, tasks: Supervisor) -> None:
         """Lock the data directory. Raises `SettingsError` if another process is using it."""
@@ -115,16 +117,20 @@ class BaseService(ResourceService, Generic[R, S]):
         await self._data.take()
 
     async def apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
-        """Apply a configuration. An invalid resource keeps its last valid settings, except for access rules."""
+        """Apply a configuration. An invalid resource keeps its last valid settings, less the access that it removes."""
         selection = self._select(document, dry_run=False)
-        if selection.resource:
-            self._access = selection.resource.spec.access
-        elif rules := _stated_access(_stated_spec(document, self.resource)):
-            self._access = rules
-        self._apply_users(selection)
         resource = selection.resource
-        if resource is None and self._applied is not None:
-            resource = self._with_revocations(self._applied, _stated_spec(document, self.resource))
+        if resource is None:
+            spec = _stated_spec(document, self.resource)
+            stated = stated_field(_spec_model(self.kind), spec, "access", self._access)
+            self._access = common_access(self._access, stated)
+            if self._applied is not None:
+                resource = narrowed_service(self._applied, spec)
+        else:
+            self._access = resource.spec.access
+        if resource is not None:
+            self._clients = resource.spec.clients if document.from_kubernetes else None
+        self._apply_users(selection)
         subject = {self.kind.lower(): "/".join(self._identity)}
         if resource is None or not self._can_run(selection):
             log.error("cannot start: the resource or a dependency is missing or invalid", **subject)
@@ -139,8 +145,12 @@ class BaseService(ResourceService, Generic[R, S]):
         return Plan(self._select(document, dry_run=True).results)
 
     def access(self) -> Sequence[AccessRule]:
-        """Return the newest valid access rules."""
+        """Return the access rules in effect."""
         return self._access
+
+    def is_unlisted_client(self, principal: str) -> bool:
+        """See `Service`."""
+        return self._clients is not None and is_unlisted_client(principal, self._identity[0], self._clients)
 
     async def drain(self) -> None:
         """Unlock the data directory. Subclasses call this last."""
@@ -153,17 +163,6 @@ class BaseService(ResourceService, Generic[R, S]):
     def _apply_users(self, selection: S) -> None:
         """Apply the service's own users together with the access rules, whatever else is invalid."""
 
-    def _with_revocations(self, previous: R, spec: Any) -> R:
-        """Return the last valid resource with those `rule_fields` of an invalid spec that are set and valid."""
-        stated = {}
-        for name in self.rule_fields:
-            with suppress(KeyError, TypeError, ValueError):
-                if value := spec[name]:
-                    stated[name] = getattr(type(previous.spec).model_validate({name: value}), name)
-        if not stated:
-            return previous
-        return cast("R", previous.model_copy(update={"spec": previous.spec.model_copy(update=stated)}))
-
     def _can_run(self, selection: S) -> bool:
         """Return whether everything else that the service needs to run is available."""
         return True
@@ -173,16 +172,13 @@ class BaseService(ResourceService, Generic[R, S]):
         """Bring the service in line with a selection, set `_applied`, and return the results."""
 
 
+def _spec_model(kind: str) -> type[Model]:
+    return cast("type[Model]", KINDS[kind].model_fields["spec"].annotation)
+
+
 def _stated_spec(document: ConfigDocument, resource: tuple[str, str, str]) -> Any:
     """Return the spec in a resource's manifest, which may have any form; None if there is none."""
     return next((each.get("spec") for each in document.manifests if identify(each).identity == resource), None)
-
-
-def _stated_access(spec: Any) -> list[AccessRule]:
-    """Return the access rules in a spec if they are valid by themselves, or else none."""
-    with suppress(KeyError, TypeError, ValueError):
-        return [AccessRule.model_validate(rule) for rule in spec["access"][:MAX_ACCESS_RULES]]
-    return []
 
 
 def result_of(reading: ParsedManifest, faults: Sequence[FieldViolation]) -> ResourceResult:

@@ -140,6 +140,7 @@ class Host:
     def _guard(self) -> CallGuard:
         tls = self.settings.grpc.tls
         authorizer = Authorizer(self.service.access, self.settings.operator, self.service.watched)
+        authorizer.is_unlisted = self.service.is_unlisted_client
         authorizer.requires_login = self.settings.grpc.requires_login
         return CallGuard(
             calls=self._calls,

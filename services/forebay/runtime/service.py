@@ -90,6 +90,10 @@ class Service(Protocol):
         """Return the access rules. An empty list allows every certificate from our CA."""
         return ()
 
+    def is_unlisted_client(self, principal: str) -> bool:
+        """Return whether a certificate name is that of a client which is not, or no longer, in `spec.clients`."""
+        return False
+
     def memory_limit(self) -> int:
         """Return the bytes that a process with only this service may use; 0 for no limit."""
         return 0

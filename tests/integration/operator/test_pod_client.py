@@ -287,3 +287,17 @@ async def test_a_service_is_reached_by_an_ipv6_address(clients, tls):
     settings = HostSettings(grpc=GrpcSettings(tls=tls, listen="[::1]:0"), operator=OPERATOR)
     async with hosted(EchoService(), settings) as host:
         assert (await clients.client(SERVICE, pod("::1"), host.grpc_port, NAME).view()).reachable
+
+
+@pytest.mark.parametrize("mistake", [{}, {"mirrors": -1}], ids=["valid", "invalid"])
+async def test_removed_client_is_refused_although_its_certificate_is_valid(tls, clients, authority, tmp_path, mistake):
+    async def problem_of(name):
+        await clients.retain(SERVICE, [])
+        await clients.trust(SERVICE, authority.issue([f"{name}.news.client.forebay"], datetime.now(UTC)))
+        return (await clients.client(SERVICE, pod(), host.grpc_port, NAME).view()).problem
+
+    async with serving(StoreService(("news", "main"), tmp_path / "data"), tls) as host:
+        for revision, spec in enumerate([{"clients": ["kept", "gone"]}, {"clients": ["kept"], **mistake}], 1):
+            await host.configuration.apply(ConfigDocument(revision, (store(**spec),), from_kubernetes=True))
+        assert await problem_of("kept") == ""
+        assert "add gone to its spec.clients" in await problem_of("gone")

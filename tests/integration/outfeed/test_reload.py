@@ -24,6 +24,6 @@ async def test_reload_from_invalid_files_disconnects_a_revoked_feeder(tmp_path):
             server.running.send(signal.SIGHUP)
             await reader.read()
             writer.close()
-            await eventually(lambda: "applied only the access rules" in server.log_text())
+            await eventually(lambda: "applied only the revocations" in server.log_text())
         finally:
             await server.close()

@@ -85,18 +85,18 @@ async def test_changed_max_message_size_applies_without_a_restart(server, client
         await client.publish("orders.eu", bytes(2000))
 
 
-async def test_valid_access_rules_apply_although_another_field_is_refused(tmp_path):
+async def test_refused_store_takes_access_away_and_grants_none(tmp_path):
     def document(**spec):
         return ConfigDocument(1, (store(**spec),))
 
     service, tasks = StoreService((NAMESPACE, "main"), tmp_path), Supervisor()
     await service.start(tasks)
-    await service.apply(document(access=[{"principal": "old"}]))
-    (result,) = await service.apply(document(access=[{"principal": "new"}], mirrors="many"))
+    await service.apply(document(access=[{"principal": "old"}, {"principal": "kept"}]))
+    (result,) = await service.apply(document(access=[{"principal": "kept"}, {"principal": "new"}], mirrors="many"))
     assert not result.applied
-    assert [rule.principal for rule in service.access()] == ["new"]
+    assert [rule.principal for rule in service.access()] == ["kept"]
     for invalid in ({"access": [{"principal": 7}]}, {"mirrors": "many"}):
         await service.apply(document(**invalid))
-        assert [rule.principal for rule in service.access()] == ["new"]
+        assert [rule.principal for rule in service.access()] == ["kept"]
     await service.drain()
     await tasks.close()

@@ -3,9 +3,10 @@
 import pytest
 
 from forebay.api import read_objects
+from forebay.api.narrowing.nntp_listener import with_stated_listener_rules
 from forebay.api.v1alpha1 import NntpListener
 from forebay.outfeed.incoming.access import ListenerAccess
-from forebay.outfeed.revocation import restricted_access, with_stated_listener_rules
+from forebay.outfeed.revocation import restricted_access
 from forebay.runtime.security.secret import Secret
 from support.common.manifests import outfeed
 

@@ -2,7 +2,7 @@ import pytest
 
 from forebay.api.v1alpha1 import AccessRule
 from forebay.runtime import PermissionDeniedError, UnauthenticatedError
-from forebay.runtime.security.access import Authorizer, Caller
+from forebay.runtime.security.access import Authorizer, Caller, is_unlisted_client
 
 OFFER = "forebay.outfeed.v1.OutfeedService/Offer"
 PAUSE = "forebay.outfeed.v1.OutfeedService/Pause"
@@ -113,3 +113,11 @@ def test_reflection_is_open_to_a_caller_with_any_rule():
     reflection = "grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"
     assert allowed(secure("news.example"), reflection, rule("news.example", "Offer"))
     assert not allowed(secure("other.example"), reflection, rule("news.example", "*"))
+
+
+@pytest.mark.parametrize(
+    ("name", "is_unlisted"),
+    [("gone.shop", True), ("till.shop", False), ("kubectl.shop", False), ("mover.shovel.shop", False)],
+)
+def test_only_names_for_spec_clients_have_to_be_listed(name, is_unlisted):
+    assert is_unlisted_client(f"{name}.client.forebay", "shop", ["till"]) == is_unlisted

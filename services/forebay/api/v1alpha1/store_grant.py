@@ -13,6 +13,7 @@ from forebay.util.qualified_names import DEFAULT_HOST
 
 ALL = "*"
 MAX_GRANTS = 200
+MAX_PATTERNS = 8
 # A prefix ends with a separator, so that only `*` covers the built-in exchanges.
 NamePattern = Annotated[
     str,
@@ -23,7 +24,7 @@ NamePattern = Annotated[
         prefix=RESERVED_PREFIX,
     ),
 ]
-NamePatterns = Annotated[Items[NamePattern], Field(max_length=8)]
+NamePatterns = Annotated[Items[NamePattern], Field(max_length=MAX_PATTERNS)]
 
 
 class Grant(Model):

@@ -16,6 +16,7 @@ from forebay.util.qualified_names import DEFAULT_HOST
 Pattern = Annotated[str, RegularExpression()]
 
 MAX_PERMISSIONS = 100
+MAX_TOPIC_PERMISSIONS = 32
 MAX_REVOKED = 10_000
 MAX_MQTT_RULES = 20_000
 MAX_FILTERS = 250
@@ -67,7 +68,7 @@ class Permission(Model):
     """Exchanges that the user may publish to, and destinations of its bindings. If empty, none."""
     read: Pattern = ""
     """Queues that the user may consume from and purge, and sources of its bindings. If empty, none."""
-    topics: Annotated[Items[TopicPermission], Field(max_length=32)] = ()
+    topics: Annotated[Items[TopicPermission], Field(max_length=MAX_TOPIC_PERMISSIONS)] = ()
     """Restrictions on routing keys. Topic exchanges that are not listed allow every key."""
     mqtt: Annotated[Items[MqttRule], Field(max_length=MAX_MQTT_RULES)] = ()
     """If not empty, the user may write to and read from `amq.topic`, with these topics only, over every protocol."""

@@ -18,7 +18,7 @@ from forebay.cli.hosting.data_directories import warn_of_unused
 from forebay.cli.hosting.default_broker import DefaultBroker
 from forebay.cli.hosting.host_options import HostOptions
 from forebay.cli.hosting.managed_spills import EmbeddedValkeys
-from forebay.cli.hosting.revocations import StatedRules
+from forebay.cli.hosting.revocations import read_stated
 from forebay.cli.hosting.service_kind import service_kind, service_resources
 from forebay.cli.hosting.summary import print_summary, warn_if_refused
 from forebay.cli.manifests.documents import build_document, next_revision
@@ -27,8 +27,8 @@ from forebay.cli.status.local_services import recorded
 from forebay.cli.terminal import echo
 from forebay.outfeed import OutfeedEnvironment
 from forebay.runtime import ConfigDocument, FileLease, Host, HostSettings, Service, serve
-from forebay.runtime.base_service import BaseService
 from forebay.runtime.config.changes import Identity
+from forebay.runtime.config.narrowing import narrowed
 from forebay.runtime.errors import FailedPreconditionError
 
 ServiceSelector = Callable[[Manifests], Sequence[ServiceResource]]
@@ -149,7 +149,7 @@ class ServiceGroup:
             host.released.set()
 
     async def reload(self) -> None:
-        """Read the files again and apply them. If they are invalid, log the errors and apply only access rules."""
+        """Read the files again and apply them. If they are invalid, log the errors and apply only revocations."""
         if self._config.broker:  # Its defaults must not replace what `forebay apply` has sent.
             log.warning("there are no files to reload, so the configuration is unchanged")
             return
@@ -159,23 +159,22 @@ class ServiceGroup:
             document = build_document(manifests, await self._next_revision())
         except (ApiError, InputError, OSError) as error:
             log.error("reload failed, keeping the current configuration", problems=str(error).splitlines())
-            await self._apply_access_rules()
+            await self._apply_revocations()
             return
         for problem in restart_warnings(self.resources, chosen):
             log.warning(problem)
         for host in self.hosts.values():
             await host.reconfigure(document)
 
-    async def _apply_access_rules(self) -> None:
-        stated = await asyncio.to_thread(StatedRules, self._config.files)
+    async def _apply_revocations(self) -> None:
+        stated = await asyncio.to_thread(read_stated, self._config.files)
         for identity, host in self.hosts.items():
-            if identity not in stated:
+            if not stated.manifests.get(identity):
                 log.error("access rules unchanged: the manifest is unreadable or repeated", resource="/".join(identity))
-            fields = host.service.rule_fields if isinstance(host.service, BaseService) else ()
-            document = stated.applied_to(host.document, identity, ("access", *fields))
+            document = await asyncio.to_thread(narrowed, host.document, stated, identity)
             if document != host.document:
                 await host.reconfigure(replace(document, revision=await self._next_revision()))
-                log.warning("applied only the access rules of the invalid files", resource="/".join(identity))
+                log.warning("applied only the revocations of the invalid files", resource="/".join(identity))
 
     async def _next_revision(self) -> int:
         current = max(host.configuration.revisions.current for host in self.hosts.values())

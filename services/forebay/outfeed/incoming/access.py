@@ -3,7 +3,7 @@
 import ssl
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
+from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_address
 
 from forebay.runtime.security.secret import Secret
 
@@ -16,14 +16,6 @@ LOGIN_REQUIRED = b"480 login is required: send AUTHINFO USER and AUTHINFO PASS\r
 def feeder_address(host: str) -> str:
     """Return the name of a feeder that has not logged in. It is the same on a dual-stack socket as on an IPv4 one."""
     return host.removeprefix("::ffff:") if "." in host else host
-
-
-def parse_network(text: str) -> IPv4Network | IPv6Network:
-    """Parse an entry of the allow-list. `::ffff:192.0.2.1`, as a dual-stack listener logs it, is an IPv4 address."""
-    network = ip_network(text, strict=False)
-    if isinstance(network, IPv6Network) and (mapped := network.network_address.ipv4_mapped):
-        return IPv4Network((mapped, network.prefixlen - 96))
-    return network
 
 
 @dataclass(frozen=True)

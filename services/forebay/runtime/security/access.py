@@ -18,6 +18,10 @@ OPERATOR_ONLY = (APPLY, f"{CONFIG}/Plan")
 """Plan is restricted too: it reveals whether a guessed Secret value is the configured one."""
 USER_DOMAIN = ".user.forebay"
 """Ends the names that the operator issues to StoreUsers, also of other namespaces. No rule admits them."""
+CLIENT_DOMAIN = ".client.forebay"
+"""Ends the names that the operator issues to clients."""
+KUBECTL = "kubectl"
+"""The client that every service has, for the kubectl plugin."""
 
 
 @dataclass(frozen=True)
@@ -30,6 +34,15 @@ class Caller:
     """Whether the connection uses TLS, which authenticates the names."""
     loopback: bool
     """Whether the call comes from this machine."""
+
+
+def is_unlisted_client(principal: str, namespace: str, clients: Collection[str]) -> bool:
+    """Return whether a name is one that the operator issues for `spec.clients`, but not for these clients.
+
+    Those of Shovels and jobs have a further label.
+    """
+    client, _, domain = principal.partition(".")
+    return domain == namespace + CLIENT_DOMAIN and client != KUBECTL and client not in clients
 
 
 def allows(rule: "AccessRule", caller: Caller, method: str) -> bool:
@@ -69,6 +82,8 @@ class Authorizer:
         """Certificate name of the pods that may forward calls in the name of their callers."""
         self.admits: Callable[[Caller, str], bool] = lambda caller, method: False
         """Lets a service admit or refuse (by raising) its own users. False leaves the decision to the rules."""
+        self.is_unlisted: Callable[[str], bool] = lambda name: False
+        """Whether a certificate name belongs to a client that the service does not list. No rule admits it."""
         self.requires_login = False
         """Whether the rules admit no remote caller without TLS."""
         self._rules = rules
@@ -93,6 +108,12 @@ class Authorizer:
         if any(name.endswith(USER_DOMAIN) for name in caller.names):
             raise PermissionDeniedError(
                 f"{caller.names[0]} is not a user of this service: see the conditions of its StoreUser",
+                reason="ACCESS_DENIED",
+                facts={"method": method},
+            )
+        if unlisted := next(filter(self.is_unlisted, caller.names), None):
+            raise PermissionDeniedError(
+                f"{unlisted} is not a client of this service: add {unlisted.partition('.')[0]} to its spec.clients",
                 reason="ACCESS_DENIED",
                 facts={"method": method},
             )

@@ -1,45 +1,17 @@
 """Permissions that are written as MQTT filters. No I/O."""
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from sys import intern
 from typing import NamedTuple
 
 from forebay.api.v1alpha1.storeuser import MqttRule
 from forebay.store.access.principal import Permission
 from forebay.store.access.scope import Scope
+from forebay.util.topic_filters import Levels, covers, intersection
 from forebay.util.topics import is_plain_name, swap_separators
 
-Levels = Sequence[str]
-"""A topic or a filter, split at its slashes."""
-
 _PLACEHOLDER = re.compile(r"\{(username|clientId)\}")
-
-
-def covers(wide: Levels, narrow: Levels) -> bool:
-    """Return whether a filter matches a topic, or every topic of another filter."""
-    if wide[0] in ("+", "#") and narrow[0].startswith("$"):
-        return False
-    for at, level in enumerate(wide):
-        if level == "#":
-            return True
-        if at == len(narrow) or (level != narrow[at] and (level != "+" or narrow[at] == "#")):
-            return False
-    return len(wide) == len(narrow)
-
-
-def intersection(first: Levels, second: Levels) -> Levels:
-    """Return the filter for the topics that two filters share, if wildcards match `$` too. It is empty for none."""
-    common: list[str] = []
-    for at in range(max(len(first), len(second))):
-        left = first[at] if at < len(first) else None
-        right = second[at] if at < len(second) else None
-        if "#" in (left, right):
-            return [*common, *(second if left == "#" else first)[at:]]
-        if left is None or right is None or (left != right and "+" not in (left, right)):
-            return ()
-        common.append(right if left == "+" else left)
-    return common
 
 
 def filter_of_binding(key: str) -> Levels:

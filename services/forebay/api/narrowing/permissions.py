@@ -1,0 +1,65 @@
+"""Narrows the permissions of a StoreUser in one virtual host."""
+
+import re
+
+from forebay.api.narrowing.mqtt_rules import common_mqtt_rules
+from forebay.api.queue_settings import TOPIC_EXCHANGE
+from forebay.api.v1alpha1.storeuser import MAX_TOPIC_PERMISSIONS, Permission, TopicPermission
+from forebay.util.pattern_inclusion import includes
+
+ALL = ".*"
+_PLACEHOLDER = re.compile(r"\{(username|vhost|device)\}")
+_NESTED_BAR = re.compile(r"\\[|Q]|\([^)]*[(|]|\(\?[^:]|\[[^]]*[|[]|\[\^?]|\\[])]")
+"""What may put a `|` inside a group, a class or a quotation, or set a flag for several alternatives."""
+
+
+def common_permission(previous: Permission, stated: Permission) -> Permission:
+    """Return a permission for what both allow."""
+    if previous == stated:
+        return previous
+    topics = {each.exchange: each for each in previous.topics}
+    for new in stated.topics:
+        old = topics.get(new.exchange, new)
+        topics[new.exchange] = old.model_copy(update=_common_patterns(old, new, "write", "read"))
+    mqtt = previous.mqtt or stated.mqtt
+    if previous.mqtt and stated.mqtt:
+        mqtt = common_mqtt_rules(previous.mqtt, stated.mqtt)
+    elif mqtt and not _opens_topic_exchange(stated if previous.mqtt else previous):
+        # MQTT rules both open the exchange and restrict it, so neither keeping nor dropping them is enough.
+        mqtt = ()
+        topics[TOPIC_EXCHANGE] = TopicPermission(exchange=TOPIC_EXCHANGE)
+    if len(topics) > MAX_TOPIC_PERMISSIONS:
+        return Permission(virtual_host=previous.virtual_host)
+    patterns = _common_patterns(previous, stated, "configure", "write", "read")
+    return previous.model_copy(update={**patterns, "topics": tuple(topics.values()), "mqtt": mqtt})
+
+
+def common_pattern(previous: str, stated: str) -> str:
+    """Return a regular expression for names that both match: the alternatives of each that lie within the other."""
+    if _includes(stated, previous):
+        return previous
+    if _includes(previous, stated):
+        return stated
+    kept = [each for each in _alternatives(previous) if _includes(stated, each)]
+    kept += [each for each in _alternatives(stated) if _includes(previous, each)]
+    return "|".join(dict.fromkeys(kept))
+
+
+def _common_patterns(previous: object, stated: object, *fields: str) -> dict[str, str]:
+    return {field: common_pattern(getattr(previous, field), getattr(stated, field)) for field in fields}
+
+
+def _includes(wide: str, narrow: str) -> bool:
+    if not narrow or wide in (narrow, ALL) or narrow in _alternatives(wide):
+        return True
+    return not (_PLACEHOLDER.search(wide) or _PLACEHOLDER.search(narrow)) and includes(wide, narrow)
+
+
+def _alternatives(pattern: str) -> list[str]:
+    """Return the alternatives of a pattern; none if it cannot be split with certainty."""
+    return [] if _NESTED_BAR.search(pattern) else list(filter(None, pattern.split("|")))
+
+
+def _opens_topic_exchange(permission: Permission) -> bool:
+    name = f"^{re.escape(TOPIC_EXCHANGE)}$"
+    return _includes(permission.read, name) and _includes(permission.write, name)

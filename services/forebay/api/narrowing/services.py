@@ -1,0 +1,141 @@
+"""Narrows the fields of a service that decide who may use it."""
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
+from fnmatch import fnmatchcase
+from typing import Any, TypeVar
+
+from forebay.api.model import Model
+from forebay.api.narrowing.nntp_listener import with_stated_listener_rules
+from forebay.api.narrowing.stated import stated_field
+from forebay.api.v1alpha1 import AccessRule, Outfeed, Resource
+from forebay.api.v1alpha1.announcer import MAX_INFO_HASHES, TorrentList, TorrentListMode
+from forebay.api.v1alpha1.metadata import MAX_ACCESS_RULES
+from forebay.api.v1alpha1.router import MAX_NAMES, MAX_RULES, DomainAccess, NameAccess
+from forebay.api.v1alpha1.store_grant import MAX_GRANTS, MAX_PATTERNS, Grant, covers
+
+R = TypeVar("R", bound=Resource)
+M = TypeVar("M", bound=Model)
+
+NOBODY = "nobody.invalid"
+"""Stands in the only rule of a list that admits nobody, because an empty list would admit everybody."""
+
+
+def narrowed_service(previous: R, spec: Any) -> R:
+    """Return a service without the access that a spec of any form takes away. Its other settings stay."""
+    model = type(previous.spec)
+    changes = {}
+    for name in _FIELDS.keys() & model.model_fields.keys():
+        before = getattr(previous.spec, name)
+        stated = stated_grants(spec, before) if name == "grants" else stated_field(model, spec, name, before)
+        if stated != before and (common := _FIELDS[name](before, stated)) != before:
+            changes[name] = common
+    service = previous.model_copy(update={"spec": previous.spec.model_copy(update=changes)}) if changes else previous
+    return with_stated_listener_rules(service, spec) if isinstance(service, Outfeed) else service  # type: ignore[return-value]
+
+
+def stated_grants(spec: Any, previous: Sequence[Grant] = ()) -> tuple[Grant, ...]:
+    """Return the grants in the spec of a Store. An invalid one counts as removed."""
+    stated = spec.get("grants", []) if isinstance(spec, Mapping) else None
+    if not isinstance(stated, list):
+        return tuple(previous)
+    grants = []
+    for each in stated[:MAX_GRANTS]:
+        with suppress(ValueError):
+            grants.append(Grant.model_validate(each))
+    return tuple(grants)
+
+
+def common_access(previous: Sequence[AccessRule], stated: Sequence[AccessRule]) -> tuple[AccessRule, ...]:
+    """Return the rules for the calls that both lists allow."""
+    rules = _common_rules(previous, stated, "principal", "methods", MAX_ACCESS_RULES, AccessRule(principal=NOBODY))
+    return rules[:MAX_ACCESS_RULES]
+
+
+def _common_names(previous: Sequence[NameAccess], stated: Sequence[NameAccess]) -> tuple[NameAccess, ...]:
+    nobody = NameAccess(principal=NOBODY, names=("*",))
+    return _common_rules(previous, stated, "principal", "names", MAX_NAMES, nobody)[:MAX_RULES]
+
+
+def _common_domains(previous: Sequence[DomainAccess], stated: Sequence[DomainAccess]) -> tuple[DomainAccess, ...]:
+    nobody = DomainAccess(domain="*", principals=(NOBODY,))
+    return _common_rules(previous, stated, "domain", "principals", MAX_NAMES, nobody)[:MAX_RULES]
+
+
+def _common_rules(
+    previous: Sequence[M], stated: Sequence[M], subject: str, objects: str, max_objects: int, nobody: M
+) -> tuple[M, ...]:
+    """Intersect rules that each have one glob in the attribute `subject`, and several in `objects`."""
+    if not (previous and stated) or tuple(previous) == (nobody,):
+        return tuple(previous or stated)
+    rules: list[M] = []
+    for old in previous:
+        parts = []
+        for new in stated:
+            subjects = _common([getattr(old, subject)], [getattr(new, subject)], _glob_includes)
+            if subjects and (globs := _common(getattr(old, objects), getattr(new, objects), _glob_includes)):
+                parts.append(old.model_copy(update={subject: subjects[0], objects: globs[:max_objects]}))
+        rules += [old] if old in parts else parts
+    return tuple(dict.fromkeys(rules)) or (nobody,)
+
+
+def _glob_includes(wide: str, narrow: str) -> bool:
+    """Return whether a glob is certain to match all that another does. Only `*` can stand for a wildcard."""
+    if wide in (narrow, "*"):
+        return True
+    is_comparable = set(narrow).isdisjoint("*?[") or (set(wide).isdisjoint("?[") and "[" not in narrow)
+    return is_comparable and fnmatchcase(narrow, wide)
+
+
+def _common(previous: Iterable[str], stated: Sequence[str], includes: Callable[[str, str], bool]) -> tuple[str, ...]:
+    """Return the patterns of either list that lie within one of the other."""
+    found = []
+    for old in previous:
+        is_kept = any(includes(new, old) for new in stated)
+        found += [old] if is_kept else [new for new in stated if includes(old, new)]
+    return tuple(dict.fromkeys(found))
+
+
+def _common_clients(previous: Sequence[str], stated: Sequence[str]) -> tuple[str, ...]:
+    return tuple(each for each in previous if each in stated)
+
+
+def _common_torrents(previous: TorrentList, stated: TorrentList) -> TorrentList:
+    if TorrentListMode.OFF in (previous.mode, stated.mode):
+        return previous if stated.mode is TorrentListMode.OFF else stated
+    if previous.mode is stated.mode is TorrentListMode.DENY:
+        denied = dict.fromkeys((*previous.info_hashes, *stated.info_hashes))
+        return previous.model_copy(update={"info_hashes": tuple(denied)[:MAX_INFO_HASHES]})
+    allowed, other = (previous, stated) if previous.mode is TorrentListMode.ALLOW else (stated, previous)
+    listed = {each.lower() for each in other.info_hashes}
+    kept = (each for each in allowed.info_hashes if (each.lower() in listed) == (other.mode is TorrentListMode.ALLOW))
+    return allowed.model_copy(update={"info_hashes": tuple(kept)})
+
+
+def _common_grants(previous: Sequence[Grant], stated: Sequence[Grant]) -> tuple[Grant, ...]:
+    by_place = {(each.namespace, each.virtual_host): each for each in stated}
+    pairs = ((old, by_place.get((old.namespace, old.virtual_host))) for old in previous)
+    return tuple(_common_grant(old, new) for old, new in pairs if new)
+
+
+def _common_grant(previous: Grant, stated: Grant) -> Grant:
+    def includes(wide: str, narrow: str) -> bool:
+        return covers([wide], narrow)
+
+    names = _common(previous.names, stated.names, includes)[:MAX_PATTERNS]
+    changes = {"names": names}
+    for field in ("read", "write"):
+        before = getattr(previous, field)
+        usable = _common(before + previous.names, stated.names + getattr(stated, field), includes)
+        changes[field] = tuple(each for each in usable if each in before or not covers(names, each))[:MAX_PATTERNS]
+    return previous.model_copy(update=changes)
+
+
+_FIELDS: dict[str, Callable[[Any, Any], Any]] = {
+    "access": common_access,
+    "clients": _common_clients,
+    "names": _common_names,
+    "domains": _common_domains,
+    "torrents": _common_torrents,
+    "grants": _common_grants,
+}

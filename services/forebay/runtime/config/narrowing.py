@@ -1,0 +1,125 @@
+"""Applies to a running configuration what a rejected or paused one takes away; see `forebay.api.narrowing`."""
+
+from collections.abc import Callable, Container, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from forebay.api.errors import SecretError
+from forebay.api.manifests import identify, read_object
+from forebay.api.narrowing.services import narrowed_service
+from forebay.api.narrowing.stated import stated_field
+from forebay.api.narrowing.users import UserNarrowing
+from forebay.api.secrets import references
+from forebay.api.v1alpha1 import Resource, SecretReference, Store, StoreSpec, StoreUser
+from forebay.runtime.config.changes import Identity
+from forebay.runtime.config.document import ConfigDocument
+from forebay.runtime.security.secret import Secret
+from forebay.util.qualified_names import DEFAULT_HOST
+
+Manifest = dict[str, Any]
+Secrets = dict[str, dict[str, Secret]]
+
+
+@dataclass(frozen=True)
+class StatedConfig:
+    """A configuration that is not applied. Its manifests may have any form."""
+
+    manifests: Mapping[Identity, Manifest]
+    """An empty one is unreadable, and so changes nothing."""
+    secrets: Mapping[str, Mapping[str, Secret] | None] = field(repr=False)
+    """None for an unreadable Secret."""
+    is_complete: bool = True
+    """Whether what is not among them has really been removed."""
+
+
+def narrowed(
+    running: ConfigDocument,
+    stated: StatedConfig,
+    service: Identity,
+    concerns: Callable[[Manifest], bool] = lambda _: True,
+) -> ConfigDocument:
+    """Return a service's configuration without the access that `stated` takes from the resources that it `concerns`."""
+    secrets = {name: dict(keys) for name, keys in running.secrets.items()}
+    narrowing = _Narrowing(running, stated, secrets)
+    manifests = []
+    hosts: Container[str] | None = None
+    for manifest in running.manifests:
+        kept: Manifest | None = manifest
+        if manifest.get("kind") == service[0] and identify(manifest).identity == service:
+            kept = narrowing.service(manifest) if concerns(manifest) else manifest
+        elif manifest.get("kind") == "StoreUser" and service[0] == "Store" and concerns(manifest):
+            hosts = hosts or narrowing.hosts(service)
+            kept = narrowing.user(manifest, hosts)
+        if kept:
+            manifests.append(kept)
+    return replace(running, manifests=tuple(manifests), secrets=secrets)
+
+
+@dataclass
+class _Narrowing:
+    """Narrows single manifests, and puts the values that they then need into `secrets`."""
+
+    running: ConfigDocument
+    stated: StatedConfig
+    secrets: Secrets
+
+    def service(self, manifest: Manifest) -> Manifest:
+        reading = read_object(manifest, lenient=True)
+        stated = self.stated.manifests.get(reading.identity)
+        if not (stated and reading.resource):
+            return manifest
+        service = narrowed_service(reading.resource, stated.get("spec"))
+        for path, reference in references(service):
+            name = f"{reading.namespace}/{reference.name}"
+            value = (self.stated.secrets.get(name) or {}).get(reference.key)
+            if value is not None and path[:3] == ("spec", "listeners", "nntp"):
+                self.secrets.setdefault(name, {})[reference.key] = value
+        return _with_changes(manifest, reading.resource, service)
+
+    def hosts(self, store: Identity) -> set[str]:
+        """Return the virtual hosts that the Store keeps."""
+        manifests = (each for each in self.running.manifests if each.get("kind") == "Store")
+        resource = read_object(next((each for each in manifests if identify(each).identity == store), {}), lenient=True)
+        before = resource.resource.spec.virtual_hosts if isinstance(resource.resource, Store) else ()
+        spec = self.stated.manifests.get(store, {}).get("spec")
+        return {DEFAULT_HOST, *(each.name for each in stated_field(StoreSpec, spec, "virtual_hosts", before))}
+
+    def user(self, manifest: Manifest, hosts: Container[str]) -> Manifest | None:
+        reading = read_object(manifest, lenient=True)
+        stated = self.stated.manifests.get(reading.identity)
+        if stated is None and self.stated.is_complete:
+            return None
+        if stated and reading.uid and identify(stated).uid not in ("", reading.uid):
+            return None
+        if not isinstance(reading.resource, StoreUser):
+            return manifest
+
+        def previous_value(reference: SecretReference) -> str | None:
+            value = self.running.secrets.get(f"{reading.namespace}/{reference.name}", {}).get(reference.key)
+            return None if value is None else value.reveal()
+
+        def stated_value(reference: SecretReference) -> str | None:
+            name = f"{reading.namespace}/{reference.name}"
+            keys = self.stated.secrets.get(name, {} if self.stated.is_complete else None)
+            if keys is None:
+                raise SecretError(f"Secret {name} is unreadable")
+            return keys[reference.key].reveal() if reference.key in keys else None
+
+        narrowing = UserNarrowing(reading.resource, (stated or {}).get("spec"), previous_value, stated_value)
+        user = narrowing.user(hosts)
+        for key, value in narrowing.secret.items():
+            self.secrets.setdefault(f"{reading.namespace}/{narrowing.secret_name}", {})[key] = Secret(value)
+        return _with_changes(manifest, reading.resource, user) if user else None
+
+
+def _with_changes(manifest: Manifest, before: Resource, after: Resource) -> Manifest:
+    """Return a manifest with the changed fields of its spec. The others keep their form, even if unknown here."""
+    if after.spec == before.spec:
+        return manifest
+    spec = dict(manifest.get("spec") or {})
+    given = after.spec.given()
+    for name, description in type(after.spec).model_fields.items():
+        if getattr(after.spec, name) != getattr(before.spec, name):
+            spec.pop(description.alias, None)
+            spec |= {description.alias: given[description.alias]} if description.alias in given else {}
+    return manifest | {"spec": spec}
