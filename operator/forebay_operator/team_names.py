@@ -1,7 +1,7 @@
 """The names under which a Store knows the resources of other namespaces: it serves only those of its own."""
 
 from forebay.api.store_names import TEAM_SUFFIX, team_of
-from forebay_operator.body import Body, name_of, referenced_namespace
+from forebay_operator.body import Body, Identity, name_of, referenced_namespace
 
 
 def is_foreign(child: Body) -> bool:
@@ -23,6 +23,13 @@ def home_name(manifest: Body) -> str:
     """Return `NAMESPACE/NAME` of the resource that a relocated manifest comes from."""
     name, _, namespace = name_of(manifest).removesuffix(TEAM_SUFFIX).rpartition(".")
     return f"{namespace}/{name}"
+
+
+def home_identity(configured: Identity) -> Identity:
+    """Return the identity of the resource that has this one in the configuration."""
+    kind, _, name = configured
+    namespace = team_of(name)
+    return (kind, namespace, name.removesuffix(f".{namespace}{TEAM_SUFFIX}")) if namespace else configured
 
 
 def relocated(child: Body) -> Body:

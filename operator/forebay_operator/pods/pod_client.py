@@ -1,6 +1,7 @@
 """The gRPC client for one service pod."""
 
-from asyncio import Semaphore
+import asyncio
+from collections.abc import Container, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any
@@ -24,6 +25,7 @@ from forebay.pb.store.v1 import store_pb2
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime import ClientChannel, ConfigDocument, UnavailableError, from_rpc_error
 from forebay.runtime.config.document import encode
+from forebay.runtime.config.parts import Part
 from forebay.runtime.grpc.cancellation import cancellable
 from forebay.runtime.grpc.handlers import LOCAL
 from forebay_operator.pods.pod_view import PodView, build_view
@@ -42,28 +44,37 @@ _REMEDIES = {
 class PodClient:
     """Calls the service in one pod. A failed call never raises; it is reported in `PodView.problem`."""
 
-    def __init__(self, name: str, channel: ClientChannel, slots: Semaphore) -> None:
+    def __init__(self, name: str, channel: ClientChannel, slots: asyncio.Semaphore) -> None:
         """`slots` limits the concurrent calls to all pods."""
         self.name = name
         self.channel = channel
         self._slots = slots
 
-    async def view(self) -> PodView:
-        """Query the service's status and its kind-specific details. Each call times out after 5 s."""
+    async def view(self, *, brief: bool = False) -> PodView:
+        """Query the service's status and its kind-specific details. Each call times out after 5 s.
+
+        A `brief` view tells nothing about single resources, and so costs the same for any number of them.
+        """
+        request = config_pb2.GetStatusRequest(brief=brief)
         async with self._slots:
             try:
                 with cancellable():
-                    status = await self._config().GetStatus(config_pb2.GetStatusRequest(), timeout=STATUS_SECONDS)
-                    return build_view(self.name, status, **await self._details(status))
+                    status = await self._config().GetStatus(request, timeout=STATUS_SECONDS)
+                    return build_view(self.name, status, **({} if brief else await self._details(status)))
             except AioRpcError as error:
                 return PodView(self.name, problem=describe_failure(error, self.channel.target))
 
-    async def apply(self, document: ConfigDocument) -> PodView:
+    async def apply(self, document: ConfigDocument, parts: Sequence[Part] = (), known: Container[str] = ()) -> PodView:
         """Apply a configuration, with a 60 s timeout, and return a fresh view.
 
-        A service that has a higher revision ignores it, which the view's revision shows.
+        If it has `parts`, only those that are not `known` to the pod are sent. A service that has a higher revision
+        ignores it, which the view's revision shows.
         """
-        request = config_pb2.ApplyRequest(revision=document.revision, document=encode(document))
+        request = config_pb2.ApplyRequest(revision=document.revision, brief=True)
+        for part in parts:
+            request.parts.add(name=part.name, content=b"" if part.name in known else part.data)
+        if not parts:
+            request.document = await asyncio.to_thread(encode, document)
         problem = ""
         async with self._slots:
             try:

@@ -31,6 +31,8 @@ class PodView:
     """The applied configuration revision; 0 before the first."""
     version: str = ""
     """The software version, e.g. `0.1.0`."""
+    parts: frozenset[str] | None = None
+    """The names of the parts of a configuration that it has; None if it accepts none."""
     results: tuple[ResourceResult, ...] = ()
     """The apply result of each resource in that configuration."""
     degradations: tuple[Degradation, ...] = ()
@@ -136,6 +138,7 @@ def build_view(
         reachable=True,
         revision=status.revision,
         version=status.version,
+        parts=frozenset(status.parts) if status.accepts_parts else None,
         results=tuple(map(_result, status.resources)),
         degradations=tuple(
             Degradation(each.reason, each.message, each.kind, each.name) for each in status.degradations

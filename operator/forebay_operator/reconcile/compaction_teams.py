@@ -9,6 +9,7 @@ from contextlib import suppress
 
 import re2
 
+from forebay.api.narrowing.services import stated_grants
 from forebay.api.store_names import foreign_namespace
 from forebay.api.v1alpha1 import Compaction, Store, StoreUser
 from forebay.api.v1alpha1.store_grant import Grant, covers
@@ -25,7 +26,6 @@ from forebay_operator.resources.connection import user_secret_name
 from forebay_operator.teams.admission import not_granted
 from forebay_operator.teams.confinement import confined
 from forebay_operator.teams.patterns import describe
-from forebay_operator.teams.revocation import valid_grants
 
 
 async def find_shared_store(context: ReconcileContext, compaction: Compaction) -> Store:
@@ -35,7 +35,7 @@ async def find_shared_store(context: ReconcileContext, compaction: Compaction) -
     if context.settings.manages(compaction.target_namespace):
         with suppress(ForbiddenError):
             body = await context.kube.find(STORE, compaction.target_namespace, spec.target_ref.name)
-    grants = {grant.namespace: grant for grant in valid_grants(body)} if body else {}
+    grants = {grant.namespace: grant for grant in stated_grants(body["spec"])} if body else {}
     if body is None or compaction.metadata.namespace not in grants:
         raise not_granted(compaction.manifest(), "targetRef")
     if called_methods(spec) and spec.user_ref is None:

@@ -1,51 +1,51 @@
-"""Stores a service's configuration in its Secret and pushes it to the pods."""
+"""Stores a service's configuration and pushes it to the pods. Paused and blocked services take the same path."""
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import partial
 
 import structlog
 
-from forebay.api.v1alpha1 import Service
-from forebay.runtime import ConfigDocument, InvalidArgumentError
-from forebay.runtime.config.document import decode
-from forebay_operator.body import Body, Identity, identity_of
+from forebay.api.v1alpha1 import Service, Store
+from forebay.runtime import ConfigDocument
+from forebay.runtime.config.parts import Part
+from forebay_operator.body import Body, Identity, name_of
+from forebay_operator.conditions import ResourceIssue
+from forebay_operator.conditions.common import join_names
 from forebay_operator.configuration import Composition, next_revision
+from forebay_operator.configuration.encoding import PartSupport, encoded, remedy
+from forebay_operator.errors import ReconcileError
 from forebay_operator.pods import PodClient, PodView
 from forebay_operator.principals import server_name
-from forebay_operator.queue import Key
+from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.certificate_manager import service_key
+from forebay_operator.reconcile.config_store import StoredConfig
 from forebay_operator.reconcile.context import ReconcileContext
-from forebay_operator.reconcile.secret_store import secret_bytes
-from forebay_operator.resources import ServiceNames, config_secret
-from forebay_operator.resources.secrets import DOCUMENT, REVISION
+from forebay_operator.reconcile.holding import Fitted, fitted, without_changed_users
+from forebay_operator.resources import ServiceNames
+from forebay_operator.resources.store import PARTS_VOLUME
+from forebay_operator.team_names import home_identity
 
-MAX_REVISION_DIGITS = 18
-"""Keeps a revision within 64 bits, with headroom for increments."""
+TOO_LARGE = "ConfigurationTooLarge"
 
 log = structlog.stdlib.get_logger(__name__)
 
 
-class StoredConfig:
-    """The contents of a service's configuration Secret."""
+@dataclass(frozen=True)
+class Publication:
+    """The outcome of publishing a configuration."""
 
-    def __init__(self, secret: Body | None) -> None:
-        data = secret_bytes(secret) if secret else {}
-        self.secret = secret
-        self.document = data.get(DOCUMENT, b"")
-        self.revision = parse_revision(data.get(REVISION, b""))
-        """0 if it is missing or invalid."""
+    revision: int
+    views: Sequence[PodView]
+    issues: Mapping[Identity, ResourceIssue] = field(default_factory=dict)
+    """Of the children whose changes do not fit."""
 
-    def holds(self, composition: Composition) -> bool:
-        """Return whether this has a valid revision and the same content as `composition`."""
-        return self.revision > 0 and composition.is_in(self.document)
-
-    def manifests(self) -> Mapping[Identity, Body]:
-        """Return the stored manifests by identity; none if the document is unreadable."""
-        try:
-            found = decode(max(self.revision, 1), self.document).manifests
-            return {identity_of(manifest): manifest for manifest in found}
-        except (InvalidArgumentError, KeyError):
-            return {}
+    @property
+    def warnings(self) -> list[ResourceIssue]:
+        """The service's warning about those children."""
+        names = join_names([f"{kind} {name}" for kind, _, name in sorted(self.issues)]) if self.issues else ""
+        return [ResourceIssue(TOO_LARGE, f"there is no room for the changes of {names}")] if names else []
 
 
 class ConfigPublisher:
@@ -53,6 +53,7 @@ class ConfigPublisher:
 
     def __init__(self, context: ReconcileContext) -> None:
         self._context = context
+        self._store = context.configurations
 
     def clients(self, service: Service, pods: Sequence[Body]) -> list[PodClient]:
         """Return clients for the pods that have an IP address."""
@@ -60,43 +61,110 @@ class ConfigPublisher:
         port, checked = service.spec.listeners.grpc.port, server_name(names.main, names.namespace)
         return [self._context.pods.client(service_key(names), pod, port, checked) for pod in pods if has_address(pod)]
 
-    async def stored(self, key: Key) -> StoredConfig:
+    async def stored(self, key: Key, depth: Depth) -> StoredConfig:
         """Read a service's stored configuration; empty if the namespace's Secrets are not accessible."""
-        if not self._context.settings.manages(key.namespace):
-            return StoredConfig(None)
-        return StoredConfig(await self._context.secrets.find(key.namespace, ServiceNames(*key).config))
+        return await self._store.read(key, depth) if self._context.settings.manages(key.namespace) else StoredConfig()
 
-    async def configure(
-        self, service: Service, stored: StoredConfig, composition: Composition, clients: Sequence[PodClient]
-    ) -> tuple[int, list[PodView]]:
+    async def publish(
+        self,
+        service: Service,
+        stored: StoredConfig,
+        composition: Composition,
+        pods: Sequence[Body],
+        clients: Sequence[PodClient],
+        *,
+        is_held: bool = False,
+    ) -> Publication:
         """Store the configuration if it changed, and push it to every pod that has an older revision.
 
-        Returns the stored revision and the pods' views. Raises `ConflictError` on a concurrent write.
+        `is_held` says that it derives from the stored one. Raises `ConflictError` on a concurrent write, and
+        `ReconcileError` if it is too large even without the changes of its children.
         """
-        views = await poll_pods(clients)
-        # In a thread: comparing thousands of children would block the event loop.
-        changed = not await asyncio.to_thread(stored.holds, composition)
+        views = await asyncio.gather(*(client.view(brief=True) for client in clients))
+        is_outdated = any(view.revision > stored.revision for view in views)
+        if is_held and is_outdated:  # It could lack queues.
+            return Publication(stored.revision, await poll_pods(clients))
+        support = part_support(service, stored, pods, views, self._context.settings.image.name)
+        base = None if is_outdated else stored.composition
+        # In a thread: encoding thousands of children would block the event loop.
+        result = await asyncio.to_thread(_fit, service, composition, stored, base, support, is_held=is_held)
+        changed = not stored.holds(result.composition)
         revision = next_revision(stored.revision, [view.revision for view in views], changed=changed)
-        document = composition.document if changed else stored.document
-        await self._context.secrets.put(config_secret(service, revision, document), stored.secret)
+        encoding = result.encoding if changed else stored.encoding
+        await self._store.write(service, stored, revision, result.composition, encoding)
         if revision != stored.revision:
-            log.info("configuration stored", revision=revision, resources=len(composition.manifests))
-        sent = composition.at(revision)
-        return revision, list(
-            await asyncio.gather(
-                *(push_if_outdated(client, view, sent) for client, view in zip(clients, views, strict=True))
-            )
-        )
+            log.info("configuration stored", revision=revision, resources=len(result.composition.entries))
+        sent = result.composition.at(revision)
+        pushes = (push_if_outdated(*each, sent, encoding.parts) for each in zip(clients, views, strict=True))
+        issues = {}
+        if result.held:
+            problem = f"with this change, {result.excess}: {remedy(composition, support)}"
+            issues = dict.fromkeys(map(home_identity, result.held), ResourceIssue(TOO_LARGE, problem))
+        return Publication(revision, await asyncio.gather(*pushes), issues)
 
 
-def parse_revision(text: bytes) -> int:
-    """Parse a stored revision; return 0 if it is invalid."""
-    return int(text) if text.isdigit() and len(text) <= MAX_REVISION_DIGITS else 0
+def _fit(
+    service: Service,
+    composition: Composition,
+    stored: StoredConfig,
+    base: Composition | None,
+    support: PartSupport,
+    *,
+    is_held: bool,
+) -> Fitted:
+    if stored.holds(composition):
+        return Fitted(composition, stored.encoding)
+    encode = partial(encoded, support=support, previous=stored.encoding)
+    result = fitted(composition, None if is_held else base, service.identity, encode)
+    if not result.encoding.excess:
+        return result
+    if is_held and base:
+        composition = without_changed_users(composition, base)
+        return Fitted(composition, encode(composition))
+    raise ReconcileError(TOO_LARGE, f"{result.encoding.excess}: {remedy(composition, support)}")
 
 
-async def push_if_outdated(client: PodClient, view: PodView, document: ConfigDocument) -> PodView:
-    """Push a configuration to a pod that has an older one, and return the pod's latest view."""
-    return await client.apply(document) if view.reachable and view.revision < document.revision else view
+def part_support(
+    service: Service, stored: StoredConfig, pods: Sequence[Body], views: Collection[PodView], default_image: str
+) -> PartSupport:
+    """Return whether a service's pods can start from parts. Those of releases before 0.5.0 cannot."""
+    if not isinstance(service, Store):
+        return PartSupport.NONE
+    images = {name_of(pod): _image(pod) for pod in pods}
+    answers = {images.get(view.name, ""): view.parts is not None for view in views if view.reachable}
+    capable = {default_image: True}
+    if stored.encoding.parts and (running := stored.manifests().get(service.identity)):
+        capable[running["spec"].get("image", default_image)] = True
+    can_read = {**capable, **answers}
+    if not all(_mounts_parts(pod) and can_read.get(_image(pod)) for pod in pods):
+        return PartSupport.UNCERTAIN if stored.encoding.parts else PartSupport.NONE
+    return PartSupport.FULL if can_read.get(service.spec.image or default_image) else PartSupport.UNCERTAIN
+
+
+def _image(pod: Body) -> str:
+    containers = pod.get("spec", {}).get("containers", ())
+    return next((str(each["image"]) for each in containers if each["name"] == "store"), "")
+
+
+def _mounts_parts(pod: Body) -> bool:
+    return any(each["name"] == PARTS_VOLUME for each in pod.get("spec", {}).get("volumes", ()))
+
+
+async def push_if_outdated(
+    client: PodClient, view: PodView, document: ConfigDocument, parts: Sequence[Part]
+) -> PodView:
+    """Push a configuration to a pod whose brief view shows an older one, and return the pod's full view."""
+    if not view.reachable:
+        return view
+    if view.revision >= document.revision:
+        return await client.view()
+    return await client.apply(document) if view.parts is None else await client.apply(document, parts, view.parts)
+
+
+async def is_any_behind(clients: Sequence[PodClient], revision: int) -> bool:
+    """Return whether a pod that responds has an older revision."""
+    views = await asyncio.gather(*(client.view(brief=True) for client in clients))
+    return any(view.reachable and view.revision < revision for view in views)
 
 
 async def poll_pods(clients: Sequence[PodClient]) -> list[PodView]:

@@ -26,15 +26,13 @@ class ConfigSources:
     """The Outfeeds that an Outfeed's Peerfeeds target, or the endpoints of a Shovel."""
     secrets: Mapping[str, Mapping[str, str]] = field(repr=False)
 
-    def composition(self) -> Composition:
-        """Compose the configuration.
+    def composition(self, previous: Composition | None) -> Composition:
+        """Compose the configuration. What has not changed is taken from `previous`.
 
-        Raises `ReconcileError` if it is too large to store or the Spill's Secret is missing. Any other missing Secret
-        does not block it: the service applies the rest and reports what it lacks.
+        Raises `ReconcileError` if the Spill's Secret is missing. Any other missing Secret does not block it: the
+        service applies the rest and reports what it lacks.
         """
-        composition = compose(self.service, self.spill, self.children, self.targets, self.secrets)
-        if composition.problem:
-            raise ReconcileError("ConfigurationTooLarge", composition.problem)
+        composition = compose(self.service, self.spill, self.children, self.targets, self.secrets, previous)
         if self.spill and (missing_secrets := composition.missing_secrets.get(identity_of(self.spill))):
             raise MissingError("SecretMissing", f"Spill {name_of(self.spill)}: {violations_text(missing_secrets)}")
         return composition
@@ -48,13 +46,14 @@ async def gather(
     depth: Depth,
     *,
     has_secrets: bool,
+    needs_spill: bool = True,
 ) -> ConfigSources:
     """Read the Spill, target Outfeeds and Secrets of a service. Paused resources keep their stored form.
 
     `has_secrets` is whether the service or its children can refer to Secrets; a Spill always can. Raises
     `MissingError` until the service's Spill is ready.
     """
-    key, spill_name = Key(*identity_of(body)), referenced_name(body, "spillRef")
+    key, spill_name = Key(*identity_of(body)), referenced_name(body, "spillRef") if needs_spill else ""
     spill = (
         frozen(await usable_spill(context, key, spill_name, body["metadata"]["uid"]), stored) if spill_name else None
     )

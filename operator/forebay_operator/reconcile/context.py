@@ -12,6 +12,7 @@ from forebay_operator.pods import PodClients
 from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.authority_store import AuthorityStore
 from forebay_operator.reconcile.child_statuses import ChildStatuses
+from forebay_operator.reconcile.config_store import ConfigStore
 from forebay_operator.reconcile.dependents import Dependents
 from forebay_operator.reconcile.objects import OwnedObjects
 from forebay_operator.reconcile.readers import Readers
@@ -38,6 +39,7 @@ class ReconcileContext:
     now: Callable[[], datetime]
     objects: OwnedObjects
     secrets: SecretStore
+    configurations: ConfigStore
     authorities: AuthorityStore
     statuses: StatusWriter
     child_statuses: ChildStatuses
@@ -64,6 +66,7 @@ class ReconcileContext:
         self.child_statuses.forget(key)
         self.objects.forget_all(key)
         self.secrets.forget(key)
+        self.configurations.forget(key)
 
 
 def make_context(
@@ -79,6 +82,7 @@ def make_context(
         now=now,
         objects=OwnedObjects(kube),
         secrets=secrets,
+        configurations=ConfigStore(secrets),
         authorities=AuthorityStore(secrets, namespace, now),
         statuses=StatusWriter(kube, now),
         # With a writer of their own, so that no reconcile queues behind them.

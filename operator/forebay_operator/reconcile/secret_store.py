@@ -4,6 +4,7 @@ import asyncio
 from base64 import b64decode
 from collections.abc import Collection, Mapping
 
+from forebay.api.v1alpha1 import Resource
 from forebay_operator.body import Body, Identity
 from forebay_operator.configuration import secret_texts
 from forebay_operator.errors import ForbiddenError
@@ -14,7 +15,7 @@ from forebay_operator.reconcile.checks import check_ours, controller_of
 
 Texts = Mapping[str, str]
 REFRESH_LIMIT = 50
-"""Number of Secrets that one refresh reads, which bounds the load on the API server."""
+"""Number of password files, and of other Secrets, that one refresh reads, which bounds the load on the API server."""
 
 
 class SecretStore:
@@ -32,22 +33,30 @@ class SecretStore:
         """Return a Secret, or None."""
         return await self._kube.find(SECRET, namespace, name)
 
-    async def put(self, body: Body, found: Body | None) -> None:
-        """Write a Secret unless `found`, the existing one, is already up to date.
+    async def put(self, body: Body, found: Body | None) -> Body:
+        """Write a Secret unless `found`, the existing one, is already up to date, and return the result.
 
-        Raises `ConflictError` on a concurrent write, and `NameTakenError` if it has another owner.
+        Its data changes in one step. Raises `ConflictError` on a concurrent write, and `NameTakenError` if it has
+        another owner.
         """
         if found is None:
-            await self._kube.create(body)
-            return
+            return await self._kube.create(body)
         check_ours(found, body)
-        if is_up_to_date(found, body):
-            return
         if others := secret_data(found).keys() - body["data"].keys():
             # Server-side apply does not remove keys that another manager added.
-            patch = {"metadata": {"resourceVersion": resource_version(found)}, "data": dict.fromkeys(others)}
+            changed = {key: value for key, value in body["data"].items() if secret_data(found).get(key) != value}
+            patch = {"metadata": {"resourceVersion": resource_version(found)}, "data": dict.fromkeys(others) | changed}
             found = await self._kube.patch(SECRET, found["metadata"]["namespace"], found["metadata"]["name"], patch)
-        await self._kube.apply({**body, "metadata": {**body["metadata"], "resourceVersion": resource_version(found)}})
+        if is_up_to_date(found, body):
+            return found
+        metadata = {**body["metadata"], "resourceVersion": resource_version(found)}
+        return await self._kube.apply({**body, "metadata": metadata})
+
+    async def remove(self, owner: Resource, name: str) -> None:
+        """Delete a Secret if `owner` controls it."""
+        found = await self.find(owner.metadata.namespace, name)
+        if found and controller_of(found).get("uid") == owner.metadata.uid:
+            await self._kube.delete(found, "Background")
 
     async def texts(self, resource: Identity, names: Collection[str], depth: Depth) -> dict[str, Texts]:
         """Return the values of the named Secrets that exist, by `namespace/name`.
@@ -57,16 +66,24 @@ class SecretStore:
         known = {} if depth >= Depth.VERIFY else self._texts.get(resource, {})
         wanted = [name for name in names if known.get(name) is None]
         read = zip(wanted, await asyncio.gather(*(self._read(resource, name) for name in wanted)), strict=True)
-        found = self._texts[resource] = {name: texts for name, texts in known.items() if name in names} | dict(read)
+        before = self._texts.get(resource, {})
+        found = {name: texts for name, texts in known.items() if name in names}
+        found |= {name: before[name] if texts and before.get(name) == texts else texts for name, texts in read}
+        self._texts[resource] = found
         return {name: texts for name, texts in found.items() if texts is not None}
 
     async def refresh(self, resource: Identity) -> bool:
-        """Read a resource's least recently read Secrets again, and return whether any has changed."""
+        """Read a resource's least recently read Secrets again, and return whether any has changed.
+
+        Password files take turns of their own, so that they do not wait for the Secrets of a thousand users.
+        """
         known = self._texts.get(resource, {})
-        names = list(known)[:REFRESH_LIMIT]
+        files = [name for name, texts in known.items() if texts and any(":$" in each for each in texts.values())]
+        names = [*files[:REFRESH_LIMIT], *[name for name in known if name not in files][:REFRESH_LIMIT]]
         after = dict(zip(names, await asyncio.gather(*(self._read(resource, name) for name in names)), strict=True))
         before = {name: known.pop(name) for name in names}
-        known.update(after)
+        # The previous objects are kept where possible, because the configuration refers to them too.
+        known.update({name: before[name] if before[name] == after[name] else after[name] for name in names})
         return before != after
 
     def forget(self, resource: Identity) -> None:

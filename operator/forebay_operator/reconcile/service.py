@@ -8,23 +8,26 @@ from typing import Generic
 
 from forebay.api import Violation
 from forebay.api.kinds import parent_field
+from forebay.api.narrowing.services import stated_grants
 from forebay.api.v1alpha1 import Store
 from forebay.api.v1alpha1.store_grant import Grant
 from forebay.runtime.network.listeners import loopback_listeners
-from forebay_operator.body import Body, Identity, identity_of, is_terminating, name_of
+from forebay_operator.body import Body, Identity, identity_of, is_terminating, name_of, referenced_name
 from forebay_operator.conditions import ResourceIssue, RolloutStep, Workload, is_paused, paused_status, with_warnings
 from forebay_operator.conditions.common import violations_text
-from forebay_operator.kube.kinds import STATEFUL_SET, STORE
+from forebay_operator.configuration import Composition
+from forebay_operator.kube.kinds import STATEFUL_SET, STORE, STORE_USER
 from forebay_operator.pods import PodClient, PodView
 from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.certificate_manager import CertificateManager, service_key
 from forebay_operator.reconcile.checks import REPORTED_ERRORS, check_allowed, parse_resource, to_issue, to_outcome
 from forebay_operator.reconcile.child_statuses import ChildReport
-from forebay_operator.reconcile.config_publisher import ConfigPublisher, StoredConfig, poll_pods
-from forebay_operator.reconcile.config_sources import dependencies, gather, list_children, spill_url
+from forebay_operator.reconcile.config_publisher import ConfigPublisher, is_any_behind, poll_pods
+from forebay_operator.reconcile.config_sources import ConfigSources, dependencies, gather, list_children, spill_url
+from forebay_operator.reconcile.config_store import StoredConfig
 from forebay_operator.reconcile.context import ReconcileContext
-from forebay_operator.reconcile.current_passwords import current_passwords
 from forebay_operator.reconcile.foreign_children import ForeignChildren, list_foreign_children
+from forebay_operator.reconcile.holding import all_held, held_service
 from forebay_operator.reconcile.nntp_exposure import without_early_exposure
 from forebay_operator.reconcile.rollout import clear_rolling_update, delete_pods
 from forebay_operator.reconcile.service_kinds import S, ServiceKind
@@ -34,7 +37,6 @@ from forebay_operator.reconcile.workloads import ensure_all, read_workload, temp
 from forebay_operator.resources import ServiceNames, server_digest, service_leftovers
 from forebay_operator.resources.lease import with_running_accounts
 from forebay_operator.teams.admission import Admission
-from forebay_operator.teams.revocation import valid_grants, without_revoked
 from forebay_operator.workers import Outcome
 
 
@@ -58,6 +60,8 @@ class ObservedService:
     """Whether a change of the spec is held back until it is safe."""
     foreign: ForeignChildren = field(default_factory=ForeignChildren)
     user_secrets: dict[str, WrittenSecret] = field(default_factory=dict)
+    stated: Composition | None = None
+    """What its resources and Secrets said, from which the next reconcile takes all that is unchanged."""
 
 
 class ServiceReconciler(Generic[S]):
@@ -66,6 +70,7 @@ class ServiceReconciler(Generic[S]):
     def __init__(self, context: ReconcileContext, kind: ServiceKind[S]) -> None:
         self.states: dict[Key, ObservedService] = {}
         """The services that exist and are not paused."""
+        self._paused: dict[Key, ObservedService] = {}
         self._context = context
         self._kind: ServiceKind[S] = kind
         self._certificates = CertificateManager(context)
@@ -78,7 +83,7 @@ class ServiceReconciler(Generic[S]):
         if self._kind.kind is STORE and not self._context.watches(key.namespace):
             return await self.report_inaccessible(key)
         # Read this before the inputs, so that a configuration stored concurrently makes our write conflict.
-        stored = await self._publisher.stored(key)
+        stored = await self._publisher.stored(key, depth)
         body = await self._context.kube.find(self._kind.kind, key.namespace, key.name)
         children: list[Body] = []
         for child in self._kind.children:
@@ -90,13 +95,17 @@ class ServiceReconciler(Generic[S]):
         if body is None:
             return await self._orphaned(key, children)
         self._context.known.add(key)
-        if is_terminating(body) or is_paused(body):
-            self.states.pop(key, None)
-            await write_paused_status(self._context, body)
-            if self._kind.kind is STORE and stored.revision and not is_terminating(body):
-                await self._revoke_paused(ObservedService(body, children, foreign=foreign), stored)
-            return Outcome.OK
-        return await self._present(key, replace(self._continued(key, body, children), foreign=foreign), stored, depth)
+        observed = replace(self._continued(key, body, children), foreign=foreign)
+        if not (is_terminating(body) or is_paused(body)):
+            return await self._present(key, observed, stored, depth)
+        self.states.pop(key, None)
+        await write_paused_status(self._context, body)
+        if not is_terminating(body):
+            self._paused[key] = observed
+            await self._publish_held(observed, stored, depth)
+            if refused := [each for each in children if identity_of(each) in observed.child_issues]:
+                self._report_children(key, body, refused, observed.views, observed.child_issues, None)
+        return Outcome.OK
 
     async def report_inaccessible(self, key: Key) -> Outcome:
         """Tell the children in other namespaces that the operator cannot read their Store."""
@@ -110,45 +119,13 @@ class ServiceReconciler(Generic[S]):
         except REPORTED_ERRORS as error:
             failure = error
             observed.issue, observed.views = to_issue(error), await poll_pods(observed.clients)
-            if self._kind.kind is STORE and stored.revision >= max(observed.revision, 1):
-                with suppress(*REPORTED_ERRORS):  # the first error is the one to report
-                    await self._revoke(observed, stored)
         await self._write_status(observed)
         return to_outcome(failure)
 
-    async def _revoke_paused(self, observed: ObservedService, stored: StoredConfig) -> None:
-        await self._revoke(observed, stored)
-        refused = [each for each in observed.children if identity_of(each) in observed.child_issues]
-        key = Key(*identity_of(observed.service))
-        self._report_children(key, observed.service, refused, observed.views, observed.child_issues, None)
-
-    async def _revoke(self, observed: ObservedService, stored: StoredConfig) -> None:
-        """Publish only the revocations of a blocked or paused Store, which must not wait for an unrelated repair."""
-        running = (await asyncio.to_thread(stored.manifests)).get(identity_of(observed.service))
-        if running is None:
-            return
-        # The new spec may be invalid, or name a port on which the pods do not listen yet.
-        store: S = parse_resource(observed.service | {"spec": running["spec"]}, self._kind.model)
-        admission = await self._admit(await asyncio.to_thread(valid_grants, observed.service), observed)
-        passwords = await current_passwords(self._context.secrets, admission.children)
-        composition = await asyncio.to_thread(without_revoked, stored.document, admission, observed.service, passwords)
-        if composition is None:
-            return
-        is_changed = not await asyncio.to_thread(stored.holds, composition)
-        with suppress(*REPORTED_ERRORS):  # the known pods can still be configured
-            if (is_changed or not observed.clients) and await self._certificates.trust_stored(store):
-                await self._poll_current_pods(store, observed)
-        revisions = {view.revision for view in observed.views if view.reachable}
-        if max(revisions, default=0) > stored.revision:
-            return  # an outdated document could lack queues
-        if is_changed or revisions - {stored.revision}:
-            observed.revision, observed.views = await self._publisher.configure(
-                store, stored, composition, observed.clients
-            )
-        else:
-            observed.revision = stored.revision
-
-    async def _converge(self, key: Key, observed: ObservedService, stored: StoredConfig, depth: Depth) -> None:
+    async def _publish_accepted(
+        self, key: Key, observed: ObservedService, stored: StoredConfig, depth: Depth
+    ) -> tuple[S, list[ResourceIssue]]:
+        """Publish the present configuration, and return the service as it is configured, and warnings."""
         context = self._context
         check_allowed(observed.service, context.settings)
         service: S = parse_resource(observed.service, self._kind.model)
@@ -160,30 +137,100 @@ class ServiceReconciler(Generic[S]):
         if rollout := self._kind.rollout:
             body = await rollout.admit(body, observed.workload, observed.clients, stored.manifests)
             service, observed.is_held = parse_resource(body, self._kind.model), body != observed.service
-        children = admission.children if admission else observed.children
-        sources = await gather(context, body, children, stored.manifests, depth, has_secrets=self._kind.has_secrets)
-        if isinstance(service, Store):
-            users = UserSecrets(context, service, trusted, observed.user_secrets, depth, observed.child_issues)
-            sources = await users.provide(sources, {identity_of(each) for each in children if is_paused(each)})
+        sources = await self._sources(service, body, admission, observed, stored, depth, trusted)
         if connect := self._kind.connect:
             sources = replace(sources, targets=await connect(context, service, sources.secrets))
-        composition = await asyncio.to_thread(sources.composition)
+        composition = await self._compose(sources, observed, stored)
         observed.child_issues |= {
             identity: missing_secret(violations) for identity, violations in composition.missing_secrets.items()
         }
-        observed.revision, observed.views = await self._publisher.configure(
-            service, stored, composition, observed.clients
+        warnings = await self._publish(service, observed, stored, composition, is_held=False)
+        return service, warnings + (admission.warnings if admission else [])
+
+    async def _publish_held(self, observed: ObservedService, stored: StoredConfig, depth: Depth) -> None:
+        """Publish the stored configuration of a paused or blocked service, less the access that has been removed."""
+        running = stored.manifests().get(identity_of(observed.service))
+        if not (running and stored.composition and stored.revision):
+            return
+        # The new spec may be invalid, or name a port on which the pods do not listen yet.
+        body = observed.service | {"spec": (await asyncio.to_thread(held_service, running, observed.service))["spec"]}
+        service: S = parse_resource(body, self._kind.model)
+        admission = None
+        if isinstance(service, Store):
+            admission = await self._admit(await asyncio.to_thread(stated_grants, observed.service["spec"]), observed)
+        sources = await self._sources(service, body, admission, observed, stored, depth, None)
+        stated = await self._compose(sources, observed, stored)
+        composition = await asyncio.to_thread(all_held, stored.composition, stated, observed.service)
+        with suppress(*REPORTED_ERRORS):  # the known pods can still be configured
+            if await self._certificates.trust_stored(service):
+                await self._refresh_running_pods(service, observed)
+        if not stored.holds(composition) or await is_any_behind(observed.clients, stored.revision):
+            await self._publish(service, observed, stored, composition, is_held=True)
+        else:
+            observed.revision = stored.revision
+
+    async def _sources(
+        self,
+        service: S,
+        body: Body,
+        admission: Admission | None,
+        observed: ObservedService,
+        stored: StoredConfig,
+        depth: Depth,
+        trusted: bytes | None,
+    ) -> ConfigSources:
+        """Read the inputs of the configuration. `trusted` is None for a held service, for which nothing is written."""
+        children = admission.children if admission else observed.children
+        is_held = trusted is None
+        sources = await gather(
+            self._context,
+            body,
+            children,
+            stored.manifests,
+            depth,
+            has_secrets=self._kind.has_secrets,
+            needs_spill=not is_held,
         )
-        spill_hash = server_digest(spill_url(composition)) if sources.spill else ""
+        if not isinstance(service, Store):
+            return sources
+        issues = {} if is_held else observed.child_issues
+        users = UserSecrets(self._context, service, trusted, observed.user_secrets, depth, issues, stored.manifests())
+        paused = {identity_of(each) for each in children if each["kind"] == STORE_USER.kind and is_paused(each)}
+        return await users.provide(sources, paused)
+
+    async def _compose(self, sources: ConfigSources, observed: ObservedService, stored: StoredConfig) -> Composition:
+        observed.stated = await asyncio.to_thread(sources.composition, observed.stated or stored.composition)
+        return observed.stated
+
+    async def _publish(
+        self, service: S, observed: ObservedService, stored: StoredConfig, composition: Composition, *, is_held: bool
+    ) -> list[ResourceIssue]:
+        """Store and push a configuration, and return a warning if some of it does not fit."""
+        published = await self._publisher.publish(
+            service, stored, composition, observed.workload.pods, observed.clients, is_held=is_held
+        )
+        observed.revision = published.revision
+        observed.views = published.views
+        observed.child_issues |= published.issues
+        return published.warnings
+
+    async def _converge(self, key: Key, observed: ObservedService, stored: StoredConfig, depth: Depth) -> None:
+        context = self._context
+        try:
+            service, warnings = await self._publish_accepted(key, observed, stored, depth)
+        except REPORTED_ERRORS:
+            with suppress(*REPORTED_ERRORS):  # the first error is the one to report
+                await self._publish_held(observed, stored, depth)
+            raise
+        has_spill = referenced_name(observed.service, "spillRef")
+        spill_hash = server_digest(spill_url(observed.stated)) if observed.stated and has_spill else ""
         objects = self._kind.objects(service, spill_hash, context.settings, monitoring=context.monitoring)
         objects = with_running_accounts(objects, observed.workload.pods)
         observed.workload = replace(observed.workload, annotations=template_annotations(objects))
         await clear_rolling_update(context, observed.workload.statefulset, objects)
         unreachable = [ResourceIssue("LoopbackListener", str(each)) for each in loopback_listeners(service)]
         due = await without_early_exposure(context.kube, service, observed.views, objects)
-        observed.warnings = (
-            await ensure_all(context, due, depth) + unreachable + (admission.warnings if admission else [])
-        )
+        observed.warnings = await ensure_all(context, due, depth) + unreachable + warnings
         if observed.workload.statefulset:
             # A status from the previous template would call the new generation finished.
             applied = await context.kube.find(STATEFUL_SET, key.namespace, name_of(observed.workload.statefulset))
@@ -203,15 +250,16 @@ class ServiceReconciler(Generic[S]):
         if not self._due_step(observed):
             return
         # Decide on fresh facts: this reconcile may have changed the StatefulSet, and configuring can take a minute.
-        await self._poll_current_pods(service, observed)
+        await self._refresh_running_pods(service, observed)
+        observed.views = await poll_pods(observed.clients)
         if step := self._due_step(observed):
             await delete_pods(self._context, step)
 
-    async def _poll_current_pods(self, service: S, observed: ObservedService) -> None:
+    async def _refresh_running_pods(self, service: S, observed: ObservedService) -> None:
+        """Like `_refresh_pods`, but keep the annotations of the template that was applied."""
         annotations = observed.workload.annotations
         await self._refresh_pods(service, observed)
         observed.workload = replace(observed.workload, annotations=annotations)
-        observed.views = await poll_pods(observed.clients)
 
     def _due_step(self, observed: ObservedService) -> RolloutStep | None:
         """Return the next rollout step if it deletes pods."""
@@ -255,6 +303,7 @@ class ServiceReconciler(Generic[S]):
     async def _orphaned(self, key: Key, children: Sequence[Body]) -> Outcome:
         """Forget a service that does not exist, and report that on its children."""
         self.states.pop(key, None)
+        self._paused.pop(key, None)
         self._context.forget(key)
         await self._context.pods.retain(service_key(ServiceNames(*key)), [])
         if not children:
@@ -266,7 +315,7 @@ class ServiceReconciler(Generic[S]):
 
     def _continued(self, key: Key, service: Body, children: Sequence[Body]) -> ObservedService:
         """Start a new observation that keeps the known pods, which run on even if this reconcile is blocked."""
-        former = self.states.get(key, ObservedService(service))
+        former = self._paused.pop(key, None) or self.states.get(key, ObservedService(service))
         if former.service["metadata"]["uid"] != service["metadata"]["uid"]:
             return ObservedService(service, children)
         return replace(former, service=service, children=children, issue=None, child_issues={}, is_held=False)

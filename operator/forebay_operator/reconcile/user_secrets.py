@@ -1,9 +1,11 @@
 """Maintains the Secrets of a Store's users, and adds their generated credentials to its configuration."""
 
-from collections.abc import Collection
+from collections.abc import Awaitable, Collection
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from secrets import token_hex
 
+from forebay.api.store_names import TEAM_SUFFIX
 from forebay.api.v1alpha1 import Store, StoreUser
 from forebay_operator.body import Body, Identity, identity_of, name_of
 from forebay_operator.certificates import certificates_in, renewed
@@ -13,7 +15,7 @@ from forebay_operator.configuration import secret_texts
 from forebay_operator.errors import KubeError, MissingError, OperatorError, ReconcileError, UnavailableError
 from forebay_operator.kube.kinds import STORE_USER
 from forebay_operator.principals import user_name
-from forebay_operator.queue import Depth
+from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.checks import check_ours, parse_resource
 from forebay_operator.reconcile.config_sources import ConfigSources
 from forebay_operator.reconcile.context import ReconcileContext
@@ -28,17 +30,27 @@ GENERATED = "forebay.dev/generated-password"
 SECOND = "secondPasswordFrom"
 MAX_PASSWORD_BYTES = 256
 """For users of other namespaces, which share the size of the configuration."""
+WRITES_PER_PASS = 50
+"""Further Secrets wait for the next pass, so that a revocation does not wait for a thousand of them."""
+
+
+class _PostponedError(Exception):
+    """A new user enters the configuration in a later pass, with its Secret."""
 
 
 @dataclass
 class WrittenSecret:
     """What is known about a user's Secret."""
 
-    inputs: str = field(default="", repr=False)
-    """Digest of what it was built from; empty if it has to be written."""
+    inputs: tuple[str, ...] = field(default=(), repr=False)
+    """What it was built from, besides the user's spec; empty if it has to be written."""
     password: str = field(default="", repr=False)
     """The generated password, if it has one."""
     is_read: bool = False
+    issue: ResourceIssue | None = None
+    """Why the last write from these inputs failed."""
+    parsed: tuple[Body, StoreUser] | None = field(default=None, repr=False)
+    """The user's spec, and its model."""
 
 
 @dataclass
@@ -47,31 +59,51 @@ class UserSecrets:
 
     context: ReconcileContext
     store: Store
-    trusted: bytes
-    """The CAs that verify the Store's certificate."""
+    trusted: bytes | None
+    """The CAs that verify the Store's certificate; None to write nothing, because the Store is paused or blocked."""
     written: dict[str, WrittenSecret]
     """By the user's UID. It outlives the pass, so that only `Depth.VERIFY` reads all Secrets."""
     depth: Depth
     issues: dict[Identity, ResourceIssue] = field(default_factory=dict)
+    configured: Collection[Identity] = ()
+    """The resources in the stored configuration; none if that is unreadable."""
+    _writes: int = field(default=0, init=False)
+    _retries: int = field(default=0, init=False)
     _outdated: list[str] | None = field(default=None, init=False)
 
     async def provide(self, sources: ConfigSources, paused: Collection[Identity]) -> ConfigSources:
         """Write the Secrets, and return the sources with each user as the Store needs it."""
-        secrets, children = {name: dict(texts) for name, texts in sources.secrets.items()}, []
-        for child in sources.children:
+        secrets = {name: dict(texts) for name, texts in sources.secrets.items()}
+        children = [each for each in sources.children if each["kind"] != STORE_USER.kind]
+        users = [each for each in sources.children if each["kind"] == STORE_USER.kind]
+        for child in users:
             try:
-                is_due = child["kind"] == STORE_USER.kind and identity_of(child) not in paused
-                children.append(await self._user(child, secrets) if is_due else child)
+                children.append(child if identity_of(child) in paused else await self._user(child, secrets))
+            except _PostponedError:
+                continue
             except ReconcileError as error:
                 self.issues[identity_of(child)] = ResourceIssue(error.reason, str(error))
                 # The Store refuses its own invalid user, and thereby the certificate that it names.
                 children += [] if is_foreign(child) else [child]
-        for uid in self.written.keys() - {child["metadata"]["uid"] for child in children}:
+        for uid in self.written.keys() - {child["metadata"]["uid"] for child in users}:
             del self.written[uid]
+        if self._writes > WRITES_PER_PASS:
+            self.context.put(Key(*self.store.identity))
         return replace(sources, children=children, secrets=secrets)
 
+    @cached_property
+    def _store_inputs(self) -> str:
+        return digest([self.store.metadata.generation, (self.trusted or b"").hex()])
+
+    def _parsed(self, body: Body) -> StoreUser:
+        written = self.written.setdefault(body["metadata"]["uid"], WrittenSecret())
+        if written.parsed is None or written.parsed[0] != body["spec"]:
+            written.parsed = body["spec"], parse_resource(body, StoreUser)
+            written.inputs = ()
+        return written.parsed[1]
+
     async def _user(self, body: Body, secrets: dict[str, dict[str, str]]) -> Body:
-        user = parse_resource(body, StoreUser)
+        user = self._parsed(body)
         spec, namespace = user.spec, user.metadata.namespace
         field_name = "passwordHashFrom" if spec.password_hash_from else "passwordFrom"
         name = user_secret_name(user.metadata.name)
@@ -122,30 +154,63 @@ class UserSecrets:
 
     async def _ensure(self, user: StoreUser, password: str) -> str:
         """Write a user's Secret if necessary, and return the generated password that it is known to hold."""
-        written = self.written.setdefault(user.metadata.uid, WrittenSecret())
-        inputs = digest([user.metadata.generation, self.store.metadata.generation, password, self.trusted.hex()])
-        if written.inputs != inputs or self.depth >= Depth.VERIFY:
-            written.inputs = ""
-            try:
-                await self._write(user, password, written)
-                written.inputs = inputs
-            except ReconcileError as error:
-                self.issues[user.identity] = ResourceIssue(error.reason, str(error))
-            except OperatorError as error:
-                if isinstance(error, UnavailableError) and not (user.spec.has_credentials or written.is_read):
-                    raise  # going on would revoke a password that is still valid
-                cause = f"the API server refused {error}" if isinstance(error, KubeError) else str(error)
-                self.issues[user.identity] = ResourceIssue("SecretNotWritten", f"{cause}; it is retried")
+        written = self.written[user.metadata.uid]
+        if self.depth >= Depth.VERIFY:
+            written.inputs = ()
+        if self.trusted is None:
+            if not user.spec.has_credentials and (self.depth >= Depth.VERIFY or not written.is_read):
+                await self._attempt(user, written, self._read(user, written))
+            return written.password
+        inputs = password, self._store_inputs
+        if self._takes_turn(user, written, is_retry=written.inputs == inputs):
+            written.issue = await self._attempt(user, written, self._write(user, password, written, self.trusted))
+            written.inputs = inputs
+        if written.issue:
+            self.issues[user.identity] = written.issue
         return written.password
 
-    async def _write(self, user: StoreUser, password: str, written: WrittenSecret) -> None:
-        context = self.context
-        found = await context.secrets.find(user.metadata.namespace, user_secret_name(user.metadata.name))
+    def _takes_turn(self, user: StoreUser, written: WrittenSecret, *, is_retry: bool) -> bool:
+        """Return whether to write a Secret in this pass. Raises `_PostponedError` if a new user has to wait."""
+        if is_retry:
+            self._retries += written.issue is not None
+            return written.issue is not None and self._retries <= WRITES_PER_PASS
+        self._writes += 1
+        if self._writes <= WRITES_PER_PASS:
+            return True
+        if written.is_read:
+            return False
+        metadata = user.metadata
+        is_own = metadata.namespace == self.store.metadata.namespace
+        name = metadata.name if is_own else f"{metadata.name}.{metadata.namespace}{TEAM_SUFFIX}"
+        if self.configured and (user.kind, self.store.metadata.namespace, name) not in self.configured:
+            raise _PostponedError
+        # Its generated password is not known yet, and leaving that out would revoke it.
+        return not user.spec.has_credentials
+
+    async def _attempt(self, user: StoreUser, written: WrittenSecret, work: Awaitable[object]) -> ResourceIssue | None:
+        try:
+            await work
+        except ReconcileError as error:
+            return ResourceIssue(error.reason, str(error))
+        except OperatorError as error:
+            if isinstance(error, UnavailableError) and not (user.spec.has_credentials or written.is_read):
+                raise  # going on would revoke a password that is still valid
+            cause = f"the API server refused {error}" if isinstance(error, KubeError) else str(error)
+            return ResourceIssue("SecretNotWritten", f"{cause}; it is retried")
+        return None
+
+    async def _read(self, user: StoreUser, written: WrittenSecret) -> Body | None:
+        found = await self.context.secrets.find(user.metadata.namespace, user_secret_name(user.metadata.name))
         written.is_read = True
         if found:
             check_ours(found, user_secret(self.store, user, "", b"", None))
         is_generated = found and found["metadata"].get("annotations", {}).get(GENERATED) == "true"
         written.password = secret_texts(found or {}).get(PASSWORD, "") if is_generated else ""
+        return found
+
+    async def _write(self, user: StoreUser, password: str, written: WrittenSecret, trusted: bytes) -> None:
+        context = self.context
+        found = await self._read(user, written)
         if not user.spec.has_credentials:
             password = written.password or token_hex(24)
         certificates = None
@@ -155,7 +220,7 @@ class UserSecrets:
             # Withdrawing a certificate would not invalidate it.
             if current or not await self._outdated_services():
                 certificates = renewed(current, authority, [user_name(user)], context.now())
-        secret = user_secret(self.store, user, password, self.trusted, certificates)
+        secret = user_secret(self.store, user, password, trusted, certificates)
         secret["metadata"]["annotations"] = {GENERATED: "false" if user.spec.has_credentials else "true"}
         await context.secrets.put(secret, found)
         written.password = "" if user.spec.has_credentials else password

@@ -12,6 +12,7 @@ from forebay_operator.resources.checksums import digest
 from forebay_operator.valkey_secret import valkey_name
 
 VALKEY_PORT = 6379
+CONFIG_PART_SECRETS = 32
 
 
 @dataclass(frozen=True)
@@ -69,6 +70,11 @@ class ServiceNames(Names):
     def config(self) -> str:
         """The Secret with its configuration."""
         return f"{self.main}-config"
+
+    @property
+    def config_parts(self) -> list[str]:
+        """The further Secrets of a Store's configuration. Pods mount all in advance, so that growth restarts none."""
+        return [f"{self.config}-{number}" for number in range(CONFIG_PART_SECRETS)]
 
     @property
     def tls(self) -> str:

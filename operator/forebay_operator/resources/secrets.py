@@ -5,6 +5,7 @@ from collections.abc import Collection, Mapping
 from urllib.parse import quote
 
 from forebay.api.v1alpha1 import Resource, Spill
+from forebay.runtime.config.parts import INDEX
 from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY
 from forebay_operator.body import Body
 from forebay_operator.resources.names import ServiceNames, SpillNames
@@ -22,6 +23,17 @@ def config_secret(service: Resource, revision: int, document: bytes) -> Body:
     names = ServiceNames.of(service)
     data = {REVISION: str(revision).encode(), DOCUMENT: document}
     return secret(service, names.role, names.config, "Opaque", data)
+
+
+def index_secret(service: Resource, revision: int, index: bytes, pieces: Mapping[str, bytes]) -> Body:
+    """Build the same Secret for a configuration in parts, with some of its pieces."""
+    data = {REVISION: str(revision).encode(), INDEX: index, **pieces}
+    return pieces_secret(service, ServiceNames.of(service).config, data)
+
+
+def pieces_secret(service: Resource, name: str, pieces: Mapping[str, bytes]) -> Body:
+    """Build a Secret with pieces of a configuration."""
+    return secret(service, ServiceNames.of(service).role, name, "Opaque", pieces)
 
 
 def tls_secret(service: Resource, name: str, chain: bytes, key: bytes, authorities: bytes) -> Body:

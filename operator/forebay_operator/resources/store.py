@@ -2,8 +2,10 @@
 
 from dataclasses import replace
 
+from forebay.api.pods.container import merged_secrets_volume
 from forebay.api.v1alpha1 import Store
 from forebay.api.v1alpha1.store import ManagementListener, UserListener
+from forebay.runtime.config.parts import MOUNT_SUFFIX
 from forebay_operator.body import Body
 from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import SERVICE
@@ -11,10 +13,18 @@ from forebay_operator.resources.body import with_memory
 from forebay_operator.resources.labels import selector
 from forebay_operator.resources.names import ServiceNames
 from forebay_operator.resources.network import OPAQUE, PASS_THROUGH, external_service
-from forebay_operator.resources.service import Listener, grpc_listener, health_listener, listener_port, service_objects
+from forebay_operator.resources.service import (
+    CONFIG,
+    Listener,
+    grpc_listener,
+    health_listener,
+    listener_port,
+    service_objects,
+)
 from forebay_operator.settings import Settings
 
 ENCRYPTED = ("grpc", "grpcs", "amqps", "mqtts", "wss")
+PARTS_VOLUME = "config" + MOUNT_SUFFIX
 
 
 def store_objects(store: Store, settings: Settings, *, monitoring: bool) -> list[Body]:
@@ -38,6 +48,7 @@ def store_objects(store: Store, settings: Settings, *, monitoring: bool) -> list
         storage=store.spec.storage.size,
         replicas=1 + store.spec.mirrors,
         uses_lease=store.spec.mirrors > 0,
+        volumes=[merged_secrets_volume(PARTS_VOLUME, CONFIG + MOUNT_SUFFIX, ServiceNames.of(store).config_parts)],
         # The index type, and whether there are mirrors at all, are read only at startup.
         index=store.spec.index.value,
         mirrored=str(bool(store.spec.mirrors)).lower(),

@@ -6,7 +6,6 @@ from collections.abc import Collection, Sequence
 
 from forebay.api.store_names import NAME_FIELDS
 from forebay.api.v1alpha1.store_grant import Grant
-from forebay.api.v1alpha1.storeuser import MAX_REVOKED, STORE_WIDE_TAGS
 from forebay.util.qualified_names import DEFAULT_HOST
 from forebay_operator.body import Body, Identity, identity_of, is_terminating, name_of
 from forebay_operator.conditions import ResourceIssue, is_paused
@@ -83,24 +82,6 @@ class Admission:
             found.append(ResourceIssue("NamespaceNotAllowed", f"{problem}; {remedy}"))
         return found
 
-    def restricted(self, manifests: Sequence[Body], *, may_grow: bool = True) -> list[Body]:
-        """Return a stored configuration without the access that has been revoked since. It keeps every queue.
-
-        An unpaused user gets its present restrictions. Without `may_grow`, it is left out if they have changed.
-        """
-        users = {_uid(each): each for each in self.children if each["kind"] == USER and not is_terminating(each)}
-        hosts = {DEFAULT_HOST, *(host["name"] for each in manifests for host in each["spec"].get("virtualHosts", ()))}
-        kept = []
-        for each in manifests:
-            home = home_namespace(each)
-            if each["kind"] != USER:
-                kept.append(retained(each, self._grants.get(home)) if home else each)
-            elif user := users.get(_uid(each)):
-                spec = each["spec"] if is_paused(user) else _with_restrictions(each["spec"], user["spec"], hosts)
-                if may_grow or spec == each["spec"]:
-                    kept.append(each | {"spec": spec})
-        return kept
-
     def _decide(self, child: Body, previous: Body | None) -> None:
         if child["kind"] == USER and is_terminating(child):
             return
@@ -150,29 +131,6 @@ class Admission:
     def _add(self, body: Body) -> None:
         self.children.append(body)
         self._taken.update(_keys(body))
-
-
-def _with_restrictions(stored: Body, current: Body, hosts: Collection[str]) -> Body:
-    """Return a user's stored spec with the current values of the fields that limit access and need no Secret."""
-    spec = dict(stored)
-    if (permissions := current.get("permissions", [])) != stored.get("permissions", []):
-        # The Store would refuse the whole user for a virtual host that it does not have yet.
-        spec["permissions"] = [each for each in permissions if each.get("virtualHost", DEFAULT_HOST) in hosts]
-    if "tags" in stored:
-        spec["tags"] = [each for each in stored["tags"] if each in current.get("tags", ())]
-    if stored.get("rabbitmqTags", False) != current.get("rabbitmqTags", False):
-        # It widens the tags that can cover the whole Store, and restricts a user without those.
-        spec["rabbitmqTags"] = not any(each in STORE_WIDE_TAGS for each in spec.get("tags", ()))
-    if current.get("loopbackOnly"):
-        spec["loopbackOnly"] = True
-    if "devices" in stored and (revoked := current.get("devices", {}).get("revoked")):
-        # The stored authority stays in use, so its revocations must stay too.
-        revoked = list(dict.fromkeys([*stored["devices"].get("revoked", ()), *revoked]))
-        if len(revoked) > MAX_REVOKED:
-            spec["permissions"] = []
-        else:
-            spec["devices"] = stored["devices"] | {"revoked": revoked}
-    return spec
 
 
 def _keys(body: Body) -> tuple[tuple[str, ...], ...]:

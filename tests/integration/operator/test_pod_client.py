@@ -17,6 +17,7 @@ from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.router.configuration import RouterEnvironment
 from forebay.router.service import RouterService
 from forebay.runtime import ConfigDocument, GrpcSettings, Host, HostSettings
+from forebay.runtime.config.parts import encode_part
 from forebay.store.service import StoreService
 from forebay_operator.certificates import Authority
 from forebay_operator.pods import PodClients
@@ -301,3 +302,17 @@ async def test_removed_client_is_refused_although_its_certificate_is_valid(tls, 
             await host.configuration.apply(ConfigDocument(revision, (store(**spec),), from_kubernetes=True))
         assert await problem_of("kept") == ""
         assert "add gone to its spec.clients" in await problem_of("gone")
+
+
+async def test_parts_that_a_service_has_need_not_be_sent_again(tls, clients, tmp_path):
+    kept, old, new = (encode_part("", [each], {}) for each in (store(), storequeue("old"), storequeue("new")))
+    async with serving(StoreService(("news", "main"), tmp_path / "data"), tls) as host:
+        client = clients.client(SERVICE, pod(), host.grpc_port, NAME)
+        view = await client.apply(ConfigDocument(1), [kept, old], {kept.name})
+        assert (view.revision, view.parts) == (0, set())
+        assert "send its content" in view.problem
+        view = await client.apply(ConfigDocument(1), [kept, old])
+        view = await client.apply(ConfigDocument(2), [new, kept], view.parts)
+        assert [each.name for each in view.results] == ["main", "new"]
+        brief = await client.view(brief=True)
+        assert (brief.revision, brief.parts, brief.results) == (2, {kept.name, new.name}, ())

@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field
 
 from forebay.runtime import ConfigDocument, FieldViolation, ResourceResult
+from forebay.runtime.config.parts import ReceivedParts
 from forebay_operator.pods import PodView
 
 
@@ -26,17 +27,26 @@ class FakeService:
     shovel: object = None
     """The `GetShovelResponse` that a Shovel reports."""
     version: str = "0.1.0"
+    parts: ReceivedParts | None = field(default_factory=ReceivedParts)
+    """None for a release that accepts no parts."""
+    received_bytes: int = 0
+    """Of the parts in the last call."""
 
-    async def view(self) -> PodView:
+    async def view(self, *, brief: bool = False) -> PodView:
         if not self.reachable:
             return PodView(self.name, problem="no answer")
-        results = tuple(self.result(manifest) for manifest in self.document.manifests)
+        results = () if brief else tuple(self.result(manifest) for manifest in self.document.manifests)
         revision = self.document.revision
         details = {"members": self.members, "queues": self.queues, "shovel": self.shovel}
         details["subscriptions"] = self.subscriptions
+        details["parts"] = self.parts and frozenset(self.parts.by_name)
         return PodView(self.name, True, True, revision=revision, version=self.version, results=results, **details)
 
-    async def apply(self, document: ConfigDocument) -> PodView:
+    async def apply(self, document: ConfigDocument, parts=(), known=()) -> PodView:
+        if parts:
+            sent = [(each.name, b"" if each.name in known else each.data) for each in parts]
+            self.received_bytes = sum(len(data) for _, data in sent)
+            document = self.parts.complete(document.revision, sent)
         self.applied.append(document.revision)
         if document.revision > self.document.revision:
             self.document = document

@@ -174,6 +174,7 @@ class OperatorHarness:
                     "apiVersion": "v1",
                     "kind": "Pod",
                     "metadata": {**template["metadata"], "name": f"{name}-0", "namespace": namespace},
+                    "spec": template.get("spec", {}),
                     "status": {
                         "phase": "Running",
                         "podIP": "192.0.2.1",

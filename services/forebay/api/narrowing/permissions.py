@@ -31,7 +31,8 @@ def common_permission(previous: Permission, stated: Permission) -> Permission:
     if len(topics) > MAX_TOPIC_PERMISSIONS:
         return Permission(virtual_host=previous.virtual_host)
     patterns = _common_patterns(previous, stated, "configure", "write", "read")
-    return previous.model_copy(update={**patterns, "topics": tuple(topics.values()), "mqtt": mqtt})
+    values = {**patterns, "topics": tuple(topics.values()), "mqtt": mqtt}
+    return previous.model_copy(update={name: each for name, each in values.items() if each != getattr(previous, name)})
 
 
 def common_pattern(previous: str, stated: str) -> str:

@@ -113,8 +113,9 @@ def _environment(spec: ContainerSpec, options: PodOptions) -> Body:
 
 def _volume(volume: Volume, identity: PodSecurityContext) -> Body:
     """Return an entry of a pod's `volumes` that a process with this identity can read."""
-    if "secret" in volume.source and identity.fs_group is None:
-        return {"name": volume.name, "secret": {**volume.source["secret"], "defaultMode": SECRET_MODE_WITHOUT_GROUP}}
+    for kind in ("secret", "projected"):
+        if kind in volume.source and identity.fs_group is None:
+            return {"name": volume.name, kind: {**volume.source[kind], "defaultMode": SECRET_MODE_WITHOUT_GROUP}}
     return {"name": volume.name, **volume.source}
 
 

@@ -1,6 +1,6 @@
 """Describes a container and its volumes."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -63,6 +63,12 @@ def secret_volume(
     files = [{"key": key, "path": file} for key, file in (items or {}).items()]
     source = {"secretName": secret, "defaultMode": SECRET_MODE, **non_empty(items=files, optional=optional)}
     return Volume(name, path, {"secret": source}, read_only=True)
+
+
+def merged_secrets_volume(name: str, path: str, secrets: Iterable[str]) -> Volume:
+    """Describe one volume with the keys of several Secrets, which need not exist."""
+    sources = [{"secret": {"name": each, "optional": True}} for each in secrets]
+    return Volume(name, path, {"projected": {"sources": sources, "defaultMode": SECRET_MODE}}, read_only=True)
 
 
 def claim_volume(name: str, path: str, claim: str, *, read_only: bool = False) -> Volume:

@@ -7,6 +7,7 @@ import asyncio
 import dataclasses
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 import structlog
@@ -35,6 +36,7 @@ from forebay.runtime import (
     serve,
 )
 from forebay.runtime.config.document import decode
+from forebay.runtime.config.parts import INDEX, MOUNT_SUFFIX, assemble, read_parts
 from forebay.runtime.network.dual_stack import EVERYWHERE
 from forebay.runtime.service import ResourceService
 
@@ -151,16 +153,28 @@ def read_document(directory: Path) -> ConfigDocument:
     try:
         # Kubernetes updates both files by swapping a symlink. Resolve it once so that both are of the same version.
         resolved = (directory / REVISION).resolve(strict=True).parent
-        revision, data = (resolved / REVISION).read_text(), (resolved / DOCUMENT).read_bytes()
+        revision = (resolved / REVISION).read_text()
+        has_parts = (resolved / INDEX).exists()
+        data = (resolved / (INDEX if has_parts else DOCUMENT)).read_bytes()
     except (OSError, UnicodeDecodeError) as error:
         problem = error.strerror if isinstance(error, OSError) else f"{REVISION} is not valid text"
         raise ConfigurationError(f"{directory} contains no configuration: {problem}", REMEDY) from error
     if not (revision.strip().isascii() and revision.strip().isdigit()):
         raise ConfigurationError(f"{directory / REVISION} is not a number", REMEDY)
     try:
+        if has_parts:
+            directories = resolved, directory.with_name(directory.name + MOUNT_SUFFIX)
+            return assemble(int(revision), read_parts(data, partial(_read_piece, directories)))
         return decode(int(revision), data)
     except InvalidArgumentError as error:
         raise ConfigurationError(f"{directory}: {error.message}", REMEDY) from error
+
+
+def _read_piece(directories: Iterable[Path], name: str) -> bytes | None:
+    for directory in directories:
+        with suppress(OSError):
+            return (directory / name).read_bytes()
+    return None
 
 
 def find_resource(document: ConfigDocument, kind: ServiceKind, name: str) -> ServiceResource:

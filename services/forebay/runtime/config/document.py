@@ -47,6 +47,11 @@ class ConfigDocument:
 
 def encode(document: ConfigDocument) -> bytes:
     """Serialize a document, without its revision, as zlib-compressed JSON. The output is deterministic."""
+    return zlib.compress(serialized(document))
+
+
+def serialized(document: ConfigDocument) -> bytes:
+    """Return the JSON that `encode` compresses."""
     content = {
         "manifests": document.manifests,
         "secrets": {
@@ -54,7 +59,7 @@ def encode(document: ConfigDocument) -> bytes:
             for name, values in document.secrets.items()
         },
     }
-    return zlib.compress(json.dumps(content, sort_keys=True, separators=(",", ":")).encode())
+    return json.dumps(content, sort_keys=True, separators=(",", ":")).encode()
 
 
 def decode(revision: int, data: bytes) -> ConfigDocument:

@@ -9,7 +9,8 @@ from grpc.aio import ServicerContext
 from forebay.pb.config.v1 import config_pb2 as pb
 from forebay.pb.config.v1.config_pb2_grpc import ConfigServiceServicer
 from forebay.runtime.config.applier import Configuration
-from forebay.runtime.config.document import decode
+from forebay.runtime.config.document import decode, invalid_document
+from forebay.runtime.config.parts import ReceivedParts
 from forebay.runtime.config.revisions import ResourceResult
 from forebay.runtime.state import ServiceState
 
@@ -24,15 +25,21 @@ class ConfigServicer(ConfigServiceServicer):
     def __init__(self, configuration: Configuration, state: ServiceState) -> None:
         self._configuration = configuration
         self._state = state
+        self._parts = ReceivedParts()
 
     async def Apply(self, request: pb.ApplyRequest, context: ApplyContext) -> pb.ApplyResponse:
         """Apply a document if it is newer, and return the applied revision and its results."""
-        document = await asyncio.to_thread(decode, request.revision, request.document)
+        if request.parts and request.document:
+            raise invalid_document("parts", "cannot be combined with document")
+        if request.parts:
+            sent = [(each.name, each.content) for each in request.parts]
+            document = await asyncio.to_thread(self._parts.complete, request.revision, sent)
+        else:
+            document = await asyncio.to_thread(decode, request.revision, request.document)
         done = await self._configuration.apply(document, merge=request.merge)
         revisions = self._configuration.revisions
-        return pb.ApplyResponse(
-            revision=revisions.current, ignored=not done, results=[result_message(each) for each in revisions.results]
-        )
+        results = () if request.brief else map(result_message, revisions.results)
+        return pb.ApplyResponse(revision=revisions.current, ignored=not done, results=results)
 
     async def Plan(self, request: pb.PlanRequest, context: PlanContext) -> pb.PlanResponse:
         """Return what Apply would do."""
@@ -48,14 +55,18 @@ class ConfigServicer(ConfigServiceServicer):
     async def GetStatus(self, request: pb.GetStatusRequest, context: StatusContext) -> pb.GetStatusResponse:
         """Return the applied revision, readiness and degradations."""
         revisions = self._configuration.revisions
-        return pb.GetStatusResponse(
+        response = pb.GetStatusResponse(
             revision=revisions.current,
             service=self._state.name,
             version=version("forebay"),
-            resources=[result_message(each) for each in revisions.results],
-            degradations=[pb.Degradation(**each._asdict()) for each in self._state.degradations()],
             ready=self._state.ready,
+            accepts_parts=True,
+            parts=list(self._parts.by_name),
         )
+        if not request.brief:
+            response.resources.extend(map(result_message, revisions.results))
+            response.degradations.extend(pb.Degradation(**each._asdict()) for each in self._state.degradations())
+        return response
 
 
 def result_message(result: ResourceResult) -> pb.ResourceResult:

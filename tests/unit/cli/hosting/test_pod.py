@@ -116,3 +116,14 @@ async def test_revision_is_applied_even_if_it_cannot_be_persisted(tmp_path):
     (tmp_path / "data").touch()
     await found.configuration.apply(ConfigDocument(7))
     assert found.service.events == ["apply 7"]
+
+
+@pytest.mark.parametrize(
+    ("index", "problem"),
+    [("", "index is empty"), ("../revision", "missing or damaged"), ("0" * 32, "missing or damaged")],
+)
+def test_index_without_its_pieces_is_a_configuration_error(tmp_path, index, problem):
+    for name, text in {"revision": "7", "index": index, "0" * 32: "other content"}.items():
+        (tmp_path / name).write_text(text)
+    with pytest.raises(ConfigurationError, match=problem):
+        read_document(tmp_path)

@@ -1,16 +1,14 @@
-import json
 import random
-import zlib
 from copy import deepcopy
 
 import pytest
 
 from forebay.api import read_objects
-from forebay.runtime.config.document import decode, encode
+from forebay.runtime.config.document import decode
 from forebay_operator.configuration import (
     compose,
 )
-from forebay_operator.configuration.composition import MAX_DOCUMENT_BYTES
+from forebay_operator.configuration.encoding import MAX_DOCUMENT_BYTES, Encoding, PartSupport, encoded, remedy
 from support.common.manifests import (
     announcer,
     conduitnode,
@@ -43,6 +41,14 @@ def compose_conduitnode(service, spill, secrets):
 
 def composed(*peerfeeds, spill=SPILL, targets=(), secrets=()):
     return compose(outfeed(), spill, peerfeeds, targets, dict(secrets))
+
+
+def whole(composition):
+    return encoded(composition, PartSupport.NONE, Encoding())
+
+
+def problem_of(composition):
+    return whole(composition).excess and remedy(composition, PartSupport.NONE)
 
 
 def names(composition):
@@ -94,7 +100,7 @@ def test_config_document_deduplicates_resources():
 
 def test_composed_config_document_decodes_to_valid_resources():
     composition = composed(peerfeed("one", auth=AUTH), secrets=SECRETS)
-    document = decode(3, composition.document)
+    document = decode(3, whole(composition).document)
     assert all(not reading.violations for reading in read_objects(document.manifests))
     assert document == composition.at(3)
 
@@ -102,7 +108,7 @@ def test_composed_config_document_decodes_to_valid_resources():
 def test_config_document_omits_server_managed_metadata_and_status():
     bodies = [as_served(each) for each in (outfeed(), spill(), peerfeed("one"))]
     composition = compose(bodies[0], bodies[1], [bodies[2]], [], {})
-    assert composition.document == composed(peerfeed("one")).document
+    assert whole(composition).document == whole(composed(peerfeed("one"))).document
     for manifest in composition.manifests:
         assert manifest.keys() == {"apiVersion", "kind", "metadata", "spec"}
         assert manifest["metadata"].keys() == {"name", "namespace", "uid", "generation"}
@@ -113,7 +119,8 @@ def test_config_document_is_independent_of_key_and_peer_order():
     first = composed(*peers, secrets=SECRETS)
     rng = random.Random(7)
     again = composed(*(shuffled(peer, rng) for peer in rng.sample(peers, 3)), secrets=SECRETS)
-    assert (first.document, first.digest) == (again.document, again.digest)
+    assert first.equals(again)
+    assert whole(first) == whole(again)
 
 
 @pytest.mark.parametrize(
@@ -127,15 +134,15 @@ def test_config_document_is_independent_of_key_and_peer_order():
         ),
     ],
 )
-def test_config_digest_changes_with_the_content(other):
-    assert composed(peerfeed("one")).digest != other.digest
+def test_compositions_differ_with_their_content(other):
+    assert not composed(peerfeed("one")).equals(other)
 
 
-def test_secret_value_affects_the_digest_but_is_hidden_from_repr():
+def test_secret_value_affects_equality_but_is_hidden_from_repr():
     first, second = (
         composed(peerfeed(auth=AUTH), secrets={"news/login": {"password": word}}) for word in ("a1b2", "c3d4")
     )
-    assert first.digest != second.digest
+    assert not first.equals(second)
     assert "a1b2" not in repr(first)
 
 
@@ -177,20 +184,8 @@ def test_missing_spill_is_omitted_from_the_config_document():
     assert names(composed(spill=None)) == ["Outfeed/main"]
 
 
-def test_stored_document_with_equal_content_matches_regardless_of_encoding():
-    composition = composed(peerfeed("one"))
-    assert composition.is_in(composition.document)
-    repacked = zlib.compress(json.dumps(json.loads(zlib.decompress(composition.document)), indent=1).encode(), 1)
-    assert composition.is_in(repacked)
-
-
-@pytest.mark.parametrize("stored", [b"", b"nonsense", encode(composed().at(1))])
-def test_different_or_corrupt_stored_document_does_not_match(stored):
-    assert not composed(peerfeed("one")).is_in(stored)
-
-
 def test_a_document_that_fits_into_a_secret_has_no_problem():
-    assert composed(peerfeed("one")).problem == ""
+    assert problem_of(composed(peerfeed("one"))) == ""
 
 
 @pytest.mark.slow
@@ -198,17 +193,16 @@ def test_oversized_outfeed_config_reports_its_size_and_suggests_splitting():
     rng = random.Random(7)
     peers = [peerfeed(f"p{number}", groups=[rng.randbytes(200).hex() for _ in range(100)]) for number in range(60)]
     composition = composed(*peers)
-    size = len(composition.document)
+    size = len(whole(composition).document)
     assert size > MAX_DOCUMENT_BYTES
-    assert f"{size:,} bytes, with 60 Peerfeeds" in composition.problem
-    assert "divide the Peerfeeds among several Outfeeds" in composition.problem
+    assert f"{size:,} bytes" in whole(composition).excess
+    assert problem_of(composition) == "divide the 60 Peerfeeds among several Outfeeds"
 
 
 def test_config_document_lists_a_store_before_its_queues():
     composition = compose_store(store(), [storequeue("returns"), storequeue("orders")])
     assert names(composition) == ["Store/main", "StoreQueue/orders", "StoreQueue/returns"]
     assert (dict(composition.secrets), dict(composition.missing_secrets)) == ({}, {})
-    assert composition.is_in(composition.document)
 
 
 def test_invalid_queue_is_included_in_the_config_unchanged():
@@ -217,12 +211,11 @@ def test_invalid_queue_is_included_in_the_config_unchanged():
 
 
 @pytest.mark.slow
-def test_oversized_store_config_suggests_splitting_the_queues():
+def test_oversized_config_of_a_store_with_old_pods_suggests_upgrading_them():
     rng = random.Random(7)
     queues = [storequeue(f"q{number}", bindings=[rng.randbytes(100).hex() for _ in range(200)]) for number in range(60)]
-    problem = compose_store(store(), queues).problem
-    assert "with 60 StoreQueues" in problem
-    assert problem.endswith("divide the StoreQueues among several Stores")
+    problem = problem_of(compose_store(store(), queues))
+    assert problem.endswith("upgrade all pods of the Store, which raises the limit")
 
 
 def test_config_document_orders_spill_announcer_and_forwarders():
@@ -243,9 +236,8 @@ def test_announcer_config_reads_the_managed_spill_url_from_a_secret():
 def test_oversized_announcer_config_suggests_splitting_the_forwarders():
     rng = random.Random(7)
     forwarders = [forwarder(f"f{number}", url=f"http://a/{rng.randbytes(900).hex()}") for number in range(1200)]
-    problem = compose_service(announcer(), None, forwarders, {}).problem
-    assert "with 1,200 Forwarders" in problem
-    assert problem.endswith("divide the Forwarders among several Announcers")
+    problem = problem_of(compose_service(announcer(), None, forwarders, {}))
+    assert problem.endswith("divide the 1,200 Forwarders among several Announcers")
 
 
 def test_config_document_orders_spill_router_and_links():
@@ -275,9 +267,8 @@ def test_oversized_router_config_suggests_splitting_the_links():
         routerlink(f"m{number}", addresses=[f"{rng.randbytes(120).hex()}:1" for _ in range(32)])
         for number in range(400)
     ]
-    problem = compose_service(router(), None, links, {}).problem
-    assert "with 410 RouterLinks" in problem
-    assert problem.endswith("divide the RouterLinks among several Routers")
+    problem = problem_of(compose_service(router(), None, links, {}))
+    assert problem.endswith("divide the 410 RouterLinks among several Routers")
 
 
 def test_config_document_lists_a_conduitnode_after_its_spill():
@@ -300,5 +291,5 @@ def test_conduitnode_auth_keys_are_included_in_the_config_or_reported_missing():
 def test_oversized_conduitnode_config_suggests_shortening_its_lists():
     rng = random.Random(7)
     access = [{"principal": "a", "methods": [rng.randbytes(100).hex() for _ in range(100)]} for _ in range(100)]
-    problem = compose_conduitnode(conduitnode(access=access), None, {}).problem
+    problem = problem_of(compose_conduitnode(conduitnode(access=access), None, {}))
     assert problem.endswith("shorten its lists, e.g. spec.resources")

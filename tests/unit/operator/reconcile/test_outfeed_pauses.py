@@ -5,7 +5,7 @@ from forebay_operator.kube.kinds import (
     SERVICE,
     SPILL,
 )
-from support.kube.operator_harness import auth, peerfeed, secret, spill, stored
+from support.kube.operator_harness import auth, outfeed, peerfeed, secret, spill, stored
 
 
 async def test_paused_outfeed_is_not_reconciled(running):
@@ -76,3 +76,13 @@ async def test_edits_to_a_paused_spill_do_not_reach_its_services(running):
     await running.settle()
     manifest = next(each for each in running.service().document.manifests if each["kind"] == "Spill")
     assert manifest["spec"]["url"] == "redis://redis.example:6379/0"
+
+
+async def test_paused_outfeed_loses_a_removed_client_and_gains_none(running):
+    running.apply(outfeed(clients=["kept", "gone"]))
+    await running.settle()
+    running.annotate(OUTFEED, "hub", **{"forebay.dev/paused": "true"})
+    running.apply(outfeed(clients=["kept", "new"]))
+    await running.settle()
+    [spec] = (each["spec"] for each in running.service().document.manifests if each["kind"] == "Outfeed")
+    assert (spec["clients"], running.service().peers()) == (["kept"], {"east", "west"})

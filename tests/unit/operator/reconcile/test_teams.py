@@ -5,7 +5,7 @@ import pytest
 from forebay.api import read_objects
 from forebay.pb.store.v1.store_pb2 import QueueStatus
 from forebay_operator.conditions.common import find_condition
-from forebay_operator.configuration import composition
+from forebay_operator.configuration import encoding
 from forebay_operator.errors import ForbiddenError
 from forebay_operator.kube.kinds import SECRET, STORE
 from support.kube.operator_harness import OperatorHarness, resource, secret, store, storequeue
@@ -180,7 +180,7 @@ async def test_narrowed_grant_of_a_blocked_store_reaches_a_pod_that_returns(env)
 
 async def test_full_configuration_drops_a_user_whose_grant_is_narrowed(env, monkeypatch):
     await env.applied(child("StoreUser", "web", permissions=[{"read": ".*"}]))
-    monkeypatch.setattr(composition, "MAX_DOCUMENT_BYTES", 1)
+    monkeypatch.setattr(encoding, "INFLATED_LIMIT", 1)
     await env.applied(store(grants=[GRANT | {"read": []}]))
     assert list(env.specs("StoreUser")) == ["app.red.forebay-team"]
 
@@ -238,16 +238,24 @@ async def test_paused_store_revokes_replaced_and_removed_passwords(env):
 
 async def test_full_configuration_drops_a_user_whose_password_is_replaced(env, monkeypatch):
     await env.applied(team_secret("cmVk"), child("StoreUser", "web", passwordFrom=PASSWORD))
-    monkeypatch.setattr(composition, "MAX_DOCUMENT_BYTES", 1)
+    monkeypatch.setattr(encoding, "INFLATED_LIMIT", 1)
     env.apply(team_secret("bmV3"))
     await env.verify()
     assert (list(env.specs("StoreUser")), list(env.specs("StoreQueue"))) == (["app.red.forebay-team"], [JOBS])
 
 
-async def test_paused_store_applies_valid_access_rules_but_never_drops_the_last(env):
-    for rules in ([{"principal": "admin"}], [], [{"principal": ""}]):
+async def test_paused_store_narrows_its_access_rules_and_never_widens_them(env):
+    for rules in ([{"principal": "admin"}], [], [{"principal": ""}], [{"principal": "admin"}, {"principal": "new"}]):
         await env.applied(paused(store(grants=[GRANT], access=rules)))
         assert [each["principal"] for each in env.specs("Store")["shop"]["access"]] == ["admin"]
+
+
+async def test_paused_store_grants_a_user_nothing(env):
+    await env.applied(child("StoreUser", "own", "news", permissions=[{"read": "^a$|^b$"}]))
+    await env.applied(
+        paused(store()), child("StoreUser", "own", "news", permissions=[{"read": "^b$|^c$", "write": "."}])
+    )
+    assert env.specs("StoreUser")["own"]["permissions"] == [{"read": "^b$"}]
 
 
 async def test_tags_need_a_whole_virtual_host(env):

@@ -89,7 +89,7 @@ def test_mirror_count_change_rolls_pods_only_when_adding_the_first_mirror(before
 
 def test_store_pod_template_declares_only_config_tls_and_tmp_volumes():
     volumes = {each["name"]: each for each in pod_spec(objects_of_store())["volumes"]}
-    assert volumes.keys() == {"config", "tls", "tmp"}
+    assert volumes.keys() == {"config", "config-parts", "tls", "tmp"}
     assert volumes["config"]["secret"]["secretName"] == "shop-store-config"
 
 

@@ -25,14 +25,26 @@ ACTION_DETACH: Action
 ACTION_REMOVE: Action
 
 class ApplyRequest(_message.Message):
-    __slots__ = ("revision", "document", "merge")
+    __slots__ = ("revision", "document", "merge", "parts", "brief")
     REVISION_FIELD_NUMBER: _ClassVar[int]
     DOCUMENT_FIELD_NUMBER: _ClassVar[int]
     MERGE_FIELD_NUMBER: _ClassVar[int]
+    PARTS_FIELD_NUMBER: _ClassVar[int]
+    BRIEF_FIELD_NUMBER: _ClassVar[int]
     revision: int
     document: bytes
     merge: bool
-    def __init__(self, revision: _Optional[int] = ..., document: _Optional[bytes] = ..., merge: _Optional[bool] = ...) -> None: ...
+    parts: _containers.RepeatedCompositeFieldContainer[Part]
+    brief: bool
+    def __init__(self, revision: _Optional[int] = ..., document: _Optional[bytes] = ..., merge: _Optional[bool] = ..., parts: _Optional[_Iterable[_Union[Part, _Mapping]]] = ..., brief: _Optional[bool] = ...) -> None: ...
+
+class Part(_message.Message):
+    __slots__ = ("name", "content")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    CONTENT_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    content: bytes
+    def __init__(self, name: _Optional[str] = ..., content: _Optional[bytes] = ...) -> None: ...
 
 class PlanRequest(_message.Message):
     __slots__ = ("document", "merge")
@@ -105,24 +117,30 @@ class FieldViolation(_message.Message):
     def __init__(self, field: _Optional[str] = ..., description: _Optional[str] = ...) -> None: ...
 
 class GetStatusRequest(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("brief",)
+    BRIEF_FIELD_NUMBER: _ClassVar[int]
+    brief: bool
+    def __init__(self, brief: _Optional[bool] = ...) -> None: ...
 
 class GetStatusResponse(_message.Message):
-    __slots__ = ("revision", "service", "version", "resources", "degradations", "ready")
+    __slots__ = ("revision", "service", "version", "resources", "degradations", "ready", "accepts_parts", "parts")
     REVISION_FIELD_NUMBER: _ClassVar[int]
     SERVICE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     RESOURCES_FIELD_NUMBER: _ClassVar[int]
     DEGRADATIONS_FIELD_NUMBER: _ClassVar[int]
     READY_FIELD_NUMBER: _ClassVar[int]
+    ACCEPTS_PARTS_FIELD_NUMBER: _ClassVar[int]
+    PARTS_FIELD_NUMBER: _ClassVar[int]
     revision: int
     service: str
     version: str
     resources: _containers.RepeatedCompositeFieldContainer[ResourceResult]
     degradations: _containers.RepeatedCompositeFieldContainer[Degradation]
     ready: bool
-    def __init__(self, revision: _Optional[int] = ..., service: _Optional[str] = ..., version: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[ResourceResult, _Mapping]]] = ..., degradations: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., ready: _Optional[bool] = ...) -> None: ...
+    accepts_parts: bool
+    parts: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, revision: _Optional[int] = ..., service: _Optional[str] = ..., version: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[ResourceResult, _Mapping]]] = ..., degradations: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., ready: _Optional[bool] = ..., accepts_parts: _Optional[bool] = ..., parts: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Degradation(_message.Message):
     __slots__ = ("reason", "message", "kind", "name")

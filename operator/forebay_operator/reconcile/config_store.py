@@ -1,0 +1,165 @@
+"""Reads and writes the Secrets that hold a service's configuration."""
+
+import asyncio
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+
+from forebay.api.v1alpha1 import Service
+from forebay.runtime import InvalidArgumentError
+from forebay.runtime.config.document import decode
+from forebay.runtime.config.parts import INDEX, assemble, encode_index, piece_name, read_parts
+from forebay_operator.body import Body, Identity
+from forebay_operator.configuration import Composition
+from forebay_operator.configuration.composition import composed
+from forebay_operator.configuration.encoding import Encoding
+from forebay_operator.configuration.placement import place
+from forebay_operator.errors import ConflictError
+from forebay_operator.queue import Depth, Key
+from forebay_operator.reconcile.secret_store import SecretStore, resource_version, secret_bytes, secret_data
+from forebay_operator.resources import ServiceNames, config_secret
+from forebay_operator.resources.secrets import DOCUMENT, REVISION, index_secret, pieces_secret
+
+MAX_REVISION_DIGITS = 18
+"""Keeps a revision within 64 bits, with headroom for increments."""
+
+
+@dataclass(frozen=True)
+class StoredConfig:
+    """A service's configuration as its Secrets hold it."""
+
+    secret: Body | None = field(default=None, repr=False)
+    """The one with the revision, and the document or the index."""
+    revision: int = 0
+    """0 if it is missing or invalid."""
+    composition: Composition | None = None
+    """None if it is missing or unreadable."""
+    encoding: Encoding = field(default_factory=Encoding)
+
+    def holds(self, composition: Composition) -> bool:
+        """Return whether this has a valid revision and the same content as `composition`."""
+        return self.revision > 0 and self.composition is not None and composition.equals(self.composition)
+
+    def manifests(self) -> Mapping[Identity, Body]:
+        """Return the stored manifests by identity; none if the configuration is unreadable."""
+        return self.composition.by_identity if self.composition else {}
+
+
+@dataclass(frozen=True)
+class PieceSecret:
+    """One of the further Secrets of a Store, without its data."""
+
+    name: str
+    version: str = ""
+    """Its resourceVersion; empty if it does not exist."""
+    sizes: Mapping[str, int] = field(default_factory=dict)
+    """Those of its undamaged pieces, by name."""
+
+
+class ConfigStore:
+    """Stores configurations, and remembers them, so that they are decoded only after another writer's change."""
+
+    def __init__(self, secrets: SecretStore) -> None:
+        self._secrets = secrets
+        self._known: dict[Key, StoredConfig] = {}
+        self._further: dict[Key, list[PieceSecret]] = {}
+
+    async def read(self, key: Key, depth: Depth) -> StoredConfig:
+        """Read a service's configuration. At `Depth.VERIFY`, the next `write` also repairs missing pieces."""
+        secret = await self._secrets.find(key.namespace, ServiceNames(*key).config)
+        known = self._known.get(key)
+        if known and secret and known.secret and secret_data(secret) == secret_data(known.secret):
+            if depth >= Depth.VERIFY and key in self._further:
+                await self._verify(key)
+            return replace(known, secret=secret)
+        self.forget(key)
+        if secret is None:
+            return StoredConfig()
+        data = secret_bytes(secret)
+        if INDEX in data:
+            data |= await self._read_further(key)
+        self._known[key] = await asyncio.to_thread(_decoded, secret, data)
+        return self._known[key]
+
+    async def write(
+        self, service: Service, stored: StoredConfig, revision: int, composition: Composition, encoding: Encoding
+    ) -> None:
+        """Replace a configuration atomically. Raises `ConflictError` on a concurrent write."""
+        key = Key(*service.identity)
+        if encoding.parts:
+            pieces = await self._spread(service, stored, encoding)
+            body = index_secret(service, revision, encode_index(encoding.parts), pieces)
+        else:
+            body = config_secret(service, revision, encoding.document)
+        self._known[key] = StoredConfig(await self._secrets.put(body, stored.secret), revision, composition, encoding)
+        further = self._further.get(key, [])
+        for number, each in enumerate(further):
+            if each.version and encoding.pieces.keys().isdisjoint(each.sizes):
+                await self._secrets.remove(service, each.name)
+                further[number] = PieceSecret(each.name)
+
+    def forget(self, key: Key) -> None:
+        """Drop what is known about a service."""
+        self._known.pop(key, None)
+        self._further.pop(key, None)
+
+    async def _spread(self, service: Service, stored: StoredConfig, encoding: Encoding) -> dict[str, bytes]:
+        """Write the further Secrets that need new pieces, and return the pieces to store beside the index."""
+        key = Key(*service.identity)
+        if key not in self._further:
+            await self._read_further(key)
+        # Taken out meanwhile, so that they are read again after a write whose outcome is unknown.
+        further = self._further.pop(key)
+        pieces = {**stored.encoding.pieces, **encoding.pieces}
+        sizes = {name: len(data) for name, data in encoding.pieces.items()}
+        beside, changed = place(sizes, stored.encoding.pieces, [each.sizes for each in further])
+        for number, names in changed.items():
+            name = further[number].name
+            found = await self._secrets.find(key.namespace, name)
+            if _version(found) != further[number].version:
+                raise ConflictError(f"write Secret {name}", 409, "it was changed concurrently")
+            data = {each: bytes(pieces[each]) for each in names}
+            written = await self._secrets.put(pieces_secret(service, name, data), found)
+            further[number] = PieceSecret(name, _version(written), {each: len(data[each]) for each in names})
+        self._further[key] = further
+        return {name: bytes(pieces[name]) for name in beside}
+
+    async def _read_further(self, key: Key) -> dict[str, bytes]:
+        """Read all further Secrets one by one, which bounds the memory, and return their pieces."""
+        further = []
+        pieces: dict[str, bytes] = {}
+        for name in ServiceNames(*key).config_parts:
+            found = await self._secrets.find(key.namespace, name)
+            data = {each: value for each, value in secret_bytes(found or {}).items() if piece_name(value) == each}
+            further.append(PieceSecret(name, _version(found), {each: len(value) for each, value in data.items()}))
+            pieces |= data
+        self._further[key] = further
+        return pieces
+
+    async def _verify(self, key: Key) -> None:
+        for each in self._further[key]:
+            if each.version and _version(await self._secrets.find(key.namespace, each.name)) != each.version:
+                del self._further[key]
+                return
+
+
+def _version(secret: Body | None) -> str:
+    return resource_version(secret) if secret else ""
+
+
+def _decoded(secret: Body, data: Mapping[str, bytes]) -> StoredConfig:
+    revision = parse_revision(data.get(REVISION, b""))
+    try:
+        if INDEX in data:
+            encoding = Encoding(parts=read_parts(data[INDEX], data.get))
+            document = assemble(1, encoding.parts)
+        else:
+            encoding = Encoding(data.get(DOCUMENT, b""))
+            document = decode(1, encoding.document)
+        return StoredConfig(secret, revision, composed(document.manifests, document.secrets), encoding)
+    except (InvalidArgumentError, KeyError, TypeError):
+        return StoredConfig(secret, revision)
+
+
+def parse_revision(text: bytes) -> int:
+    """Parse a stored revision; return 0 if it is invalid."""
+    return int(text) if text.isdigit() and len(text) <= MAX_REVISION_DIGITS else 0
