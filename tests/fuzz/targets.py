@@ -27,6 +27,7 @@ from forebay.cli.manifests.mosquitto.acl import Acl
 from forebay.cli.manifests.mosquitto.files import settings_of
 from forebay.cli.manifests.rabbitmq.convert import convert_definitions
 from forebay.cli.migrate.mosquitto import batches
+from forebay.cli.migrate.mosquitto.database import HEADER as MOSQUITTO_HEADER
 from forebay.cli.migrate.mosquitto.database import DatabaseError, parse_database
 from forebay.cli.options import ArticleForm
 from forebay.cli.outfeed.article_formats import ArticleFormatError, split_articles
@@ -65,6 +66,7 @@ from support.spark.protobuf_orders import ORDER, descriptor_set, encoded, order_
 from support.store.amqp_reference import check_deliveries, check_translation
 
 INPUTS = Path(__file__).parents[1] / "data/inputs"
+MOSQUITTO_DB = (INPUTS.parent / "mosquitto/2.0.20.db").read_bytes()
 ARTICLE = (
     b"Path: a!b\r\nFrom: a@example.com\r\nNewsgroups: a.b,c\r\nSubject: s\r\n\tt\r\nMessage-ID: <1@example.com>\r\n"
     b"Date: 1 Jan 2026 00:00:00 GMT\r\nDistribution: world\r\nControl: cancel <2@example.com>\r\n\r\n..a\r\n"
@@ -354,10 +356,20 @@ def mosquitto_files(data):
         Acl(settings_of(Path("acl"), text(data)), "{clientId}", []).device_rules()
 
 
-@target(*files("../mosquitto"))
+def mosquitto_records(data):
+    """Yield the header of a file with its first record, and then each further record."""
+    start, at = 0, MOSQUITTO_HEADER.size
+    while at < len(data):
+        at += 8 + int.from_bytes(data[at + 4 : at + 8])
+        yield data[start:at]
+        start = at
+
+
+@target(*mosquitto_records(MOSQUITTO_DB))
 def mosquitto_database(data):
+    """Inputs are short, so those without a header continue a real file, whose messages they can refer to."""
     with suppress(DatabaseError):
-        database = parse_database(data)
+        database = parse_database(data if data.startswith(MOSQUITTO_DB[:3]) else MOSQUITTO_DB + data)
         list(map(batches.session_entry, database.sessions))
         list(map(batches.message_entry, database.retained))
         list(batches.queued_entries(database.sessions))
