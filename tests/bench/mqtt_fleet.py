@@ -4,9 +4,10 @@ import asyncio
 import ssl
 import time
 from asyncio import sslproto
-from collections.abc import AsyncIterator, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager
 from ipaddress import ip_address
+from itertools import islice
 from pathlib import Path
 from random import Random
 from unittest.mock import patch
@@ -29,6 +30,9 @@ RETRY_SECONDS = (1, 10)
 JOINING = 100
 """Devices that make their first connection at the same time."""
 TIMEOUT = 300
+CONNECTED_SHARE, VALUES = 0.15, 5
+"""The part of a large fleet that is connected, and the retained values of each device."""
+WINDOW = 500
 
 
 class Fleet:
@@ -120,6 +124,72 @@ async def memory(directory: Path, devices: int) -> None:
         await measure("the Store", server.pid, server.mqtt_port)
     async with run_mosquitto() as mosquitto:
         await measure("Mosquitto", mosquitto.pid, mosquitto.port)
+
+
+async def capacity(directory: Path, sessions: int) -> None:
+    """Print the resident memory of a default Store and of Mosquitto, which must hold and serve the same large fleet."""
+    async with (
+        run_mqtt_store(directory, with_queue=False) as server,
+        _large_fleet("the Store", server.pid, server.mqtt_port, sessions),
+    ):
+        problems = [each.message for each in (await server.status()).degradations]
+        assert not problems, problems
+    async with run_mosquitto() as mosquitto, _large_fleet("Mosquitto", mosquitto.pid, mosquitto.port, sessions):
+        pass
+
+
+@asynccontextmanager
+async def _large_fleet(name: str, pid: int, port: int, sessions: int) -> AsyncIterator[None]:
+    """Create the sessions and their retained values, and keep some of the devices connected."""
+
+    def report(stage: str) -> None:
+        print(f"mqtt-capacity: {name} with {stage}: {cost(pid)}", flush=True)
+
+    async def register(number: int) -> None:
+        async with connect_mqtt(port, f"meter-{number:06}") as client:
+            await client.subscribe(f"commands/meter-{number:06}", 1)
+
+    async def resume(number: int) -> None:
+        client = await connections.enter_async_context(connect_mqtt(port, f"meter-{number:06}"))
+        assert client.session_present, f"device {number} has lost its session"
+        command = await client.read()
+        assert command.payload == b"%8d" % number, command
+        client.acknowledge(PUBACK, command.id)
+
+    connected = int(sessions * CONNECTED_SHARE)
+    report("nothing")
+    await _for_devices(sessions, register)
+    report(f"{sessions:,} sessions")
+    values = (f"meters/meter-{number:06}/value-{value}" for number in range(sessions) for value in range(VALUES))
+    await _publish_all(port, values, retain=True)
+    report(f"also {sessions * VALUES:,} retained values")
+    await _publish_all(port, (f"commands/meter-{number:06}" for number in range(connected)), retain=False)
+    async with AsyncExitStack() as connections:
+        await _for_devices(connected, resume)
+        report(f"also {connected:,} connections")
+        yield
+
+
+async def _for_devices(count: int, action: Callable[[int], Awaitable[None]]) -> None:
+    async def work() -> None:
+        for number in numbers:
+            async with asyncio.timeout(TIMEOUT):
+                await action(number)
+
+    numbers = iter(range(count))
+    await asyncio.gather(*(work() for _ in range(JOINING)))
+
+
+async def _publish_all(port: int, topics: Iterable[str], *, retain: bool) -> None:
+    """Publish its number to each topic. Every message must be accepted."""
+    messages = enumerate(topics)
+    async with connect_mqtt(port) as client:
+        while batch := list(islice(messages, WINDOW)):
+            for packet_id, (number, topic) in enumerate(batch, 1):
+                client.publish(packet_id, topic, b"%8d" % number, 1, retain=retain)
+            async with asyncio.timeout(TIMEOUT):
+                for _, topic in batch:
+                    assert not (await client.read()).refused, f"the message to {topic} was refused"
 
 
 async def broadcast(directory: Path, devices: int) -> None:

@@ -187,6 +187,7 @@ OTHER_ROWS = {
     "mqtt-offline": lambda bench: mqtt_offline.run(bench.directory, bench.devices),
     "mqtt-permissions": lambda bench: mqtt_permissions.compare(bench.directory, bench.devices, bench.rounds),
     "mqtt-memory": lambda bench: mqtt_fleet.memory(bench.directory, bench.devices),
+    "mqtt-capacity": lambda bench: mqtt_fleet.capacity(bench.directory, 10 * bench.devices),
     "mqtt-broadcast": lambda bench: mqtt_fleet.broadcast(bench.directory, bench.devices),
     "mqtt-failover": lambda bench: mqtt_fleet.failover(bench.directory, bench.devices),
 }

@@ -5,11 +5,10 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, cast
 
-from forebay.msgstore.queue_index.records import ranges
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import UnavailableError
 from forebay.store.backing.positions import get_levels
-from forebay.store.backing.run import Run, Span
+from forebay.store.backing.run import Run
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
@@ -145,11 +144,6 @@ class RunningQueue:
             self._level.shelf.remove(positions, size_bytes)
             self._core.request_lazy_commit()
 
-    def acknowledge(self, positions: Sequence[int]) -> None:
-        """Remove held messages."""
-        if positions:
-            self._core.ack(_spans_at(positions))
-
 
 class InternalQueue:
     """It is created at its first use, so that a Store without it keeps its format."""
@@ -201,8 +195,3 @@ def _by_position(runs: Sequence[Run]) -> dict[int, bytes]:
     for run in runs:
         found.update(zip(run.seqs, run.contents or (), strict=True))
     return found
-
-
-def _spans_at(positions: Iterable[int]) -> list[Span]:
-    """Return the fewest spans that cover these positions of a queue without priorities, in ascending order."""
-    return [Span(0, each.start, len(each)) for each in ranges(sorted(positions))]

@@ -1,4 +1,4 @@
-"""A durable map of keys to values, stored as an internal queue whose messages are all held.
+"""A durable map of keys to values, stored as an internal queue whose messages are all on its `Shelf`.
 
 A record is a message with its key as the address. To replace one, the table publishes the new record and then
 acknowledges the old; after a crash the newest wins. Checksums, mirrors and backups therefore apply as to any queue.
@@ -16,6 +16,9 @@ from forebay.store.broker.internal_queue import InternalQueue, RunningQueue
 READ_MESSAGES = 4096
 READ_BYTES = 4 << 20
 RETRY_SECONDS = 0.2
+_SIZE_BITS = 28
+"""A place is the position of a record, followed by its size in this many bits. That saves an object per record."""
+_UNREAD = -1
 
 
 class Table:
@@ -26,8 +29,8 @@ class Table:
         self.queue = queue
         self._clock = clock
         self._running: RunningQueue | None = None
-        """The run of the queue to which `_positions` belongs."""
-        self._positions: dict[str, int] = {}
+        """The run of the queue to which `_places` belongs."""
+        self._places: dict[str, int] = {}
         self._dirty: dict[str, None] = {}
         self._deferred: dict[str, Callable[[], bytes]] = {}
         self._waiting: list[Callable[[], None]] = []
@@ -102,7 +105,7 @@ class Table:
         with suppress(UnavailableError), self.queue.running() as queue:
             if queue is not self._running:
                 self._running = queue
-                self._positions = {}
+                self._places = {}
                 stored = await self._read(queue)
                 keys |= {key: None for key in stored | self.values if stored.get(key) != self.values.get(key)}
             await self._write(queue, keys)
@@ -112,21 +115,31 @@ class Table:
     async def _write(self, queue: RunningQueue, keys: dict[str, None]) -> None:
         if records := [pb.Message(address=key, body=self.values[key]) for key in keys if key in self.values]:
             queue.append(records)
-        deleted = [key for key in keys if key in self._positions and key not in self.values]
-        queue.acknowledge([self._positions.pop(key) for key in deleted])
+        deleted = []
+        for key in keys:
+            if key in self.values:
+                self._places.setdefault(key, _UNREAD)  # Both dictionaries then share the string.
+            else:
+                deleted.append(self._places.pop(key, _UNREAD))
+        _remove(queue, deleted)
         await queue.commit()
         await self._read(queue)
 
     async def _read(self, queue: RunningQueue) -> dict[str, bytes]:
-        """Hold and return the new records, and remove those that they replace."""
+        """Shelve and return the new records, and remove those that they replace."""
         found = {}
         while queue.unread:
             replaced = []
-            for position, content in (await queue.read(READ_MESSAGES, READ_BYTES)).items():
+            for position, content in (await queue.read(READ_MESSAGES, READ_BYTES, shelve=True)).items():
                 record = pb.Message.FromString(content)
-                if record.address in self._positions:
-                    replaced.append(self._positions[record.address])
-                self._positions[record.address] = position
-                found[record.address] = record.body
-            queue.acknowledge(replaced)
+                key = record.address
+                replaced.append(self._places.get(key, _UNREAD))
+                self._places[key] = position << _SIZE_BITS | len(content)
+                found[key] = record.body
+            _remove(queue, replaced)
         return found
+
+
+def _remove(queue: RunningQueue, places: list[int]) -> None:
+    stored = [divmod(place, 1 << _SIZE_BITS) for place in places if place != _UNREAD]
+    queue.remove_shelved([position for position, _ in stored], sum(size for _, size in stored))

@@ -82,6 +82,8 @@ class ChannelStatus(NamedTuple):
 class ClientProtocol(asyncio.Protocol, ABC):
     """The protocol's side of a connection."""
 
+    __slots__ = ()
+
     @abstractmethod
     def tick(self, now: float) -> None:
         """Send and check heartbeats. Called twice a second with the monotonic time."""

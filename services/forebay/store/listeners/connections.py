@@ -57,10 +57,12 @@ MIN_HANDSHAKES, MAX_HANDSHAKES, EVICT_SECONDS = 8, 1000, 2.0
 """At the limit, one of the newest handshakes that has taken this long gives way to a new one."""
 PLAIN_BYTES, TLS_BYTES, HANDSHAKE_BYTES = 20 << 10, 48 << 10, 256 << 10
 """Memory set aside for each connection."""
-BUFFER_BYTES = 12 << 10
+BUFFER_BYTES = 14 << 10
 """The part of that which an idle connection does not use."""
 OPEN_FILES, HANDSHAKE_FILES = 0.6, 0.1
 """Fractions of the descriptors for connections. The rest remain for gRPC."""
+MAX_SPARED_FILES = 4000
+"""Open connections leave no more than this for gRPC and handshakes."""
 MANAGEMENT = "management"
 SPARE_REQUESTS = 16
 """Management requests that are served beyond all limits, so that a full Store can be repaired."""
@@ -345,7 +347,8 @@ def _page_refused() -> UnauthenticatedError:
 
 
 def _descriptor_budget() -> int:
-    return int(connection_limit() * OPEN_FILES)
+    limit = connection_limit()
+    return max(int(limit * OPEN_FILES), limit - MAX_SPARED_FILES)
 
 
 class Connections:
@@ -396,7 +399,7 @@ class Connections:
     @property
     def is_full(self) -> bool:
         """Whether another connection would be refused, unless its virtual host has a reserve left."""
-        return self._files + 1 > connection_limit() * OPEN_FILES or self.reserved_bytes + PLAIN_BYTES > self._budget()
+        return self._files + 1 > _descriptor_budget() or self.reserved_bytes + PLAIN_BYTES > self._budget()
 
     def make_room(self) -> bool:
         """Return whether a handshake may start. At the limit, drop a slow one of the address that has the most."""
@@ -424,7 +427,7 @@ class Connections:
             self._requests.add(connection)
         elif connection.user:
             self._charge(connection, virtual_host, connection.user, size)
-        out_of_files = self._files + files > connection_limit() * OPEN_FILES
+        out_of_files = self._files + files > _descriptor_budget()
         out_of_memory = self.reserved_bytes + size > self._budget() and not self.usage.has_reserve(virtual_host)
         if (out_of_files or out_of_memory) and connection not in self._requests:
             self.usage.remove(connection)

@@ -1,7 +1,6 @@
 """An MQTT connection: splits the input into packets, and handles their order, flow control, keep-alive and errors."""
 
 import asyncio
-from collections import deque
 from collections.abc import Callable, Coroutine
 from math import inf
 from typing import Any, cast
@@ -54,6 +53,39 @@ _PINGRESP = bytes((packets.PINGRESP, 0))
 class MqttConnection(ClientProtocol):
     """Also a `SessionConnection`."""
 
+    __slots__ = (
+        "_accepted",
+        "_acknowledged",
+        "_attached",
+        "_broker",
+        "_congested",
+        "_context",
+        "_delivering",
+        "_ending",
+        "_failing",
+        "_gate",
+        "_has_read",
+        "_heard_at",
+        "_held",
+        "_held_bytes",
+        "_input",
+        "_is_plain",
+        "_keep_alive",
+        "_link",
+        "_needed",
+        "_oversized",
+        "_paused",
+        "_pending",
+        "_publishing",
+        "_read_at",
+        "_reservation",
+        "_server",
+        "_sessions",
+        "_space",
+        "_started",
+        "_subscribing",
+    )
+
     def __init__(self, broker: Broker, server: MqttServer, client: Client) -> None:
         self._link = Link(client, self.fail, self._finish_soon)
         self._gate = broker.gates[DEFAULT_HOST]
@@ -68,7 +100,7 @@ class MqttConnection(ClientProtocol):
         self._input = bytearray()
         self._needed = 0
         """The size of the incomplete packet in `_input`, as far as it is known."""
-        self._held: deque[tuple[int, bytes]] = deque()
+        self._held: list[tuple[int, bytes]] = []
         self._held_bytes = self._keep_alive = 0
         self._pending: asyncio.Task[None] | None = None
         self._started = self._attached = self._accepted = False
@@ -346,7 +378,7 @@ class MqttConnection(ClientProtocol):
         while self._held and not self._pending:
             if self._held[0][0] & 0xF0 == PUBLISH and self._must_wait(*self._held[0]):
                 break
-            head, body = self._held.popleft()
+            head, body = self._held.pop(0)
             self._held_bytes -= len(body) + HELD_OVERHEAD
             self._handle(head, body)
         self._read_packets(self._take_input())

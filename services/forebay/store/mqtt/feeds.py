@@ -5,11 +5,13 @@ from dataclasses import dataclass, field
 
 from forebay.store.access.scope import Scope
 from forebay.store.access.topic_access import is_in_scope
+from forebay.store.budgets.quotas import Quota
 from forebay.store.mqtt.addressed import FindSession, pass_to_recipients
 from forebay.store.mqtt.feed import Feed, FeedKey, Reader
 from forebay.store.mqtt.message_log import Entry, MessageLog
 from forebay.store.mqtt.messages import ClientKey, Publication
 from forebay.store.mqtt.packets import Options
+from forebay.store.mqtt.quotas import FILTER_BYTES, LEVEL_BYTES
 from forebay.store.mqtt.session import ClientSession
 from forebay.store.mqtt.topics import TopicTree
 
@@ -38,7 +40,7 @@ def feed_key(session: ClientSession, name: str, scope: Scope, options: Options) 
 class Feeds:
     """They route from the start, but take messages only after `reset`."""
 
-    def __init__(self, routes_changed: Callable[[], None], find_session: FindSession) -> None:
+    def __init__(self, routes_changed: Callable[[], None], find_session: FindSession, memory: Quota) -> None:
         self.woken: dict[ClientSession, None] = {}
         """The connected sessions that have something new to send."""
         self.grown: set[Feed[ClientSession]] = set()
@@ -47,6 +49,7 @@ class Feeds:
         self._log: MessageLog
         self._routes_changed = routes_changed
         self._find_session = find_session
+        self._memory = memory
         self._by_key: dict[FeedKey, Feed[ClientSession]] = {}
         self._tree: TopicTree[list[Feed[ClientSession]]] = TopicTree()
 
@@ -69,6 +72,7 @@ class Feeds:
         key = feed_key(session, name, scope, options)
         if (feed := self._by_key.get(key)) is None:
             feed = self._by_key[key] = Feed(key)
+            self._memory.add(key.host, 0, self._filter_bytes(key))
             if not (siblings := self._tree.setdefault(key.host, scope.pattern, [])):
                 self._routes_changed()
             siblings.append(feed)
@@ -91,6 +95,11 @@ class Feeds:
             if not siblings:
                 self._tree.remove(key.host, key.scope.pattern)
                 self._routes_changed()
+            self._memory.add(key.host, 0, -self._filter_bytes(key))
+
+    def _filter_bytes(self, key: FeedKey) -> int:
+        """Return the memory of a feed that is not in the tree."""
+        return FILTER_BYTES + LEVEL_BYTES * self._tree.missing_levels(key.host, key.scope.pattern)
 
     def matching(self, host: str, topic: str) -> list[Feed[ClientSession]]:
         """Return the feeds of the filters that match a topic."""

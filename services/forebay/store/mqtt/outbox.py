@@ -11,6 +11,8 @@ from forebay.store.mqtt.feed import Delivery
 from forebay.store.mqtt.message_log import CACHED_BYTES, REFERENCE_BYTES, MessageLog
 
 MAX_PACKET_ID = 65_535
+_NO_MESSAGES: deque[Delivery] = deque(maxlen=0)
+"""Shared by the outboxes that need no queue, since even an empty one is larger than the rest of an outbox."""
 
 
 class Progress(NamedTuple):
@@ -50,7 +52,7 @@ class Outbox:
         """By packet identifier, oldest first. None while PUBCOMP is awaited."""
         self.in_flight_bytes = 0
         self._log = log
-        self._transient: deque[Delivery] = deque()
+        self._transient = _NO_MESSAGES
         """The messages with QoS 0, which only a connected client has."""
         self._transient_bytes = 0
         self._snapshots: dict[str, deque[Delivery]] = {}
@@ -80,6 +82,8 @@ class Outbox:
         if transient and transient[-1].entry is delivery.entry:
             transient[-1] = transient[-1].merge(delivery)
         else:
+            if transient is _NO_MESSAGES:
+                transient = self._transient = deque()
             transient.append(delivery)
             self._transient_bytes += self._log.hold(delivery.entry).size
 
@@ -165,6 +169,7 @@ class Outbox:
             if only_stored and delivery.entry.unstored:
                 self.add_transient(delivery)
             self._log.release(delivery.entry)
+        self._transient = self._transient or _NO_MESSAGES
         return before - len(self._transient)
 
     def next_id(self, taken: Container[int]) -> int:

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import lru_cache
 from struct import Struct
 from typing import NamedTuple
 
@@ -70,6 +71,10 @@ class Options(NamedTuple):
     retain_handling: int = 0
     """Send retained messages: 0 always, 1 if the subscription is new, 2 never."""
     identifier: int = 0
+
+
+shared_options = lru_cache(maxsize=256)(Options)
+"""Like `Options`, but most subscriptions get the same object."""
 
 
 @dataclass(slots=True)
@@ -145,7 +150,7 @@ class Codec:
                 raise malformed(f"the subscription options {flags:#04x} are invalid")
             if flags & 4 and text.startswith("$share/"):
                 raise violation("a shared subscription cannot have the option No Local")
-            filters.append((text, Options(flags & 3, bool(flags & 4), bool(flags & 8), flags >> 4, identifier)))
+            filters.append((text, shared_options(flags & 3, bool(flags & 4), bool(flags & 8), flags >> 4, identifier)))
         return packet_id, filters
 
     def unsubscribe(self, body: bytes) -> tuple[int, list[str]]:

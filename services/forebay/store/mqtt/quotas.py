@@ -4,11 +4,17 @@ from collections.abc import Callable
 
 from forebay.store.budgets.memory_budget import MemoryBudget, MemoryQuota
 from forebay.store.budgets.quotas import Quota, Quotas
+from forebay.store.mqtt.messages import ClientKey
 
-SESSION_BYTES = 2500
-"""Memory of a session, without its client ID."""
-TOPIC_BYTES = 250
-"""Memory of a retained message, without its topic."""
+# The measured memory of each, with its records but without its names.
+SESSION_BYTES = 1850
+SUBSCRIPTION_BYTES = 750
+FILTER_BYTES = 850
+"""That of a feed, which equal subscriptions share."""
+LEVEL_BYTES = 300
+"""That of a level of a filter, which filters with the same beginning share."""
+TOPIC_BYTES = 230
+"""That of a retained message."""
 
 
 class MqttQuotas:
@@ -27,6 +33,11 @@ class MqttQuotas:
             quotas.add(quota)
 
 
+def session_bytes(key: ClientKey) -> int:
+    """Return the memory of a session. Its record repeats its names."""
+    return SESSION_BYTES + 2 * text_bytes(key.client_id + key.device) + text_bytes(key.host + key.user)
+
+
 def text_bytes(text: str) -> int:
-    """Return an upper bound on the memory of a string's characters."""
-    return len(text) if text.isascii() else 4 * len(text) + 32
+    """Return an upper bound on the memory of a string's characters, also as JSON."""
+    return len(text) if text.isascii() else 6 * len(text) + 32

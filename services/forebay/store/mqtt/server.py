@@ -56,7 +56,7 @@ class MqttServer:
         """`report` is that of `Context`."""
         context = Context(broker.mqtt_state, broker.route, lambda: broker.shares, clock, report, broker.quotas)
         groups = SharedGroups(context, broker)
-        feeds = Feeds(broker.topology.changed, self._find_session)
+        feeds = Feeds(broker.topology.changed, self._find_session, context.quotas.sessions)
         self.context = context
         self.space = BacklogSpace(context, feeds)
         self.admission = LogAdmission(self.space, self._check_retained)

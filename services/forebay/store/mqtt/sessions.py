@@ -1,6 +1,7 @@
 """Creates, stores, resumes and expires the sessions of MQTT clients."""
 
 import asyncio
+import contextvars
 import json
 import secrets
 from functools import partial
@@ -14,7 +15,7 @@ from forebay.store.mqtt.feeds import set_offline, set_online
 from forebay.store.mqtt.messages import ClientKey
 from forebay.store.mqtt.outbox import Outbox, Progress
 from forebay.store.mqtt.presence import Presence
-from forebay.store.mqtt.quotas import SESSION_BYTES
+from forebay.store.mqtt.quotas import session_bytes
 from forebay.store.mqtt.receipts import Receipts
 from forebay.store.mqtt.session import ClientSession, SessionConnection
 from forebay.store.mqtt.subscriptions import Subscriptions
@@ -48,6 +49,9 @@ class Sessions:
         self.presence = presence
         self.dispatcher: Dispatcher
         self._context = context
+        # Each timer would otherwise have its own copy of both.
+        self._on_expiry = self.end
+        self._timer_context = contextvars.Context()
         self._in_doubt: dict[ClientKey, tuple[Ending, asyncio.Future[bool]]] = {}
         """Ended connections whose mirror is being asked whether it still relays."""
 
@@ -55,8 +59,13 @@ class Sessions:
         """Restore the persistent sessions. Returns a position of the log above all those that they refer to."""
         context = self._context
         by_id = dict[str, ClientSession]()
+        names = dict[str, str]()  # The sessions of a login share its strings.
         for key, value in context.records(PREFIX):
-            session = self._add(ClientSession(ClientKey(*json.loads(key)), *json.loads(value)))
+            session = self._add(
+                ClientSession(
+                    ClientKey(*(names.setdefault(each, each) for each in json.loads(key))), *json.loads(value)
+                )
+            )
             by_id[session.id] = session
         self.subscriptions.load(by_id)
         self.receipts.load(by_id)
@@ -104,7 +113,7 @@ class Sessions:
     def prepare(self, key: ClientKey, *, clean: bool) -> bool:
         """Return whether a connection resumes a session, right after `take_over`. Raises `MqttError` at the limit."""
         if key not in self.by_key:
-            self._context.check_memory(key, SESSION_BYTES, sessions=1)
+            self._context.check_memory(key, session_bytes(key), sessions=1)
         if clean and key in self.by_key:
             self.end(self.by_key[key])
         return key in self.by_key
@@ -181,7 +190,7 @@ class Sessions:
         del self.by_key[session.key]
         if session.timer:
             session.timer.cancel()
-        context.charge(session.key, -SESSION_BYTES, sessions=-1)
+        context.charge(session.key, -session_bytes(session.key), sessions=-1)
         context.table.delete(PREFIX + json.dumps(session.key))
         context.table.delete(PROGRESS + session.id)
         context.count_drops(session.key, "session-ended", session.outbox.clear())
@@ -195,7 +204,7 @@ class Sessions:
 
     def _add(self, session: ClientSession) -> ClientSession:
         self.by_key[session.key] = session
-        self._context.charge(session.key, SESSION_BYTES, sessions=1)
+        self._context.charge(session.key, session_bytes(session.key), sessions=1)
         return session
 
     def _store(self, session: ClientSession, ends_ms: int) -> None:
@@ -205,4 +214,6 @@ class Sessions:
             self._context.table.put(PREFIX + json.dumps(session.key), record.encode())
 
     def _expire_in(self, session: ClientSession, seconds: float) -> None:
-        session.timer = asyncio.get_running_loop().call_later(seconds, self.end, session)
+        session.timer = asyncio.get_running_loop().call_later(
+            seconds, self._on_expiry, session, context=self._timer_context
+        )

@@ -11,7 +11,8 @@ from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.feeds import Feeds
 from forebay.store.mqtt.messages import ClientKey
-from forebay.store.mqtt.packets import Options
+from forebay.store.mqtt.packets import shared_options
+from forebay.store.mqtt.quotas import FILTER_BYTES, LEVEL_BYTES, SUBSCRIPTION_BYTES, text_bytes
 from forebay.store.mqtt.session import ClientSession, Grant, TopicSubscription
 from forebay.store.mqtt.shared_groups import SharedGroups
 from forebay.store.mqtt.topics import Filter, is_topic, swap_separators
@@ -23,8 +24,6 @@ GRANTS = "grants/"
 
 There is no record if the client has always been allowed the whole filter.
 """
-SUBSCRIPTION_BYTES, LEVEL_BYTES = 1800, 300
-"""Estimated memory of each."""
 
 
 class Subscriptions:
@@ -48,7 +47,7 @@ class Subscriptions:
             session_id, _, name = key.partition("/")
             if session := sessions.get(session_id):
                 since, *options = json.loads(value)
-                subscription = TopicSubscription(Filter.parse(name), Options(*options), since)
+                subscription = TopicSubscription(Filter.parse(name), shared_options(*options), since)
                 record = table.values.get(GRANTS + key)
                 grants = _parse_grants(record) if record else _whole_filter(subscription)
                 self._set(session, name, subscription._replace(grants=grants))
@@ -78,7 +77,7 @@ class Subscriptions:
             problem = f"a session may have {limit} subscriptions: use wildcards, or raise spec.mqtt.maxSubscriptions"
             raise MqttError(Reason.QUOTA_EXCEEDED, problem, "TOO_MANY_SUBSCRIPTIONS")
         else:
-            self._context.check_memory(session.key, _size(name, subscription))
+            self._context.check_memory(session.key, _size(name, subscription) + _unshared_size(name))
         self._open(session, name, subscription._replace(grants=self._present_grants(session, subscription)))
         if session.id:
             record = json.dumps([subscription.since, *subscription.options])
@@ -162,4 +161,10 @@ def _parse_grants(record: bytes) -> tuple[Grant, ...]:
 
 
 def _size(name: str, subscription: TopicSubscription) -> int:
-    return (SUBSCRIPTION_BYTES + LEVEL_BYTES * name.count("/")) * max(1, len(subscription.grants))
+    size = SUBSCRIPTION_BYTES * max(1, len(subscription.grants)) + 2 * text_bytes(name)
+    return size + _unshared_size(name) if subscription.filter.group else size
+
+
+def _unshared_size(name: str) -> int:
+    """Return the most that routing to a filter can take. `Feeds` charges what it really takes, except for a group."""
+    return FILTER_BYTES + LEVEL_BYTES * (name.count("/") + 1)

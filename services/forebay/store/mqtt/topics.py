@@ -79,6 +79,16 @@ class TopicTree(Generic[T]):
             node.value = value
         return node.value
 
+    def missing_levels(self, host: str, name: str) -> int:
+        """Return the number of nodes that `setdefault` would add."""
+        levels = [host, *name.split("/")]
+        node = self
+        for depth, level in enumerate(levels):
+            if level not in node.children:
+                return len(levels) - depth
+            node = node.children[level]
+        return 0
+
     def remove(self, host: str, name: str) -> None:
         """Remove an existing value."""
         levels, path = [host, *name.split("/")], [self]
