@@ -9,7 +9,7 @@ spec:
   mqtt:
     anonymousUser: local
     backlogOverflow: TrimOffline
-    dropRefusedMessages: true
+    keepRefusedMessages: true
     maxInflightMessages: 20
 ---
 apiVersion: forebay.dev/v1alpha1

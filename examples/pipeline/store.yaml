@@ -11,7 +11,7 @@ spec:
     mqtt: {port: 7153}
   mqtt:
     backlogOverflow: TrimOffline
-    dropRefusedMessages: true
+    keepRefusedMessages: true
     maxInflightMessages: 20
 ---
 apiVersion: forebay.dev/v1alpha1

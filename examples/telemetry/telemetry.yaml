@@ -48,7 +48,7 @@ spec:
   mqtt:
     anonymousUser: local
     backlogOverflow: TrimOffline
-    dropRefusedMessages: true
+    keepRefusedMessages: true
     maxInflightMessages: 20
 ---
 # MQTT clients without credentials become this user, so it only works from the Store's own machine.

@@ -24,12 +24,13 @@ async def test_tools_show_an_anonymous_device_and_delete_its_session(tmp_path):
             assert [each.topic for each in store.retained()] == [TOPIC]
             assert "SESSION_TAKEN_OVER" in [each.reason for each in store.client_events()]
             assert store.delete_session("third", user="local").sessions == 1
+            assert [store.delete_sessions("viewer-?", offline_for=each).sessions for each in (86_400, 0)] == [0, 1]
             assert list(store.sessions()) == []
 
     await forebay("init", "mqtt", tmp_path)
     async with serving(tmp_path) as site, console_session(site.url) as visitor:
         port = site.ports["main"]["mqtt"]
-        for name in ("absent", "third"):
+        for name in ("absent", "third", "viewer-1", "viewer-2"):
             async with connect_mqtt(port, name) as subscriber:
                 await subscriber.subscribe("plant/#", 1)
         async with connect_mqtt(port, CLIENT_ID), connect_mqtt(port, CLIENT_ID) as device:
@@ -50,6 +51,9 @@ async def test_tools_show_an_anonymous_device_and_delete_its_session(tmp_path):
         assert '"user": "local"' in await command("browse", "readings", "--output", "json")
         assert "no session has the client ID" in await command("delete-session", "absent", "--user", "other")
         assert await command("delete-session", "absent") == "Deleted sessions: 1. Dropped messages: 1."
+        assert "no sessions are selected" in await command("delete-sessions")
+        assert "Matching sessions: 3." in await command("delete-sessions", "--offline-for", "0s", "--dry-run")
+        assert await command("delete-sessions", "*-1") == "Deleted sessions: 1. Dropped messages: 1."
         await asyncio.to_thread(use_blocking_client)
 
         async with Store.connect(site.address("main")) as store, store.consume("readings") as consumer:

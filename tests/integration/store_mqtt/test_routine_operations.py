@@ -85,7 +85,7 @@ async def test_new_permission_leaves_devices_in_their_virtual_host(server, paho)
 async def test_disconnection_for_an_unacceptable_message_names_the_remedy(server, raw):
     (device := raw("device")).publish("a/" * 40, b"x")
     assert device.read() is None
-    assert "spec.mqtt.dropRefusedMessages" in (await events(server))["device", "INVALID_TOPIC"]
+    assert "spec.mqtt.keepRefusedMessages" in (await events(server))["device", "INVALID_TOPIC"]
 
 
 def test_idle_connection_has_no_timer_for_tcp_probes(port, raw):

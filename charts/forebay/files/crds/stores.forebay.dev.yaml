@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:8b39baa93b38192b2fdd65d4be8120e52d45b097599232ef07cf6b49d85392cc
+    forebay.dev/checksum: sha256:af30236d8d00098f8cdbb9bfead67bb9a178f22a7f9ba2d922dec1b58ae23a21
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2011,6 +2011,11 @@ spec:
                       topic. Otherwise an MQTT 3 client is disconnected, and may send the same message again forever.
                     type: boolean
                     default: false
+                  keepRefusedMessages:
+                    description: Like `dropRefusedMessages`, but first store an MQTT 3 message with QoS 1 or 2 whose topic
+                      is forbidden or invalid in the queue `amq.mqtt.refused`.
+                    type: boolean
+                    default: false
                   publishPresence:
                     description: Publish a message below the topic `$presence` whenever a client connects or disconnects.
                     type: boolean
@@ -2027,6 +2032,7 @@ spec:
                   maxRetainedBytes: 256MiB
                   reconnectGracePeriod: 1m30s
                   dropRefusedMessages: false
+                  keepRefusedMessages: false
                   publishPresence: false
               tls:
                 description: Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of

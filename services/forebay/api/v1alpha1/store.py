@@ -329,8 +329,16 @@ class MqttSettings(Model):
     drop_refused_messages: bool = False
     """Acknowledge, drop and count a message that can never be accepted, such as one to a forbidden topic. Otherwise
     an MQTT 3 client is disconnected, and may send the same message again forever."""
+    keep_refused_messages: bool = False
+    """Like `dropRefusedMessages`, but first store an MQTT 3 message with QoS 1 or 2 whose topic is forbidden or invalid
+    in the queue `amq.mqtt.refused`."""
     publish_presence: bool = False
     """Publish a message below the topic `$presence` whenever a client connects or disconnects."""
+
+    @property
+    def acknowledges_refused(self) -> bool:
+        """Whether a client stays connected after a message that can never be accepted."""
+        return self.drop_refused_messages or self.keep_refused_messages
 
 
 class StoreStorage(VolumeOptions):

@@ -15,3 +15,7 @@ def unchosen_defaults(service: Service) -> Iterator[Violation]:
         problem = "is not set, so abandoned sessions can hold up publishers"
         remedy = "set it to TrimOffline, or to BlockPublishers to drop nothing"
         yield Violation(("spec", "mqtt", "backlogOverflow"), f"{problem}; {remedy}")
+    if stated.isdisjoint(("keep_refused_messages", "drop_refused_messages")):
+        problem = "is not set, so one forbidden message can silence an MQTT 3 device"
+        remedy = "set it to true, or to false to disconnect such a device"
+        yield Violation(("spec", "mqtt", "keepRefusedMessages"), f"{problem}; {remedy}")

@@ -28,7 +28,7 @@ PANELS = {
     "Observe": ("status", "top", "queues", "queue", "exchanges", "bindings"),
     "Manage queues": ("declare-queue", "purge", "release", "delete-queue", "delete-exchange", "delete-binding"),
     "Manage clients": ("connections", "client-events", "close-connection"),
-    "Manage MQTT state": ("sessions", "delete-session", "retained", "delete-retained"),
+    "Manage MQTT state": ("sessions", "delete-session", "delete-sessions", "retained", "delete-retained"),
     "Recover": ("promote",),
 }
 group = typer.Typer(
@@ -409,6 +409,29 @@ def delete_session(
     from forebay.cli.store.topology import end_session
 
     _run(end_session(client_id, user, address, tls, output))
+
+
+@group.command(epilog="Example: `forebay store delete-sessions 'viewer-*' --offline-for 30d`")
+def delete_sessions(
+    pattern: Annotated[
+        str, typer.Argument(metavar="[PATTERN]", help="Pattern for the client IDs, with * and ? as in a shell.")
+    ] = "",
+    offline_for: Annotated[
+        float | None, duration_option("--offline-for", "Minimum time since the last connection, e.g. 30d.")
+    ] = None,
+    user: Annotated[str, typer.Option("--user", metavar="NAME", help="Only the sessions of this login name.")] = "",
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Count the sessions, and delete nothing.")] = False,
+    address: StoreAddressOption = DEFAULT_STORE,
+    tls: TlsOption = None,
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Permanently delete offline MQTT sessions by client ID or age, with their subscriptions and pending messages.
+
+    Give a pattern, --offline-for, or both. Connected clients are not affected.
+    """
+    from forebay.cli.store.topology import SessionSelection, end_offline_sessions
+
+    _run(end_offline_sessions(SessionSelection(pattern, offline_for, user), address, tls, output, dry_run=dry_run))
 
 
 @group.command(epilog="Example: `forebay store retained 'plant/#'`")

@@ -3,7 +3,7 @@
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from google.protobuf.message import Message
 
@@ -88,6 +88,34 @@ async def end_session(client_id: str, user: str, address: str, tls: Path | None,
         print_json(message_to_dict(deleted))
     else:
         echo(tables.deletion_summary(deleted))
+
+
+class SessionSelection(NamedTuple):
+    """The arguments that select offline MQTT sessions."""
+
+    pattern: str
+    offline_for: float | None
+    user: str
+
+
+async def end_offline_sessions(
+    selection: SessionSelection, address: str, tls: Path | None, output: Output, *, dry_run: bool
+) -> None:
+    """Delete or count offline MQTT sessions, and print their number."""
+    pattern, offline_for, user = selection
+    if not pattern and offline_for is None:
+        raise InputError("no sessions are selected", "Give a pattern such as 'viewer-*', or --offline-for.")
+    async with connect(address, tls) as store:
+        with explaining_unimplemented():
+            found = await store.delete_sessions(
+                pattern or "*", offline_for=offline_for or 0, user=user, dry_run=dry_run
+            )
+    if output is Output.JSON:
+        print_json(message_to_dict(found))
+    elif dry_run:
+        echo(f"Matching sessions: {found.sessions:,}. Their messages: {found.messages:,}. Nothing was deleted.")
+    else:
+        echo(tables.deletion_summary(found))
 
 
 async def _show(

@@ -9,8 +9,8 @@ from typing import Any, TypeVar
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from forebay.runtime.arguments import as_name
-from forebay.runtime.errors import UnavailableError
+from forebay.runtime.arguments import MAX_UINT32, Seconds, as_name, as_seconds
+from forebay.runtime.errors import NotFoundError, UnavailableError, UnimplementedError
 from forebay.runtime.grpc.status import INTERRUPTED
 
 R = TypeVar("R")
@@ -239,6 +239,31 @@ class TopologyCalls(ABC):
         """
         request = pb.DeleteSessionRequest(client_id=as_name("client_id", client_id), user=as_name("user", user))
         return await self._call(lambda stub: stub.DeleteSession(request, timeout=TIMEOUT))
+
+    async def delete_sessions(
+        self, pattern: str, *, offline_for: Seconds = 0, user: str = "", dry_run: bool = False
+    ) -> pb.DeleteSessionResponse:
+        """End MQTT sessions that have no connection, and drop their subscriptions and pending messages.
+
+        Args:
+            pattern: Pattern for the client IDs, with `*`, `?` and `[...]` as in a shell.
+            offline_for: Only sessions that have had no connection for this long.
+            user: If given, only the sessions of this login name.
+            dry_run: Count the sessions, and delete nothing.
+
+        Returns:
+            The numbers of sessions and of their messages, which are 0 if none matches.
+
+        Raises:
+            InvalidArgumentError: The pattern is empty.
+        """
+        offline = pb.OfflineSessions(client_id_pattern=as_name("pattern", pattern), dry_run=dry_run)
+        offline.offline_for.FromMilliseconds(int(1000 * as_seconds("offline_for", offline_for, high=MAX_UINT32)))
+        request = pb.DeleteSessionRequest(user=as_name("user", user), offline=offline)
+        try:
+            return await self._call(lambda stub: stub.DeleteSession(request, timeout=TIMEOUT))
+        except NotFoundError:  # An earlier release looks for the empty client ID.
+            raise UnimplementedError("the store cannot select sessions by age or pattern: upgrade it") from None
 
     def retained(self, topic_filter: str = "") -> AsyncIterator[pb.RetainedMessage]:
         """Iterate over the retained MQTT messages, without their payloads, sorted by virtual host and topic.

@@ -456,6 +456,14 @@ class SyncStore(SyncClient[Store]):
         """End an MQTT session, and drop its pending messages. See `Store.delete_session`."""
         return self._call(lambda store: store.delete_session(client_id, user=user))
 
+    def delete_sessions(
+        self, pattern: str, *, offline_for: Seconds = 0, user: str = "", dry_run: bool = False
+    ) -> pb.DeleteSessionResponse:
+        """End the offline MQTT sessions of an age or a pattern. See `Store.delete_sessions`."""
+        return self._call(
+            lambda store: store.delete_sessions(pattern, offline_for=offline_for, user=user, dry_run=dry_run)
+        )
+
     def retained(self, topic_filter: str = "") -> Iterator[pb.RetainedMessage]:
         """Iterate over the retained MQTT messages. See `Store.retained`."""
         return self._iterate(lambda store: store.retained(topic_filter))

@@ -319,7 +319,13 @@ class StoreServicer(GeneratedServicer):
         """End MQTT sessions."""
         session = self._session(context)
         deleted = await self._mqtt().delete_sessions(session.principal, request)
-        session.record("session deleted", client_id=request.client_id, owner=request.user, messages=deleted.messages)
+        facts = {"owner": request.user, "messages": deleted.messages}
+        if not request.HasField("offline"):
+            session.record("session deleted", client_id=request.client_id, **facts)
+        elif not request.offline.dry_run:
+            pattern = request.offline.client_id_pattern
+            seconds = request.offline.offline_for.ToSeconds()
+            session.record("sessions deleted", pattern=pattern, offline_for=seconds, sessions=deleted.sessions, **facts)
         return deleted
 
     async def ListRetained(self, request: pb.ListRetainedRequest, context: Context) -> pb.ListRetainedResponse:

@@ -1,6 +1,8 @@
 """Lists and deletes MQTT sessions and retained messages, and reports the metrics."""
 
+import asyncio
 from collections.abc import Callable, Iterable, Iterator
+from fnmatch import fnmatchcase
 from itertools import islice
 from typing import get_args
 
@@ -9,17 +11,20 @@ from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamil
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, FieldViolation, InvalidArgumentError, NotFoundError
 from forebay.store.access.principal import Principal
+from forebay.store.broker.arguments import invalid
 from forebay.store.broker.listing import Listing
 from forebay.store.broker.session import Session
 from forebay.store.mqtt.context import Drop
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.feeds import missed_by
 from forebay.store.mqtt.loading.loader import StateLoader
+from forebay.store.mqtt.packets import MAX_CLIENT_ID_BYTES
 from forebay.store.mqtt.retained import RetainedTopic
 from forebay.store.mqtt.retained_deletion import delete_topics
 from forebay.store.mqtt.server import MqttServer
 from forebay.store.mqtt.session import ClientSession
 from forebay.store.mqtt.topics import Filter, swap_separators
+from forebay.store.mqtt.trimmer import SESSIONS_PER_TURN
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
 from forebay.util.qualified_names import qualify
 
@@ -56,7 +61,9 @@ class MqttAdministration:
         return _status(session)
 
     async def delete_sessions(self, caller: Principal, request: pb.DeleteSessionRequest) -> pb.DeleteSessionResponse:
-        """End the sessions with a client ID, durably."""
+        """End the sessions with a client ID, or the selected offline ones, durably."""
+        if request.HasField("offline"):
+            return await self._delete_offline(caller, request)
         found = await self._visible(caller, request.client_id) if request.client_id else []
         found = [each for each in found if request.user in ("", each.key.user)]
         if not found:
@@ -65,7 +72,7 @@ class MqttAdministration:
             raise FailedPreconditionError(
                 f"{len(found)} sessions have that client ID: name the user", reason="AMBIGUOUS"
             )
-        messages = sum(each.outbox.unsent + len(each.outbox.in_flight) for each in found)
+        messages = sum(map(_pending, found))
         for session in found:
             session.expiry = 0
             if session.connection:
@@ -76,6 +83,30 @@ class MqttAdministration:
                 self._sessions.end(session)
         await self._context.table.flush()
         return pb.DeleteSessionResponse(sessions=len(found), messages=messages)
+
+    async def _delete_offline(self, caller: Principal, request: pb.DeleteSessionRequest) -> pb.DeleteSessionResponse:
+        _check_selection(request)
+        selection = request.offline
+        left_by_ms = self._context.now_ms - selection.offline_for.ToMilliseconds()
+        deleted = pb.DeleteSessionResponse()
+        for number, session in enumerate(await self._visible(caller, ""), 1):
+            if not number % SESSIONS_PER_TURN:
+                await asyncio.sleep(0)
+                await self._server.open()
+            key = session.key
+            if (
+                self._sessions.by_key.get(key) is session
+                and session.ends_ms
+                and session.ends_ms - 1000 * session.expiry <= left_by_ms
+                and request.user in ("", key.user)
+                and fnmatchcase(key.client_id, selection.client_id_pattern)
+            ):
+                deleted.sessions += 1
+                deleted.messages += _pending(session)
+                if not selection.dry_run:
+                    self._sessions.end(session)
+        await self._context.table.flush()
+        return deleted
 
     async def delete_retained(self, session: Session, request: pb.DeleteRetainedRequest) -> int:
         """Delete the matching messages that the caller may read, and return their number."""
@@ -116,6 +147,20 @@ class MqttAdministration:
                 if caller.may_receive(qualify(each.host, TOPIC_EXCHANGE), swap_separators(each.topic))
             ]
         return found
+
+
+def _check_selection(request: pb.DeleteSessionRequest) -> None:
+    pattern = request.offline.client_id_pattern
+    if request.client_id:
+        raise invalid("client_id", request.client_id, "none together with offline")
+    if not 0 < len(pattern) <= MAX_CLIENT_ID_BYTES:
+        raise invalid("offline.client_id_pattern", pattern[:20], f"1 to {MAX_CLIENT_ID_BYTES} characters, such as *")
+    if (milliseconds := request.offline.offline_for.ToMilliseconds()) < 0:
+        raise invalid("offline.offline_for", f"{milliseconds}ms", "0 or more")
+
+
+def _pending(session: ClientSession) -> int:
+    return session.outbox.unsent + len(session.outbox.in_flight)
 
 
 def _status(session: ClientSession) -> pb.SessionStatus:

@@ -257,7 +257,7 @@ class MqttConnection(ClientProtocol):
             if size > MAX_CONTROL_BYTES:
                 raise MqttError(Reason.PACKET_TOO_LARGE, f"a packet has {size} bytes: send at most {MAX_CONTROL_BYTES}")
         elif problem := self._broker.size_problem(size + start - at):
-            if not self._context.settings.drop_refused_messages:
+            if not self._context.settings.acknowledges_refused:
                 raise with_remedy(MqttError(Reason.PACKET_TOO_LARGE, f"a message is refused: {problem}"))
             if start <= len(data):
                 self._oversized = OversizedPacket(data[at], size + start - at, size)
@@ -330,6 +330,8 @@ class MqttConnection(ClientProtocol):
             broker.intake,
             self._server.routes,
             self._server.acknowledger,
+            self._server.refused,
+            self._begin,
         )
         self._delivering = Delivering(link, self._context, dispatcher, broker.deliveries, receive_maximum)
         self._subscribing = Subscribing(link, broker, self._sessions.subscriptions, dispatcher, self._delivering)

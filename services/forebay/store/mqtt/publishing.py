@@ -2,8 +2,9 @@
 
 import asyncio
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from functools import partial
+from typing import Any
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import PermissionDeniedError
@@ -20,6 +21,8 @@ from forebay.store.mqtt.messages import stored_message
 from forebay.store.mqtt.packets import PUBACK, PUBCOMP, PUBLISH, PUBREC, RETAIN, Publish
 from forebay.store.mqtt.presence import check_not_reserved
 from forebay.store.mqtt.receipts import RECEIVE_MAXIMUM, Receipt, Receipts, checksum_of
+from forebay.store.mqtt.refused import QUEUE as REFUSED_QUEUE
+from forebay.store.mqtt.refused import RefusedMessages
 from forebay.store.mqtt.routes import Envelope, RecentRoutes, Routes
 from forebay.store.mqtt.topics import is_bridge_state, swap_separators
 from forebay.store.queueing.publishing.pending_confirm import TooLarge
@@ -37,7 +40,7 @@ _SMALL_SIZES = range(990)
 _BODY_HEADERS = [field_header(_BODY, size) for size in _SMALL_SIZES]
 _QOS_1_HEADERS = {1 + len(varint(size)) + size: bytes([PUBLISH | 2]) + varint(size) for size in _SMALL_SIZES}
 """The fixed header, by the size of the whole packet."""
-_REMEDY = "the client may reconnect and repeat it forever, unless spec.mqtt.dropRefusedMessages is set"
+_REMEDY = "the client may reconnect and repeat it forever, unless spec.mqtt.keepRefusedMessages is set"
 
 
 class Publishing:
@@ -56,7 +59,10 @@ class Publishing:
         intake: Intake,
         routes: Routes,
         acknowledger: Acknowledger,
+        refused: RefusedMessages,
+        begin: Callable[[Coroutine[Any, Any, None]], None],
     ) -> None:
+        """`begin` starts work that the connection's later packets wait for."""
         self.published = 0
         self._link = link
         self._context = context
@@ -66,6 +72,8 @@ class Publishing:
         self._intake = intake
         self._routes = routes
         self._acknowledger = acknowledger
+        self._refused = refused
+        self._begin = begin
         self._last_repeat = 0
         """The number that its latest message has there."""
         self._topology = routes.topology
@@ -180,21 +188,51 @@ class Publishing:
         if envelope.denial:
             if not self._link.client.is_current:  # Its new permissions may well allow the message.
                 raise MqttError(Reason.ADMINISTRATIVE_ACTION, "the user has changed: connect again", "USER_CHANGED")
-            topic = swap_separators(envelope.message.address)
-            self.reject(envelope.qos, packet_id, envelope.denial, drop=is_bridge_state(topic))
+            is_state = is_bridge_state(swap_separators(envelope.message.address))
+            is_misled = packet_id and self._link.codec.version < 5
+            if is_misled and self._context.settings.keep_refused_messages and not is_state:
+                self._begin(self._keep(envelope, packet_id, bytes(payload), envelope.denial))
+            else:
+                self.reject(envelope.qos, packet_id, envelope.denial, drop=is_state)
             return False
         try:
             if envelope.retain and payload:
                 self._dispatcher.check_retained(envelope.message, len(content))
         except MqttError as error:
-            is_final = not packet_id or len(content) > self._context.settings.max_retained_bytes
-            self.reject(envelope.qos, packet_id, error, is_final=is_final)
+            if packet_id:
+                is_final = len(content) > self._context.settings.max_retained_bytes
+                self.reject(envelope.qos, packet_id, error, is_final=is_final)
+            else:
+                self._pass_on_unretained(envelope, payload, error)
             return False
         return True
 
+    def _pass_on_unretained(self, envelope: Envelope, payload: memoryview, error: MqttError) -> None:
+        """Deliver a message with QoS 0 that cannot be retained. Its client would not send it again."""
+        self._send_refusal(PUBACK, 0, error)
+        plain = self._read_envelope(envelope.head & ~RETAIN, envelope.before_id + envelope.after_id)
+        content = plain.serialized + field_header(_BODY, len(payload)) + payload
+        self._in_order(partial(self._submit, plain, 0, content), len(content))
+
+    async def _keep(self, envelope: Envelope, packet_id: int, payload: bytes, error: MqttError) -> None:
+        """Acknowledge a refused message once it is in the queue for those."""
+        self._intake.pin(len(payload))
+        try:
+            await self.drain()
+            if self._link.closed:
+                return
+            failure = await self._refused.keep(self._key, envelope, payload)
+        finally:
+            self._intake.pin(-len(payload))
+        if failure is None:
+            error = MqttError(error.code, f"{error}; the message is in the queue {REFUSED_QUEUE}", error.reason)
+        elif not isinstance(failure, TooLarge):
+            raise MqttError(error.code, f"{error}; it cannot be kept in {REFUSED_QUEUE}: {failure}", error.reason)
+        self._send_refusal(PUBREC if envelope.qos == 2 else PUBACK, packet_id, error, is_kept=failure is None)
+
     def reject(self, qos: int, packet_id: int, error: MqttError, *, is_final: bool = True, drop: bool = False) -> None:
         """Refuse a message in its turn. With `is_final`, no retry can succeed."""
-        drop |= is_final and self._context.settings.drop_refused_messages
+        drop |= is_final and self._context.settings.acknowledges_refused
         if not (drop or (packet_id and self._link.codec.version == 5 and error.code != Reason.INVALID_TOPIC)):
             raise with_remedy(error) if is_final else error
         self._after_earlier(partial(self._send_refusal, PUBREC if qos == 2 else PUBACK, packet_id, error))
@@ -246,21 +284,17 @@ class Publishing:
         """Handle the refusal of a queue."""
         error = MqttError(Reason.QUOTA_EXCEEDED, f"the message was refused: {refusal}", "MESSAGE_REFUSED")
         is_final = isinstance(refusal, TooLarge)
-        if (
-            not packet_id
-            or self._link.codec.version == 5
-            or (is_final and self._context.settings.drop_refused_messages)
-        ):
+        if not packet_id or self._link.codec.version == 5 or (is_final and self._context.settings.acknowledges_refused):
             self._send_refusal(head, packet_id, error)
         else:
             self._link.finish(with_remedy(error) if is_final else error)
 
-    def _send_refusal(self, head: int, packet_id: int, error: MqttError) -> None:
+    def _send_refusal(self, head: int, packet_id: int, error: MqttError, *, is_kept: bool = False) -> None:
         """Answer with a reason code. Version 3 has none, so its client takes that for an acknowledgement."""
         link = self._link
         link.client.refused(error.reason, str(error))
         reply = link.codec.ack(head, packet_id, error.code, str(error))
-        if not packet_id or link.codec.version < 5:
+        if not is_kept and (not packet_id or link.codec.version < 5):
             self._context.count_drops(self._key, "refused")
         if head == PUBREC:
             self._unreleased.discard(packet_id)

@@ -66,7 +66,7 @@ class Routes:
                     each for each in targets if each not in envelope.groups and (envelope.retain or each != MQTT_LOG)
                 )
         elif protocol_version < 5:
-            targets = (AllOrNoneIfItFits if self._context.settings.drop_refused_messages else AllOrNone)(targets)
+            targets = (AllOrNoneIfItFits if self._context.settings.acknowledges_refused else AllOrNone)(targets)
         envelope.message.transient = bool(envelope.groups) and not targets
         envelope.is_plain = envelope.qos == 1 and bool(targets) and not envelope.retain
         envelope.targets = targets

@@ -27,6 +27,7 @@ from forebay.store.mqtt.log_admission import LogAdmission
 from forebay.store.mqtt.messages import ClientKey, sender_of
 from forebay.store.mqtt.presence import Presence, check_not_reserved
 from forebay.store.mqtt.receipts import Receipts
+from forebay.store.mqtt.refused import RefusedMessages
 from forebay.store.mqtt.routes import Routes
 from forebay.store.mqtt.session import ClientSession
 from forebay.store.mqtt.sessions import Sessions
@@ -61,6 +62,7 @@ class MqttServer:
         self.space = BacklogSpace(context, feeds)
         self.admission = LogAdmission(self.space, self._check_retained)
         self.acknowledger = Acknowledger()
+        self.refused = RefusedMessages(broker)
         self.routes = Routes(context, broker.topology, groups)
         self._users_changed = True
         self.sessions = Sessions(

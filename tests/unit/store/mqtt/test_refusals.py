@@ -3,10 +3,10 @@
 import pytest
 
 from forebay.store.mqtt.fields import string, with_length
-from forebay.store.mqtt.packets import DUP, PUBACK, PUBLISH, PUBREC
+from forebay.store.mqtt.packets import DUP, PUBACK, PUBLISH, PUBREC, RETAIN
 from forebay.store.queueing.publishing.topology import Binding
 from support.store.broker import FakeUser
-from unit.store.mqtt.peers import FIRST, QOS_1, QOS_2, TOPIC, configure, connect
+from unit.store.mqtt.peers import FIRST, QOS_1, QOS_2, TOPIC, configure, connect, subscriber
 
 
 class Device(FakeUser):
@@ -91,3 +91,39 @@ async def test_client_cannot_publish_presence_events(core):
     peer = await connect(core)
     await peer.publish(QOS_1, b"forged", "$presence/other")
     assert peer.client.refusals == ["ACCESS_DENIED"]
+
+
+@pytest.mark.parametrize(("head", "reply"), [(QOS_1, PUBACK), (QOS_2, PUBREC)])
+@pytest.mark.parametrize("topic", ["forbidden", "a/#"])
+async def test_unacceptable_message_is_kept_and_acknowledged_in_its_turn(core, head, reply, topic):
+    configure(core, keep_refused_messages=True)
+    peer = await connect(core, user=Device())
+    peer.send(QOS_1, TOPIC + b"\0\1before")
+    peer.send(head, string(topic) + b"\0\2kept")
+    peer.send(QOS_1, TOPIC + b"\0\3after")
+    assert [await peer.receive() for _ in range(3)] == [(PUBACK, b"\0\1"), (reply, b"\0\2"), (PUBACK, b"\0\3")]
+    assert not core.mqtt.context.drops["refused"]
+    await core.restart(clean=False)
+    assert (await core.contents("orders"), await core.contents("amq.mqtt.refused")) == (
+        [b"before", b"after"],
+        [b"kept"],
+    )
+
+
+async def test_message_that_cannot_be_kept_is_not_acknowledged(core):
+    configure(core, keep_refused_messages=True)
+    core.broker.queues.reserved = {"amq.mqtt.refused"}
+    peer = await connect(core, user=Device())
+    peer.send(QOS_1, string("forbidden") + FIRST)
+    await core.until(peer.transport.is_closing)
+    assert not peer.transport.unread
+
+
+async def test_message_with_qos_0_that_cannot_be_retained_is_still_delivered(core):
+    configure(core, max_retained_bytes=10)
+    watcher = await subscriber(core, 0, "watcher", "status")
+    peer = await connect(core)
+    peer.send(PUBLISH | RETAIN, string("status") + b"online")
+    assert await watcher.payloads(1) == [b"online"]
+    await peer.assert_idle()
+    assert (peer.client.refusals, core.mqtt.sessions.dispatcher.retained.count) == (["TOO_MANY_RETAINED"], 0)

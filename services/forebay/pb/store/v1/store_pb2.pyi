@@ -1205,12 +1205,24 @@ class SessionStatus(_message.Message):
     def __init__(self, virtual_host: _Optional[str] = ..., user: _Optional[str] = ..., device: _Optional[str] = ..., client_id: _Optional[str] = ..., connected: _Optional[bool] = ..., persistent: _Optional[bool] = ..., expires: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., subscriptions: _Optional[int] = ..., filters: _Optional[_Iterable[str]] = ..., pending: _Optional[int] = ..., pending_bytes: _Optional[int] = ..., in_flight: _Optional[int] = ..., dropped: _Optional[int] = ...) -> None: ...
 
 class DeleteSessionRequest(_message.Message):
-    __slots__ = ("client_id", "user")
+    __slots__ = ("client_id", "user", "offline")
     CLIENT_ID_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
+    OFFLINE_FIELD_NUMBER: _ClassVar[int]
     client_id: str
     user: str
-    def __init__(self, client_id: _Optional[str] = ..., user: _Optional[str] = ...) -> None: ...
+    offline: OfflineSessions
+    def __init__(self, client_id: _Optional[str] = ..., user: _Optional[str] = ..., offline: _Optional[_Union[OfflineSessions, _Mapping]] = ...) -> None: ...
+
+class OfflineSessions(_message.Message):
+    __slots__ = ("client_id_pattern", "offline_for", "dry_run")
+    CLIENT_ID_PATTERN_FIELD_NUMBER: _ClassVar[int]
+    OFFLINE_FOR_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    client_id_pattern: str
+    offline_for: _duration_pb2.Duration
+    dry_run: bool
+    def __init__(self, client_id_pattern: _Optional[str] = ..., offline_for: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., dry_run: _Optional[bool] = ...) -> None: ...
 
 class DeleteSessionResponse(_message.Message):
     __slots__ = ("sessions", "messages")
