@@ -1,5 +1,6 @@
 """`forebay migrate mosquitto`, with files that real Mosquitto wrote and real clients."""
 
+import asyncio
 import json
 from contextlib import closing
 from pathlib import Path
@@ -14,6 +15,7 @@ from forebay.runtime.errors import InvalidArgumentError
 from integration.store_mqtt.clients import PUBCOMP, PUBREC, PUBREL, Raw
 from support.peers.mosquitto import password_line, run_mosquitto
 from support.peers.mosquitto_state import DEVICES, PASSWORD, connect, write_database
+from support.store.pods import StorePods
 
 RECORDED = Path(__file__).parents[2] / "data/mosquitto/2.0.11.db"
 EVERYTHING = {"retained messages": 2, "sessions": 3, "subscriptions": 4, "queued messages": 7, "unreleased messages": 1}
@@ -182,3 +184,28 @@ async def test_messages_that_the_store_trims_during_the_load_are_reported(server
     path = await write_database(tmp_path_factory.mktemp("mosquitto"), fill)
     await migrate_mosquitto(server.address, None, Job(path, False, False, 120, Output.TABLE))
     assert "Warning: sessions dropped" in capsys.readouterr().out
+
+
+async def test_mirror_has_what_the_primary_has_answered_for(tmp_path):
+    recipient = pb.MqttRecipient(client_id="oven", qos=1)
+    message = pb.LoadedMessage(id=1, topic="a", payload=b"heat", qos=1, recipients=[recipient])
+    requests = [
+        pb.LoadMqttStateRequest(sessions=[pb.LoadedSession(client_id="oven", expiry_seconds=3600)]),
+        pb.LoadMqttStateRequest(messages=[message]),
+    ]
+    pods = StorePods(tmp_path, mirrors=1)
+    pods.enable_mqtt()
+    await pods.start()
+    try:
+        await pods.wait_in_sync()
+        async with pods.primary.client() as store:
+            for request in requests:
+                await store.load_mqtt_state(request)
+            await pods.primary.kill()
+        await pods.wait_for_failover(pods.holder)
+        with closing(await asyncio.to_thread(Raw, pods.primary.mqtt_port, "oven")) as oven:
+            assert (await asyncio.to_thread(oven.receive)).payload == b"heat"
+        async with pods.primary.client() as store:
+            assert (await store.load_mqtt_state(requests[1])).outcomes == [pb.LOAD_OUTCOME_LOADED_BEFORE]
+    finally:
+        await pods.close()
