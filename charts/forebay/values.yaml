@@ -55,13 +55,11 @@ podSecurityContext: null
 
 # The operator's pods.
 operator:
-  # Resource requests and limits. Memory use grows with the number of resources: about 200 MiB for 500 Peerfeeds.
+  # Resource requests and limits. Memory defaults to a request of 128Mi and a limit of 512Mi. Without `clusterWide` or
+  # `allNamespaces`, both grow by 4Mi for each further namespace, and a limit that is too low for that is refused.
   resources:
     requests:
       cpu: 50m
-      memory: 128Mi
-    limits:
-      memory: 512Mi
   # Node selector.
   nodeSelector: {}
   # Tolerations.

@@ -6,8 +6,10 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
 import kopf
+import uvloop
 
 from forebay_operator.kube import Kind
+from forebay_operator.kube.client import PAGE_SIZE
 from forebay_operator.kube.kinds import (
     DISRUPTION_BUDGET,
     JOB,
@@ -76,6 +78,9 @@ def watch_settings() -> kopf.OperatorSettings:
     settings.watching.inactivity_timeout = 50
     settings.watching.client_timeout = 60
     settings.watching.connect_timeout = 30
+    settings.watching.chunk_size = PAGE_SIZE
+    # Each object has a task that holds its last event for this long.
+    settings.queueing.idle_timeout = 0.1
     settings.networking.request_timeout = 30
     settings.networking.connect_timeout = 30
     settings.networking.error_backoffs = Backoffs()
@@ -103,7 +108,8 @@ async def watch(
 
     stop = threading.Event()
     work = run_kopf(namespaces, handlers(forward, optional), lambda: loop.call_soon_threadsafe(beat), stop)
-    run = asyncio.create_task(asyncio.to_thread(asyncio.run, work), name="kopf")
+    # asyncio's own loop fills a buffer of 256 KiB for every TLS connection, and so for every watch.
+    run = asyncio.create_task(asyncio.to_thread(uvloop.run, work), name="kopf")
     try:
         await asyncio.shield(run)
     finally:

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Sequence
+from itertools import cycle, islice
 
 import structlog
 
@@ -10,6 +11,8 @@ from forebay_operator.kube import KubeClient
 from forebay_operator.kube.kinds import SERVICE_ACCOUNT
 
 PROBE_SECONDS = 5.0
+PROBES_PER_ROUND = 10
+"""Limits the requests of an idle operator. A refused reconcile probes its namespace at once."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -27,6 +30,7 @@ class NamespaceAccess:
         self._namespaces = namespaces
         self._changed = changed
         self._locks = {namespace: asyncio.Lock() for namespace in namespaces}
+        self._turns = cycle(namespaces)
 
     @property
     def accessible(self) -> list[str]:
@@ -34,10 +38,15 @@ class NamespaceAccess:
         return [namespace for namespace in self._namespaces if namespace not in self.denied]
 
     async def monitor(self) -> None:
-        """Probe all namespaces periodically, until cancelled."""
+        """Probe the namespaces in turn, until cancelled."""
         while True:
             await asyncio.sleep(PROBE_SECONDS)
-            await self.probe_all()
+            await self.probe_next()
+
+    async def probe_next(self) -> None:
+        """Probe the namespaces whose turn it is."""
+        for namespace in islice(self._turns, min(PROBES_PER_ROUND, len(self._namespaces))):
+            await self.probe(namespace)
 
     async def probe_all(self) -> None:
         """Probe every namespace, one at a time so that reconciliation keeps its connections."""

@@ -94,7 +94,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
           resources:
-            {{- toYaml .Values.operator.resources | nindent 12 }}
+            {{- include "forebay.operatorResources" . | nindent 12 }}
           securityContext:
             {{- include "forebay.containerSecurity" . | nindent 12 }}
           volumeMounts:

@@ -4,6 +4,7 @@ from structlog.testing import capture_logs
 from forebay_operator.errors import ForbiddenError, UnavailableError
 from forebay_operator.kube.kinds import OUTFEED, SERVICE_ACCOUNT
 from forebay_operator.metrics import NamespaceCollector
+from forebay_operator.namespaces import PROBES_PER_ROUND
 from forebay_operator.queue import Depth
 from support.kube.operator_harness import HUB, MAIN, NAMESPACE, OperatorHarness, outfeed, spill
 
@@ -86,3 +87,13 @@ async def test_unchanged_resources_are_reconciled_again_when_access_returns(harn
     await harness.settle()
     assert harness.reconciler.outfeeds.states.keys() == {HUB}
     assert harness.known == {HUB, MAIN}
+
+
+async def test_many_namespaces_are_probed_in_turns():
+    names = [f"team-{number}" for number in range(2 * PROBES_PER_ROUND)]
+    harness = OperatorHarness(namespaces=names)
+    await harness.reconciler.namespaces.probe_next()
+    assert harness.kube.requests["get", "serviceaccounts"] == PROBES_PER_ROUND
+    harness.kube.fail("get", SERVICE_ACCOUNT, ForbiddenError, 403)
+    await harness.reconciler.namespaces.probe_next()
+    assert harness.reconciler.namespaces.denied == {names[PROBES_PER_ROUND]}
