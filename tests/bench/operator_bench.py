@@ -1,33 +1,57 @@
-"""The operator with many Peerfeeds applied at once: `python tests/bench/operator_bench.py` (root; SCALE=10 for 500).
+"""The operator with many Peerfeeds at once, and with a Store that many teams share: `make bench-operator` (root).
 
 A real API server with its controllers; pods are run by the tests' stand-in for a node. Requests are counted in the API
-server's audit log.
+server's audit log. SCALE=10 selects the full size.
 """
 
+import argparse
 import asyncio
 import json
 import os
 import sys
 import time
+from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parents[1]))
 
 from bench.common import MIB, scratch_directory
+from bench.shared_store import Population, SharedStore
 from support.common.eventually import eventually
 from support.kube import pod_network
 from support.kube.apiserver import ApiServer, missing_prerequisites
 from support.kube.client import KubeClient
 from support.kube.operator_namespace import OperatorNamespace, is_ready, outfeed_with_spill, peerfeed, start_node
 
-PEERS = 50 * int(os.environ.get("SCALE", "1"))
+SCALE = int(os.environ.get("SCALE", "1"))
+PEERS = 50 * SCALE
+ROWS = ("peerfeeds", "teams")
 GOAL_SECONDS, GOAL_REQUESTS, GOAL_MIB = 60, 6, 200
 WRITERS = 32
 
 
 async def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--rows", nargs="+", choices=ROWS, default=ROWS)
+    parser.add_argument(
+        "--size",
+        type=float,
+        default=SCALE / 10,
+        help="1 is 200 namespaces, 10,000 queues, 1,000 users and 100,000 device passwords",
+    )
+    parser.add_argument("--roles-only", action="store_true", help="watch each namespace, instead of using clusterWide")
+    options = parser.parse_args()
     if reason := missing_prerequisites() or pod_network.missing_network_prerequisites():
         sys.exit(reason)
+
+    async def measure_teams(cluster: OperatorNamespace) -> None:
+        await SharedStore(cluster, Population.of(options.size), line).measure(cluster_wide=not options.roles_only)
+
+    for row in options.rows:
+        await on_new_cluster(measure_teams if row == "teams" else measure_peerfeeds)
+
+
+async def on_new_cluster(measure: Callable[[OperatorNamespace], Awaitable[None]]) -> None:
     with scratch_directory() as directory:
         server = ApiServer(directory)
         try:
@@ -42,7 +66,7 @@ async def main() -> None:
             server.stop()
 
 
-async def measure(cluster: OperatorNamespace) -> None:
+async def measure_peerfeeds(cluster: OperatorNamespace) -> None:
     """Print one line per measurement."""
     cluster.install()
     cluster.operator.start()

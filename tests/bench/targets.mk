@@ -75,7 +75,7 @@ bench-migrate: venv ## Measure forebay migrate against RabbitMQ's shovel, with a
 	$(BENCH) bench.migrate_bench $(ARGS)
 
 .PHONY: bench-operator
-bench-operator: venv ## Measure the operator: many Peerfeeds at once (root; SCALE=10 for 500)
+bench-operator: venv ## Measure the operator: many Peerfeeds, and a Store of many teams (root; SCALE=10 for full size)
 	@tests/bench/install.sh operator
 	$(BENCH) bench.operator_bench $(ARGS)
 
