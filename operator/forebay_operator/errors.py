@@ -11,6 +11,7 @@ OperatorError
 │   └── UnavailableError     timeout, 429 or 5xx, after all retries
 ├── LeadershipLostError      another operator took over
 ├── PendingError             a deleted object has not disappeared yet
+├── PostponedError           the rest of an apply may still arrive
 └── ReconcileError           a resource cannot be reconciled; carries the reason for its condition
     ├── AuthorityError       a CA's Secret is unusable
     ├── NameTakenError       an object with the required name has another owner
@@ -29,6 +30,14 @@ class SettingsFileError(OperatorError):
 
 class PendingError(OperatorError):
     """A deleted object has not disappeared yet. The reconcile is retried."""
+
+
+class PostponedError(OperatorError):
+    """The rest of an apply may still arrive. The reconcile is repeated, and does not count as failed."""
+
+    def __init__(self, seconds: float) -> None:
+        super().__init__(f"postponed by {seconds:.1f} s")
+        self.seconds = seconds
 
 
 class LeadershipLostError(OperatorError):

@@ -1,12 +1,11 @@
 """Reads the inputs of a service's configuration: its Spill, children, target Outfeeds and Secrets."""
 
-import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from forebay_operator.body import Body, identity_of, is_terminating, name_of, referenced_name
 from forebay_operator.conditions.common import violations_text
-from forebay_operator.configuration import Composition, compose, referenced_secrets
+from forebay_operator.configuration import Composition, compose
 from forebay_operator.errors import MissingError, ReconcileError
 from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import OUTFEED, PEERFEED, SPILL, STORE_USER
@@ -58,16 +57,17 @@ async def gather(
         frozen(await usable_spill(context, key, spill_name, body["metadata"]["uid"]), stored) if spill_name else None
     )
     # A finalizer must not keep a deleted user's access alive.
-    children = [each for each in children if not (each["kind"] == STORE_USER.kind and is_terminating(each))]
-    children = frozen_children(children, stored)
+    children = [each for each in children if each["kind"] != STORE_USER.kind or not is_terminating(each)]
+    # Only a resource with annotations can be paused, and a Store may have thousands without.
+    annotated = [each for each in children if "annotations" in each["metadata"]]
+    children = [each for each in children if "annotations" not in each["metadata"]] + frozen_children(annotated, stored)
     names = target_names(children)
     outfeeds = await context.kube.list_all(OUTFEED, key.namespace) if names else []
     targets = [frozen(each, stored) for each in outfeeds if name_of(each) in names]
     if spill is None and not has_secrets:
         return ConfigSources(body, None, children, targets, {})
-    # In a thread: parsing thousands of resources would block the event loop.
-    wanted = await asyncio.to_thread(referenced_secrets, [each for each in (body, spill, *children) if each])
-    return ConfigSources(body, spill, children, targets, await context.secrets.texts(key, wanted, depth))
+    secrets = await context.referenced.texts(key, [*filter(None, (body, spill)), *children], depth)
+    return ConfigSources(body, spill, children, targets, secrets)
 
 
 def dependencies(service: Body, children: Sequence[Body]) -> list[Key]:

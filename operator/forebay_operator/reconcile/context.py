@@ -16,6 +16,7 @@ from forebay_operator.reconcile.config_store import ConfigStore
 from forebay_operator.reconcile.dependents import Dependents
 from forebay_operator.reconcile.objects import OwnedObjects
 from forebay_operator.reconcile.readers import Readers
+from forebay_operator.reconcile.referenced_secrets import ReferencedSecrets
 from forebay_operator.reconcile.secret_store import SecretStore
 from forebay_operator.reconcile.status_writer import StatusWriter
 from forebay_operator.settings import Settings
@@ -39,6 +40,7 @@ class ReconcileContext:
     now: Callable[[], datetime]
     objects: OwnedObjects
     secrets: SecretStore
+    referenced: ReferencedSecrets
     configurations: ConfigStore
     authorities: AuthorityStore
     statuses: StatusWriter
@@ -66,6 +68,7 @@ class ReconcileContext:
         self.child_statuses.forget(key)
         self.objects.forget_all(key)
         self.secrets.forget(key)
+        self.referenced.forget(key)
         self.configurations.forget(key)
 
 
@@ -82,6 +85,7 @@ def make_context(
         now=now,
         objects=OwnedObjects(kube),
         secrets=secrets,
+        referenced=ReferencedSecrets(secrets),
         configurations=ConfigStore(secrets),
         authorities=AuthorityStore(secrets, namespace, now),
         statuses=StatusWriter(kube, now),

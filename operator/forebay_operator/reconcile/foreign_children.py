@@ -1,11 +1,12 @@
 """Reads the queues, exchanges, users and policies that other namespaces have in a Store."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 
-from forebay_operator.body import Body
+from forebay.api.store_names import team_of
+from forebay_operator.body import Body, Identity
 from forebay_operator.errors import ForbiddenError
 from forebay_operator.kube.kinds import STORE_EXCHANGE, STORE_POLICY, STORE_QUEUE, STORE_USER
 from forebay_operator.queue import Key
@@ -18,22 +19,27 @@ from forebay_operator.team_names import home_namespace
 class ForeignChildren:
     """The resources of other namespaces that refer to a Store, with or without a grant."""
 
-    stored: Sequence[Body] | None = ()
-    """Those in the stored configuration; None if that is missing or unreadable."""
+    manifests: Mapping[Identity, Body] = field(default_factory=dict)
+    """The whole stored configuration."""
     current: list[Body] = field(default_factory=list)
     listed: set[str] = field(default_factory=set)
     """The namespaces in which an absent resource is known to be deleted."""
+
+    @property
+    def stored(self) -> Iterator[Body] | None:
+        """Those in the stored configuration; None if that is missing or unreadable."""
+        return filter(home_namespace, self.manifests.values()) if self.manifests else None
 
 
 async def list_foreign_children(
     context: ReconcileContext, key: Key, store: Body | None, stored: Manifests
 ) -> ForeignChildren:
     """List the namespaces that have a grant, had one, or want one. An inaccessible one blocks no other."""
-    # In a thread: decoding thousands of manifests would block the event loop.
-    manifests = await asyncio.to_thread(stored)
-    found = ForeignChildren([each for each in manifests.values() if home_namespace(each)] if manifests else None)
+    manifests = stored()
+    found = ForeignChildren(manifests)
     granted = (grant["namespace"] for grant in (store["spec"].get("grants", ()) if store else ()))
-    namespaces = {*granted, *map(home_namespace, found.stored or ()), *context.dependents.referring_namespaces(key)}
+    homes = {team_of(name) for _, _, name in manifests} - {""}
+    namespaces = {*granted, *homes, *context.dependents.referring_namespaces(key)}
 
     async def read(namespace: str) -> None:
         with suppress(ForbiddenError):

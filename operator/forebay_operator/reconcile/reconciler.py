@@ -9,7 +9,7 @@ import structlog
 
 from forebay.pb.store.v1.store_pb2 import QueueStatus
 from forebay_operator.body import referenced_name
-from forebay_operator.errors import ForbiddenError, NamespaceTerminatingError
+from forebay_operator.errors import ForbiddenError, NamespaceTerminatingError, PostponedError
 from forebay_operator.kube import Kind
 from forebay_operator.kube.index import Change
 from forebay_operator.kube.kinds import (
@@ -82,6 +82,9 @@ class Reconciler:
         if key.namespace not in self.namespaces.denied:
             try:
                 return await self._by_kind[key.kind].reconcile(key, depth)
+            except PostponedError as error:
+                self._context.put(key, depth, error.seconds)
+                return Outcome.OK
             except NamespaceTerminatingError as error:
                 # The resource is about to be deleted too, so there is nothing to report or retry.
                 log.debug("namespace is terminating", problem=str(error))

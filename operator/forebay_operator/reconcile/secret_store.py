@@ -2,7 +2,7 @@
 
 import asyncio
 from base64 import b64decode
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 
 from forebay.api.v1alpha1 import Resource
 from forebay_operator.body import Body, Identity
@@ -85,6 +85,11 @@ class SecretStore:
         # The previous objects are kept where possible, because the configuration refers to them too.
         known.update({name: before[name] if before[name] == after[name] else after[name] for name in names})
         return before != after
+
+    def expire(self, resource: Identity, names: Iterable[str]) -> None:
+        """Have `texts` read these Secrets again."""
+        for name in names:
+            self._texts.get(resource, {}).pop(name, None)
 
     def forget(self, resource: Identity) -> None:
         """Drop the cached Secrets of a deleted resource."""

@@ -27,6 +27,7 @@ from forebay_operator.reconcile.config_sources import ConfigSources, dependencie
 from forebay_operator.reconcile.config_store import StoredConfig
 from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.foreign_children import ForeignChildren, list_foreign_children
+from forebay_operator.reconcile.grace import Grace
 from forebay_operator.reconcile.holding import all_held, held_service
 from forebay_operator.reconcile.nntp_exposure import without_early_exposure
 from forebay_operator.reconcile.rollout import clear_rolling_update, delete_pods
@@ -36,7 +37,7 @@ from forebay_operator.reconcile.user_secrets import UserSecrets, WrittenSecret
 from forebay_operator.reconcile.workloads import ensure_all, read_workload, template_annotations
 from forebay_operator.resources import ServiceNames, server_digest, service_leftovers
 from forebay_operator.resources.lease import with_running_accounts
-from forebay_operator.teams.admission import Admission
+from forebay_operator.teams.admission import Admission, admit
 from forebay_operator.workers import Outcome
 
 
@@ -60,6 +61,8 @@ class ObservedService:
     """Whether a change of the spec is held back until it is safe."""
     foreign: ForeignChildren = field(default_factory=ForeignChildren)
     user_secrets: dict[str, WrittenSecret] = field(default_factory=dict)
+    admission: Admission | None = None
+    grace: Grace = field(default_factory=Grace)
     stated: Composition | None = None
     """What its resources and Secrets said, from which the next reconcile takes all that is unchanged."""
 
@@ -206,6 +209,7 @@ class ServiceReconciler(Generic[S]):
         self, service: S, observed: ObservedService, stored: StoredConfig, composition: Composition, *, is_held: bool
     ) -> list[ResourceIssue]:
         """Store and push a configuration, and return a warning if some of it does not fit."""
+        observed.grace.check(service.metadata.namespace, observed.child_issues, stored.manifests(), self._context.now())
         published = await self._publisher.publish(
             service, stored, composition, observed.workload.pods, observed.clients, is_held=is_held
         )
@@ -241,7 +245,10 @@ class ServiceReconciler(Generic[S]):
 
     async def _admit(self, grants: Sequence[Grant], observed: ObservedService) -> Admission:
         managed, foreign = [each for each in grants if self._context.settings.manages(each.namespace)], observed.foreign
-        admission = await asyncio.to_thread(Admission, managed, observed.children, foreign.stored, foreign.listed)
+        admission = await asyncio.to_thread(
+            admit, managed, observed.children, foreign.stored, foreign.listed, observed.admission
+        )
+        observed.admission = admission
         observed.child_issues |= admission.issues
         return admission
 

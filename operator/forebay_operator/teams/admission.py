@@ -2,7 +2,9 @@
 
 import json
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
+from copy import copy
+from typing import NamedTuple
 
 from forebay.api.store_names import NAME_FIELDS
 from forebay.api.v1alpha1.store_grant import Grant
@@ -29,6 +31,29 @@ def not_granted(child: Body, field: str = "storeRef") -> NotGrantedError:
     return NotGrantedError(f"no Store {store} admits namespace {child['metadata']['namespace']}; {remedy}")
 
 
+class Candidate(NamedTuple):
+    """A resource that is confined to its grant. It is kept until either changes, because confining is slow."""
+
+    child: Body
+    grant: Grant
+    body: Body
+    """As it enters the configuration."""
+    keys: tuple[tuple[str, ...], ...]
+    size: int
+
+    @classmethod
+    def of(cls, child: Body, grant: Grant) -> "Candidate":
+        """Confine a resource. Raises `ReconcileError`."""
+        if is_paused(child):
+            raise NotGrantedError(f"only the Store's namespace can pause resources; remove {PAUSED_ANNOTATION}")
+        if (excess := len(configured_name(child)) - MAX_NAME_LENGTH) > 0:
+            raise ReconcileError(
+                "Invalid", f"metadata.name: is too long for another namespace; remove {excess} characters"
+            )
+        body = confined(child, grant)
+        return cls(child, grant, body if child["kind"] == USER else relocated(body), _keys(body), _size(body))
+
+
 class Admission:
     """The outcome for all children of one Store.
 
@@ -37,17 +62,30 @@ class Admission:
     """
 
     def __init__(
-        self, grants: Sequence[Grant], children: Sequence[Body], stored: Sequence[Body] | None, listed: Collection[str]
+        self,
+        grants: Sequence[Grant],
+        children: Sequence[Body],
+        stored: Iterable[Body] | None,
+        listed: Collection[str],
+        earlier: "Admission | None" = None,
     ) -> None:
         """`stored` are the manifests that were admitted before, or None if there is no record of that.
 
-        `children` is complete for the `listed` namespaces.
+        `children` is complete for the `listed` namespaces. Those that `earlier` has seen are not confined again.
         """
         self.children = [each for each in children if not is_foreign(each)]
         """The resources to configure. Users are still in their own namespaces, where their Secrets are."""
         self.issues: dict[Identity, ResourceIssue] = {}
         self._suspended: list[str] = []
-        self._grants = {grant.namespace: grant for grant in grants}
+        known = earlier._grants if earlier else {}
+        self._grants: dict[str, Grant] = {
+            each.namespace: known[each.namespace] if known.get(each.namespace) == each else each for each in grants
+        }
+        self._listed = listed
+        self._decided = _by_id(children)
+        self._candidates: dict[int, Candidate] = {}
+        if earlier:
+            self._candidates = {number: each for number, each in earlier._candidates.items() if number in self._decided}
         self._taken = {key for each in self.children for key in _keys(each)}
         foreign = [each for each in children if is_foreign(each)]
         uids = set(map(_uid, foreign))
@@ -56,11 +94,12 @@ class Admission:
         }
         self._counts = Counter(map(home_namespace, previous.values()))
         self._sizes = Counter[str]()
-        for manifest in previous.values():
-            self._sizes[home_namespace(manifest)] += _size(manifest)
+        self._stored_sizes = {uid: _size(each) for uid, each in previous.items()}
+        for uid, manifest in previous.items():
+            self._sizes[home_namespace(manifest)] += self._stored_sizes[uid]
         # A name stays with the resource that has it.
         self._holders = {key: uid for uid, each in previous.items() for key in _keys(each)}
-        for child in sorted(foreign, key=lambda each: (each["metadata"]["creationTimestamp"], identity_of(each))):
+        for child in sorted(foreign, key=_seniority):
             self._decide(child, previous.pop(_uid(child), None))
         for manifest in previous.values():
             self._retain(manifest)
@@ -70,6 +109,33 @@ class Admission:
                 if identity_of(child) in self.issues and (former := formerly_served(child)):
                     self._retain(relocated(former))
         self._unreadable = sorted(self._grants.keys() & map(home_namespace, previous.values()))
+
+    def extended(
+        self, grants: Sequence[Grant], children: Sequence[Body], listed: Collection[str]
+    ) -> "Admission | None":
+        """Return the outcome with further children, and decide only on those. None if anything else has changed."""
+        present = _by_id(children)
+        added = sorted((present[number] for number in present.keys() - self._decided.keys()), key=_seniority)
+        if not added or len(present) != len(self._decided) + len(added):
+            return None
+        if listed != self._listed or {each.namespace: each for each in grants} != self._grants:
+            return None
+        following = self._copy()
+        following._decided = present
+        for child in added:
+            if is_foreign(child):
+                following._decide(child, None)
+            elif following._taken.isdisjoint(_keys(child)):
+                following._add(child, _keys(child))
+            else:
+                return None  # The owner takes a name from a team.
+        return following
+
+    def _copy(self) -> "Admission":
+        """Return a copy that shares no container."""
+        other = copy(self)
+        vars(other).update({name: copy(value) for name, value in vars(self).items()})
+        return other
 
     @property
     def warnings(self) -> list[ResourceIssue]:
@@ -86,28 +152,29 @@ class Admission:
         if child["kind"] == USER and is_terminating(child):
             return
         try:
-            self._add(self._admitted(child, previous))
+            candidate = self._admitted(child, previous)
+            self._add(candidate.body, candidate.keys)
         except ReconcileError as error:
             effect = self._retain(previous) if previous else ""
             self.issues[identity_of(child)] = ResourceIssue(error.reason, f"{error}{effect}")
 
-    def _admitted(self, child: Body, previous: Body | None) -> Body:
+    def _admitted(self, child: Body, previous: Body | None) -> Candidate:
         grant = self._grants.get(child["metadata"]["namespace"])
         if grant is None:
             raise not_granted(child)
-        if is_paused(child):
-            raise NotGrantedError(f"only the Store's namespace can pause resources; remove {PAUSED_ANNOTATION}")
-        if (excess := len(configured_name(child)) - MAX_NAME_LENGTH) > 0:
-            raise ReconcileError(
-                "Invalid", f"metadata.name: is too long for another namespace; remove {excess} characters"
-            )
-        body = confined(child, grant)
-        if any(key in self._taken or self._holders.get(key, _uid(child)) != _uid(child) for key in _keys(body)):
+        candidate = self._candidates.get(id(child))
+        if candidate is None or candidate.grant is not grant:
+            candidate = self._candidates[id(child)] = Candidate.of(child, grant)
+        if any(key in self._taken or self._holders.get(key, _uid(child)) != _uid(child) for key in candidate.keys):
             field = NAME_FIELDS[child["kind"]]
-            problem = f"spec.{field}: another {child['kind']} has the name {body['spec'][field]!r}; choose another"
-            raise ReconcileError("NameTaken", problem)
-        self._charge(grant, int(previous is None), _size(body) - (_size(previous) if previous else 0))
-        return body if child["kind"] == USER else relocated(body)
+            name = candidate.body["spec"][field]
+            raise ReconcileError(
+                "NameTaken", f"spec.{field}: another {child['kind']} has the name {name!r}; choose another"
+            )
+        self._charge(
+            grant, int(previous is None), candidate.size - (self._stored_sizes[_uid(child)] if previous else 0)
+        )
+        return candidate
 
     def _charge(self, grant: Grant, count: int, size: int) -> None:
         """Refuse only growth, so that a lower limit stops nothing that runs."""
@@ -122,15 +189,28 @@ class Admission:
         """Keep a queue or exchange as far as its grant still allows, and describe that."""
         if manifest["kind"] == USER or not self._taken.isdisjoint(_keys(manifest)):
             return ""
-        self._add(kept := retained(manifest, self._grants.get(home_namespace(manifest))))
+        kept = retained(manifest, self._grants.get(home_namespace(manifest)))
+        self._add(kept, _keys(kept))
         if not is_suspended(kept):
             return "; the previous configuration remains in effect"
         self._suspended.append(f"{manifest['kind']} {home_name(manifest)}")
         return "; it is suspended, and no message is deleted"
 
-    def _add(self, body: Body) -> None:
+    def _add(self, body: Body, keys: Iterable[tuple[str, ...]]) -> None:
         self.children.append(body)
-        self._taken.update(_keys(body))
+        self._taken.update(keys)
+
+
+def admit(
+    grants: Sequence[Grant],
+    children: Sequence[Body],
+    stored: Iterable[Body] | None,
+    listed: Collection[str],
+    earlier: Admission | None,
+) -> Admission:
+    """Return the outcome for the children of a Store. If they were only added to, the work is limited to those."""
+    extended = earlier.extended(grants, children, listed) if earlier and stored is not None else None
+    return extended or Admission(grants, children, stored, listed, earlier)
 
 
 def _keys(body: Body) -> tuple[tuple[str, ...], ...]:
@@ -140,6 +220,14 @@ def _keys(body: Body) -> tuple[tuple[str, ...], ...]:
         return ((kind, configured_name(body)),)
     name = spec.get(NAME_FIELDS[kind]) or name_of(body)
     return (kind, configured_name(body)), (kind, spec.get("virtualHost", DEFAULT_HOST), name)
+
+
+def _by_id(children: Sequence[Body]) -> dict[int, Body]:
+    return dict(zip(map(id, children), children, strict=True))
+
+
+def _seniority(child: Body) -> tuple[str, Identity]:
+    return child["metadata"]["creationTimestamp"], identity_of(child)
 
 
 def _uid(body: Body) -> str:

@@ -3,7 +3,9 @@
 import pytest
 
 from forebay.api.v1alpha1.store_grant import Grant
+from forebay_operator.teams import admission
 from forebay_operator.teams.admission import Admission
+from forebay_operator.teams.confinement import confined
 from support.kube.operator_harness import resource
 
 GRANT = Grant(namespace="red", names=("red.*",))
@@ -28,3 +30,42 @@ def admit(child):
 )
 def test_only_a_live_user_of_a_granted_namespace_is_admitted(child, admitted):
     assert bool(admit(child).children) == admitted
+
+
+def queue(name, namespace="red", **spec):
+    body = resource("StoreQueue", name, namespace, storeRef={"name": "shop", "namespace": "news"}, **spec)
+    body["metadata"] |= {"uid": f"{namespace}-{name}".replace(".", "-"), "creationTimestamp": "2026-01-01T00:00:00Z"}
+    return body
+
+
+@pytest.mark.parametrize(
+    "added",
+    [
+        [queue("red.b")],
+        [queue("red.b"), queue("red.c")],
+        [queue("red.b", queueName="red.a")],
+        [queue("blue.a", "blue")],
+        [queue("own", "news")],
+        [queue("red.a", "news")],
+    ],
+    ids=["granted", "beyond the limit", "name taken", "no grant", "own", "owner takes a name"],
+)
+def test_added_resources_get_the_same_outcome_as_in_a_new_admission(added):
+    grants = [GRANT.model_copy(update={"max_resources": 2})]
+    children = [queue("red.a")]
+    earlier = Admission(grants, children, [], ["red"])
+    arguments = grants, children + added, earlier.children, ["red"]
+    found = admission.admit(*arguments, earlier)
+    expected = Admission(*arguments)
+    assert (sorted(found.children, key=str), found.issues) == (sorted(expected.children, key=str), expected.issues)
+    assert (len(earlier.children), earlier.issues) == (1, {})
+
+
+def test_only_changed_resources_are_confined_again(monkeypatch):
+    children = [queue("red.a"), queue("red.b")]
+    earlier = Admission([GRANT], children, [], ["red"])
+    seen = []
+    monkeypatch.setattr(admission, "confined", lambda child, grant: seen.append(child) or confined(child, grant))
+    changed = queue("red.b", ttl="1h")
+    admission.admit([GRANT.model_copy()], [children[0], changed], earlier.children, ["red"], earlier)
+    assert seen == [changed]
