@@ -6,14 +6,16 @@ from dataclasses import replace
 from forebay.api.v1alpha1 import Resource
 from forebay_operator.body import Body, name_of
 from forebay_operator.conditions import ResourceIssue, Workload
+from forebay_operator.errors import InvalidError
 from forebay_operator.kube import kind_of
-from forebay_operator.kube.kinds import POD, STATEFUL_SET
+from forebay_operator.kube.kinds import POD, SERVICE, STATEFUL_SET
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile.checks import controller_of
 from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.refusals import pod_refusal
 from forebay_operator.reconcile.storage import ensure_stateful_set
 from forebay_operator.resources.labels import UID, selector
+from forebay_operator.resources.network import without_load_balancer
 
 
 async def read_workload(context: ReconcileContext, owner: Resource, role: str, name: str) -> Workload:
@@ -57,6 +59,19 @@ async def ensure_all(context: ReconcileContext, bodies: Sequence[Body], depth: D
     for body in bodies:
         if kind_of(body) is STATEFUL_SET:
             warnings += await ensure_stateful_set(context, body, depth)
+        elif kind_of(body) is SERVICE:
+            await ensure_service(context, body, depth)
         else:
             await context.objects.ensure(body, depth)
     return warnings
+
+
+async def ensure_service(context: ReconcileContext, body: Body, depth: Depth) -> None:
+    """Apply a Service. Its load balancer's class can change only together with its type; the cluster IP stays."""
+    try:
+        await context.objects.ensure(body, depth)
+    except InvalidError as error:
+        if not ("spec.loadBalancerClass" in str(error) and "may not change" in str(error)):
+            raise
+        await context.objects.ensure(without_load_balancer(body), depth)
+        await context.objects.ensure(body, depth)

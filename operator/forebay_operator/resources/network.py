@@ -1,10 +1,11 @@
 """Builds Services, NetworkPolicies and ServiceMonitors."""
 
 from collections.abc import Mapping, Sequence
+from ipaddress import ip_network
 from typing import Any
 
 from forebay.api.v1alpha1 import Resource
-from forebay.api.v1alpha1.workload import ServiceOptions, ServiceType
+from forebay.api.v1alpha1.workload import LOAD_BALANCER_FIELDS, ServiceOptions, ServiceType
 from forebay_operator.body import Body
 from forebay_operator.resources.body import non_empty
 from forebay_operator.resources.labels import MANAGED_LABELS, labels, selector
@@ -28,10 +29,23 @@ def service(owner: Resource, role: str, name: str, ports: Sequence[Body], **more
 
 
 def configured_service(body: Body, options: ServiceOptions | None, default: ServiceType) -> Body:
-    """Return a Service with the type and annotations that its resource asks for."""
+    """Return a Service with the type, annotations and load balancer that its resource asks for."""
     options = options or ServiceOptions()
     metadata = body["metadata"] | non_empty(annotations=options.annotations)
-    return body | {"metadata": metadata, "spec": body["spec"] | {"type": (options.type or default).value}}
+    balancer = non_empty(
+        loadBalancerSourceRanges=[
+            str(ip_network(each, strict=False)) for each in options.load_balancer_source_ranges or ()
+        ],
+        loadBalancerClass=options.load_balancer_class,
+    )
+    return body | {"metadata": metadata, "spec": body["spec"] | {"type": (options.type or default).value} | balancer}
+
+
+def without_load_balancer(body: Body) -> Body:
+    """Return a Service as one of type ClusterIP."""
+    external = (*LOAD_BALANCER_FIELDS, "externalTrafficPolicy")
+    spec = {name: value for name, value in body["spec"].items() if name not in external}
+    return body | {"spec": spec | {"type": ServiceType.CLUSTER_IP.value}}
 
 
 def headless_service(owner: Resource, role: str, name: str, ports: Sequence[Body]) -> Body:

@@ -27,7 +27,7 @@ TTL_SECONDS = 600
 def purge_job(spill: Spill, kind: str, uid: str, settings: Settings) -> Body:
     """Build the purge Job for a service. Jobs are immutable: create it, never re-apply it."""
     base = pod_base(spill, ROLE, settings, settings.service)
-    template = build_pod(base, _pod_options(spill), process(spill, kind, uid, settings))
+    template = build_pod(base, spill.spec.purge_pod or _server_options(spill), process(spill, kind, uid, settings))
     template["spec"]["restartPolicy"] = "Never"
     spec: dict[str, Any] = {
         "backoffLimit": MAX_ATTEMPTS - 1,
@@ -39,7 +39,7 @@ def purge_job(spill: Spill, kind: str, uid: str, settings: Settings) -> Body:
     return owned(spill, ROLE, "batch/v1", "Job", SpillNames.of(spill).purge(uid), spec=spec)
 
 
-def _pod_options(spill: Spill) -> PodOptions:
+def _server_options(spill: Spill) -> PodOptions:
     """Return those options of a managed server that admission policies ask of every pod."""
     own = spill.spec.managed.pod if spill.spec.managed else None
     shared = ("labels", "annotations", "securityContext", "resources", "serviceAccountName")

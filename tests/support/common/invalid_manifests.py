@@ -110,6 +110,12 @@ INVALID_MANIFESTS = {
         "spec.schedule",
         "expected a cron schedule (minute, hour, day of month",
     ),
+    "store-source-range-without-prefix": ("spec.externalService.loadBalancerSourceRanges[0]", "with a prefix length"),
+    "store-source-ranges-without-load-balancer": (
+        "spec.service.loadBalancerSourceRanges",
+        "is only allowed when service.type is LoadBalancer",
+    ),
+    "store-load-balancer-class-of-node-port": ("spec.externalService.type", "that needs a load balancer"),
     "compaction-threshold-of-another-job": (
         "spec.threshold",
         "is only allowed when job is compact-spill or archive; remove it",

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:8a351792d87fca4cf4af78a8b05bf1dc451135fce43a8d594cb67efb5441cf04
+    forebay.dev/checksum: sha256:cbbe14a671bf6fd7df37d4a2fa329d22791f0929c0ccf1c06a7a2606b078d20a
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1262,6 +1262,40 @@ spec:
                     - rule: self.all(key, key.matches("^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$")
                         && !key.startsWith("forebay.dev/"))
                       message: has an invalid or reserved key; use Kubernetes annotations other than forebay.dev/*
+                  loadBalancerSourceRanges:
+                    description: 'Networks whose clients the load balancer admits, if its provider supports that. Default:
+                      all.'
+                    type: array
+                    items:
+                      type: string
+                      maxLength: 49
+                      x-kubernetes-validations:
+                      - rule: self.matches("^((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3}/([12]?[0-9]|3[0-2])|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*/([1-9]?[0-9]|1[01][0-9]|12[0-8]))$")
+                          && !(self.matches(":.*:") && (!self.matches("(?i)^(([0-9a-f]{1,4}:){6}([0-9a-f]{1,4}:[0-9a-f]{1,4}|(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3})|([0-9a-f]{1,4}(:[0-9a-f]{1,4})*)?::([0-9a-f]{1,4}(:[0-9a-f]{1,4})*|([0-9a-f]{1,4}:)*(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3})?)(/|$)")
+                          || self.contains('::') && self.matches("([^:]+:+){7}[^:/]|([^:]+:+){6}[0-9]+[.]")))
+                        message: expected a network with a prefix length, e.g. 192.0.2.0/24 or 2001:db8::/32
+                    maxItems: 64
+                    minItems: 1
+                    x-kubernetes-list-type: atomic
+                  loadBalancerClass:
+                    description: 'Implementation of the load balancer. A change replaces it, usually with a new address. Default:
+                      the cluster''s.'
+                    type: string
+                    maxLength: 317
+                    x-kubernetes-validations:
+                    - rule: self.matches("^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$")
+                      message: expected a label key, e.g. example.com/internal
+                x-kubernetes-validations:
+                - rule: '!(has(self.loadBalancerSourceRanges) && has(self.type) && self.type in ["ClusterIP", "NodePort"])'
+                  message: cannot be ClusterIP or NodePort while loadBalancerSourceRanges is set, because that needs a load
+                    balancer; remove one of them
+                  reason: FieldValueForbidden
+                  fieldPath: .type
+                - rule: '!(has(self.loadBalancerClass) && has(self.type) && self.type in ["ClusterIP", "NodePort"])'
+                  message: cannot be ClusterIP or NodePort while loadBalancerClass is set, because that needs a load balancer;
+                    remove one of them
+                  reason: FieldValueForbidden
+                  fieldPath: .type
               listeners:
                 description: Network listeners.
                 type: object
@@ -1400,6 +1434,40 @@ spec:
                     - rule: self.all(key, key.matches("^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$")
                         && !key.startsWith("forebay.dev/"))
                       message: has an invalid or reserved key; use Kubernetes annotations other than forebay.dev/*
+                  loadBalancerSourceRanges:
+                    description: 'Networks whose clients the load balancer admits, if its provider supports that. Default:
+                      all.'
+                    type: array
+                    items:
+                      type: string
+                      maxLength: 49
+                      x-kubernetes-validations:
+                      - rule: self.matches("^((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3}/([12]?[0-9]|3[0-2])|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*/([1-9]?[0-9]|1[01][0-9]|12[0-8]))$")
+                          && !(self.matches(":.*:") && (!self.matches("(?i)^(([0-9a-f]{1,4}:){6}([0-9a-f]{1,4}:[0-9a-f]{1,4}|(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3})|([0-9a-f]{1,4}(:[0-9a-f]{1,4})*)?::([0-9a-f]{1,4}(:[0-9a-f]{1,4})*|([0-9a-f]{1,4}:)*(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3})?)(/|$)")
+                          || self.contains('::') && self.matches("([^:]+:+){7}[^:/]|([^:]+:+){6}[0-9]+[.]")))
+                        message: expected a network with a prefix length, e.g. 192.0.2.0/24 or 2001:db8::/32
+                    maxItems: 64
+                    minItems: 1
+                    x-kubernetes-list-type: atomic
+                  loadBalancerClass:
+                    description: 'Implementation of the load balancer. A change replaces it, usually with a new address. Default:
+                      the cluster''s.'
+                    type: string
+                    maxLength: 317
+                    x-kubernetes-validations:
+                    - rule: self.matches("^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$")
+                      message: expected a label key, e.g. example.com/internal
+                x-kubernetes-validations:
+                - rule: '!(has(self.loadBalancerSourceRanges) && has(self.type) && self.type in ["ClusterIP", "NodePort"])'
+                  message: cannot be ClusterIP or NodePort while loadBalancerSourceRanges is set, because that needs a load
+                    balancer; remove one of them
+                  reason: FieldValueForbidden
+                  fieldPath: .type
+                - rule: '!(has(self.loadBalancerClass) && has(self.type) && self.type in ["ClusterIP", "NodePort"])'
+                  message: cannot be ClusterIP or NodePort while loadBalancerClass is set, because that needs a load balancer;
+                    remove one of them
+                  reason: FieldValueForbidden
+                  fieldPath: .type
               tls:
                 description: Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of
                   the operator's CA. If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead.
@@ -1885,6 +1953,16 @@ spec:
                 maxItems: 1000
                 x-kubernetes-list-type: set
             x-kubernetes-validations:
+            - rule: '!(has(self.service) && has(self.service.loadBalancerSourceRanges)) || has(self.service) && has(self.service.type)
+                && self.service.type in ["LoadBalancer"]'
+              message: is only allowed when service.type is LoadBalancer; remove it
+              reason: FieldValueForbidden
+              fieldPath: .service.loadBalancerSourceRanges
+            - rule: '!(has(self.service) && has(self.service.loadBalancerClass)) || has(self.service) && has(self.service.type)
+                && self.service.type in ["LoadBalancer"]'
+              message: is only allowed when service.type is LoadBalancer; remove it
+              reason: FieldValueForbidden
+              fieldPath: .service.loadBalancerClass
             - rule: '!(self.forwarding.overflow in ["spill"]) || has(self.spillRef)'
               message: is required when forwarding.overflow is spill; set it or change forwarding.overflow
               reason: FieldValueRequired

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:f7129741b89df7ed7cea1f6bace8ed956c381bd8466a74aaa43867adf05aa909
+    forebay.dev/checksum: sha256:7a690e747b954135649d1901ced2f83d5ec5e0ad88ce33347588c228c55481c5
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -118,7 +118,7 @@ spec:
                 - kind
                 - name
                 x-kubernetes-validations:
-                - rule: '!(has(self.__namespace__)) || self.kind in ["Store"]'
+                - rule: '!(has(self.__namespace__)) || has(self.kind) && self.kind in ["Store"]'
                   message: is only allowed when kind is Store; remove it
                   reason: FieldValueForbidden
                   fieldPath: .namespace
@@ -2020,23 +2020,23 @@ spec:
             - rule: self.job != "backfill" || self.targetRef.kind == "Store"
               message: must be Store when job is backfill; change one of them
               fieldPath: .targetRef.kind
-            - rule: '!(has(self.threshold)) || self.job in ["compact-spill", "archive"]'
+            - rule: '!(has(self.threshold)) || has(self.job) && self.job in ["compact-spill", "archive"]'
               message: is only allowed when job is compact-spill or archive; remove it
               reason: FieldValueForbidden
               fieldPath: .threshold
-            - rule: '!(has(self.threshold) && has(self.threshold.messages)) || self.job in ["archive"]'
+            - rule: '!(has(self.threshold) && has(self.threshold.messages)) || has(self.job) && self.job in ["archive"]'
               message: is only allowed when job is archive; remove it
               reason: FieldValueForbidden
               fieldPath: .threshold.messages
-            - rule: '!(has(self.userRef)) || self.job in ["archive", "replay"]'
+            - rule: '!(has(self.userRef)) || has(self.job) && self.job in ["archive", "replay"]'
               message: is only allowed when job is archive or replay; remove it
               reason: FieldValueForbidden
               fieldPath: .userRef
-            - rule: '!(has(self.limits)) || self.job in ["compact-spill"]'
+            - rule: '!(has(self.limits)) || has(self.job) && self.job in ["compact-spill"]'
               message: is only allowed when job is compact-spill; remove it
               reason: FieldValueForbidden
               fieldPath: .limits
-            - rule: '!(has(self.archive)) || self.job in ["archive"]'
+            - rule: '!(has(self.archive)) || has(self.job) && self.job in ["archive"]'
               message: is only allowed when job is archive; remove it
               reason: FieldValueForbidden
               fieldPath: .archive
@@ -2044,11 +2044,11 @@ spec:
               message: is required when job is archive; set it or change job
               reason: FieldValueRequired
               fieldPath: .archive
-            - rule: '!(has(self.backfill)) || self.job in ["backfill"]'
+            - rule: '!(has(self.backfill)) || has(self.job) && self.job in ["backfill"]'
               message: is only allowed when job is backfill; remove it
               reason: FieldValueForbidden
               fieldPath: .backfill
-            - rule: '!(has(self.replay)) || self.job in ["replay"]'
+            - rule: '!(has(self.replay)) || has(self.job) && self.job in ["replay"]'
               message: is only allowed when job is replay; remove it
               reason: FieldValueForbidden
               fieldPath: .replay
@@ -2056,8 +2056,8 @@ spec:
               message: is required when job is replay; set it or change job
               reason: FieldValueRequired
               fieldPath: .replay
-            - rule: '!(has(self.objectStorage)) || self.job in ["compact-outcomes", "feed-report", "archive", "replay", "convert-archive",
-                "backfill"]'
+            - rule: '!(has(self.objectStorage)) || has(self.job) && self.job in ["compact-outcomes", "feed-report", "archive",
+                "replay", "convert-archive", "backfill"]'
               message: is only allowed when job is compact-outcomes, feed-report, archive, replay, convert-archive or backfill;
                 remove it
               reason: FieldValueForbidden

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:ea25ab2c1758ff67676d42abb169a156945b22fa0689199c99c288ad049919de
+    forebay.dev/checksum: sha256:bab173747803747b2743006f45a91de1685eaf889715c3e18ba2380e7de99334
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -168,7 +168,7 @@ spec:
             - domain
             - addresses
             x-kubernetes-validations:
-            - rule: '!(has(self.tls)) || self.transport in ["grpc"]'
+            - rule: '!(has(self.tls)) || has(self.transport) && self.transport in ["grpc"]'
               message: is only allowed when transport is grpc; remove it
               reason: FieldValueForbidden
               fieldPath: .tls

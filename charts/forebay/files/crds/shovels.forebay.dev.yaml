@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:14063beca2d2c79df853396ee91261ea9dcc1756667cd95964de216dbeda3036
+    forebay.dev/checksum: sha256:1e1a6d04c2e7b68d859b4afb73e940017f6adcd7aa8917f228ca3dc7f1a76811
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1257,6 +1257,40 @@ spec:
                     - rule: self.all(key, key.matches("^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$")
                         && !key.startsWith("forebay.dev/"))
                       message: has an invalid or reserved key; use Kubernetes annotations other than forebay.dev/*
+                  loadBalancerSourceRanges:
+                    description: 'Networks whose clients the load balancer admits, if its provider supports that. Default:
+                      all.'
+                    type: array
+                    items:
+                      type: string
+                      maxLength: 49
+                      x-kubernetes-validations:
+                      - rule: self.matches("^((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3}/([12]?[0-9]|3[0-2])|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*/([1-9]?[0-9]|1[01][0-9]|12[0-8]))$")
+                          && !(self.matches(":.*:") && (!self.matches("(?i)^(([0-9a-f]{1,4}:){6}([0-9a-f]{1,4}:[0-9a-f]{1,4}|(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3})|([0-9a-f]{1,4}(:[0-9a-f]{1,4})*)?::([0-9a-f]{1,4}(:[0-9a-f]{1,4})*|([0-9a-f]{1,4}:)*(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3})?)(/|$)")
+                          || self.contains('::') && self.matches("([^:]+:+){7}[^:/]|([^:]+:+){6}[0-9]+[.]")))
+                        message: expected a network with a prefix length, e.g. 192.0.2.0/24 or 2001:db8::/32
+                    maxItems: 64
+                    minItems: 1
+                    x-kubernetes-list-type: atomic
+                  loadBalancerClass:
+                    description: 'Implementation of the load balancer. A change replaces it, usually with a new address. Default:
+                      the cluster''s.'
+                    type: string
+                    maxLength: 317
+                    x-kubernetes-validations:
+                    - rule: self.matches("^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$")
+                      message: expected a label key, e.g. example.com/internal
+                x-kubernetes-validations:
+                - rule: '!(has(self.loadBalancerSourceRanges) && has(self.type) && self.type in ["ClusterIP", "NodePort"])'
+                  message: cannot be ClusterIP or NodePort while loadBalancerSourceRanges is set, because that needs a load
+                    balancer; remove one of them
+                  reason: FieldValueForbidden
+                  fieldPath: .type
+                - rule: '!(has(self.loadBalancerClass) && has(self.type) && self.type in ["ClusterIP", "NodePort"])'
+                  message: cannot be ClusterIP or NodePort while loadBalancerClass is set, because that needs a load balancer;
+                    remove one of them
+                  reason: FieldValueForbidden
+                  fieldPath: .type
               source:
                 description: Where messages come from.
                 type: object
@@ -1849,6 +1883,16 @@ spec:
             - source
             - destination
             x-kubernetes-validations:
+            - rule: '!(has(self.service) && has(self.service.loadBalancerSourceRanges)) || has(self.service) && has(self.service.type)
+                && self.service.type in ["LoadBalancer"]'
+              message: is only allowed when service.type is LoadBalancer; remove it
+              reason: FieldValueForbidden
+              fieldPath: .service.loadBalancerSourceRanges
+            - rule: '!(has(self.service) && has(self.service.loadBalancerClass)) || has(self.service) && has(self.service.type)
+                && self.service.type in ["LoadBalancer"]'
+              message: is only allowed when service.type is LoadBalancer; remove it
+              reason: FieldValueForbidden
+              fieldPath: .service.loadBalancerClass
             - rule: '!self.?pod.?resources.?requests.?memory.hasValue() && !self.?pod.?resources.?limits.?memory.hasValue()'
               message: cannot set memory; use spec.memory
               fieldPath: .pod.resources

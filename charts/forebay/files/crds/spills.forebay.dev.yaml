@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:e8aaf9d77c540e22d2bd491eadef67035a3b77039f5b04ce8171fcadd24c722f
+    forebay.dev/checksum: sha256:033281b7efa28ba257e74d5dfd5e460f2dcbc5467a14271f1815931896c72d85
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1424,6 +1424,1162 @@ spec:
                     required:
                     - certificateFrom
                     - keyFrom
+              purgePod:
+                description: 'Metadata, placement and identity of the Job that purges the keys of a deleted service in Kubernetes.
+                  Default: the labels, annotations, identity and resources in `managed.pod`, and the chart''s values under
+                  `service`.'
+                type: object
+                properties:
+                  labels:
+                    description: Additional labels.
+                    type: object
+                    additionalProperties:
+                      type: string
+                      maxLength: 63
+                      pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                    maxProperties: 64
+                    x-kubernetes-validations:
+                    - rule: self.all(key, key.matches("^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$")
+                        && !key.startsWith("forebay.dev/") && key != "app.kubernetes.io/name" && key != "app.kubernetes.io/instance"
+                        && key != "app.kubernetes.io/component" && key != "app.kubernetes.io/part-of" && key != "app.kubernetes.io/managed-by"
+                        && key != "statefulset.kubernetes.io/pod-name" && key != "apps.kubernetes.io/pod-index" && key !=
+                        "controller-revision-hash")
+                      message: has an invalid or reserved key; use Kubernetes labels other than forebay.dev/*, app.kubernetes.io/name,
+                        app.kubernetes.io/instance, app.kubernetes.io/component, app.kubernetes.io/part-of, app.kubernetes.io/managed-by,
+                        statefulset.kubernetes.io/pod-name, apps.kubernetes.io/pod-index, controller-revision-hash
+                  annotations:
+                    description: Additional annotations.
+                    type: object
+                    additionalProperties:
+                      type: string
+                      maxLength: 16384
+                    maxProperties: 64
+                    x-kubernetes-validations:
+                    - rule: self.all(key, key.matches("^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$")
+                        && !key.startsWith("forebay.dev/"))
+                      message: has an invalid or reserved key; use Kubernetes annotations other than forebay.dev/*
+                  nodeSelector:
+                    description: Labels that a node must have.
+                    type: object
+                    additionalProperties:
+                      type: string
+                      maxLength: 63
+                      pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                    maxProperties: 64
+                  affinity:
+                    description: Node affinity, pod affinity and pod anti-affinity, as in a Pod.
+                    type: object
+                    properties:
+                      nodeAffinity:
+                        description: Nodes to run on.
+                        type: object
+                        properties:
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            description: Selector of the nodes that the pod must run on.
+                            type: object
+                            properties:
+                              nodeSelectorTerms:
+                                description: Node selector terms, of which at least one must match.
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    matchExpressions:
+                                      description: Conditions on labels.
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          key:
+                                            description: Label key or field name.
+                                            type: string
+                                            maxLength: 317
+                                          operator:
+                                            description: Relationship between the label or field and `values`.
+                                            type: string
+                                            enum:
+                                            - In
+                                            - NotIn
+                                            - Exists
+                                            - DoesNotExist
+                                            - Gt
+                                            - Lt
+                                          values:
+                                            description: The values to compare with.
+                                            type: array
+                                            items:
+                                              type: string
+                                              maxLength: 253
+                                            maxItems: 1000
+                                            x-kubernetes-list-type: atomic
+                                        required:
+                                        - key
+                                        - operator
+                                        x-kubernetes-validations:
+                                        - rule: (has(self.values) && self.values.size() > 0) != (self.operator == 'Exists'
+                                            || self.operator == 'DoesNotExist')
+                                          message: must be empty for Exists and DoesNotExist, and set for the other operators
+                                          fieldPath: .values
+                                      maxItems: 64
+                                      x-kubernetes-list-type: atomic
+                                    matchFields:
+                                      description: Conditions on fields.
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          key:
+                                            description: Label key or field name.
+                                            type: string
+                                            maxLength: 317
+                                          operator:
+                                            description: Relationship between the label or field and `values`.
+                                            type: string
+                                            enum:
+                                            - In
+                                            - NotIn
+                                            - Exists
+                                            - DoesNotExist
+                                            - Gt
+                                            - Lt
+                                          values:
+                                            description: The values to compare with.
+                                            type: array
+                                            items:
+                                              type: string
+                                              maxLength: 253
+                                            maxItems: 1000
+                                            x-kubernetes-list-type: atomic
+                                        required:
+                                        - key
+                                        - operator
+                                        x-kubernetes-validations:
+                                        - rule: (has(self.values) && self.values.size() > 0) != (self.operator == 'Exists'
+                                            || self.operator == 'DoesNotExist')
+                                          message: must be empty for Exists and DoesNotExist, and set for the other operators
+                                          fieldPath: .values
+                                      maxItems: 64
+                                      x-kubernetes-list-type: atomic
+                                maxItems: 1000
+                                minItems: 1
+                                x-kubernetes-list-type: atomic
+                            required:
+                            - nodeSelectorTerms
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            description: Nodes that the scheduler prefers for the pod.
+                            type: array
+                            items:
+                              type: object
+                              properties:
+                                weight:
+                                  description: Weight of this preference relative to the others.
+                                  type: integer
+                                  minimum: 1
+                                  maximum: 100
+                                preference:
+                                  description: Selector of the preferred nodes.
+                                  type: object
+                                  properties:
+                                    matchExpressions:
+                                      description: Conditions on labels.
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          key:
+                                            description: Label key or field name.
+                                            type: string
+                                            maxLength: 317
+                                          operator:
+                                            description: Relationship between the label or field and `values`.
+                                            type: string
+                                            enum:
+                                            - In
+                                            - NotIn
+                                            - Exists
+                                            - DoesNotExist
+                                            - Gt
+                                            - Lt
+                                          values:
+                                            description: The values to compare with.
+                                            type: array
+                                            items:
+                                              type: string
+                                              maxLength: 253
+                                            maxItems: 1000
+                                            x-kubernetes-list-type: atomic
+                                        required:
+                                        - key
+                                        - operator
+                                        x-kubernetes-validations:
+                                        - rule: (has(self.values) && self.values.size() > 0) != (self.operator == 'Exists'
+                                            || self.operator == 'DoesNotExist')
+                                          message: must be empty for Exists and DoesNotExist, and set for the other operators
+                                          fieldPath: .values
+                                      maxItems: 64
+                                      x-kubernetes-list-type: atomic
+                                    matchFields:
+                                      description: Conditions on fields.
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          key:
+                                            description: Label key or field name.
+                                            type: string
+                                            maxLength: 317
+                                          operator:
+                                            description: Relationship between the label or field and `values`.
+                                            type: string
+                                            enum:
+                                            - In
+                                            - NotIn
+                                            - Exists
+                                            - DoesNotExist
+                                            - Gt
+                                            - Lt
+                                          values:
+                                            description: The values to compare with.
+                                            type: array
+                                            items:
+                                              type: string
+                                              maxLength: 253
+                                            maxItems: 1000
+                                            x-kubernetes-list-type: atomic
+                                        required:
+                                        - key
+                                        - operator
+                                        x-kubernetes-validations:
+                                        - rule: (has(self.values) && self.values.size() > 0) != (self.operator == 'Exists'
+                                            || self.operator == 'DoesNotExist')
+                                          message: must be empty for Exists and DoesNotExist, and set for the other operators
+                                          fieldPath: .values
+                                      maxItems: 64
+                                      x-kubernetes-list-type: atomic
+                              required:
+                              - weight
+                              - preference
+                            maxItems: 1000
+                            x-kubernetes-list-type: atomic
+                      podAffinity:
+                        description: Pods to run near.
+                        type: object
+                        properties:
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            description: Rules that must hold.
+                            type: array
+                            items:
+                              type: object
+                              properties:
+                                topologyKey:
+                                  description: The node label that defines a domain.
+                                  type: string
+                                  maxLength: 317
+                                labelSelector:
+                                  description: Selector of the pods that this term refers to.
+                                  type: object
+                                  properties:
+                                    matchLabels:
+                                      description: Labels that must have these values.
+                                      type: object
+                                      additionalProperties:
+                                        type: string
+                                        maxLength: 63
+                                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                                      maxProperties: 64
+                                    matchExpressions:
+                                      description: Conditions on labels.
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          key:
+                                            description: Label key.
+                                            type: string
+                                            maxLength: 317
+                                          operator:
+                                            description: Relationship between the label and `values`.
+                                            type: string
+                                            enum:
+                                            - In
+                                            - NotIn
+                                            - Exists
+                                            - DoesNotExist
+                                          values:
+                                            description: The values to compare with.
+                                            type: array
+                                            items:
+                                              type: string
+                                              maxLength: 253
+                                            maxItems: 1000
+                                            x-kubernetes-list-type: atomic
+                                        required:
+                                        - key
+                                        - operator
+                                        x-kubernetes-validations:
+                                        - rule: (has(self.values) && self.values.size() > 0) != (self.operator == 'Exists'
+                                            || self.operator == 'DoesNotExist')
+                                          message: must be empty for Exists and DoesNotExist, and set for the other operators
+                                          fieldPath: .values
+                                      maxItems: 64
+                                      x-kubernetes-list-type: atomic
+                                namespaces:
+                                  description: Names of the namespaces in which pods are selected.
+                                  type: array
+                                  items:
+                                    type: string
+                                    maxLength: 253
+                                  maxItems: 1000
+                                  x-kubernetes-list-type: atomic
+                                namespaceSelector:
+                                  description: Selector of the namespaces in which pods are selected.
+                                  type: object
+                                  properties:
+                                    matchLabels:
+                                      description: Labels that must have these values.
+                                      type: object
+                                      additionalProperties:
+                                        type: string
+                                        maxLength: 63
+                                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                                      maxProperties: 64
+                                    matchExpressions:
+                                      description: Conditions on labels.
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          key:
+                                            description: Label key.
+                                            type: string
+                                            maxLength: 317
+                                          operator:
+                                            description: Relationship between the label and `values`.
+                                            type: string
+                                            enum:
+                                            - In
+                                            - NotIn
+                                            - Exists
+                                            - DoesNotExist
+                                          values:
+                                            description: The values to compare with.
+                                            type: array
+                                            items:
+                                              type: string
+                                              maxLength: 253
+                                            maxItems: 1000
+                                            x-kubernetes-list-type: atomic
+                                        required:
+                                        - key
+                                        - operator
+                                        x-kubernetes-validations:
+                                        - rule: (has(self.values) && self.values.size() > 0) != (self.operator == 'Exists'
+                                            || self.operator == 'DoesNotExist')
+                                          message: must be empty for Exists and DoesNotExist, and set for the other operators
+                                          fieldPath: .values
+                                      maxItems: 64
+                                      x-kubernetes-list-type: atomic
+                                matchLabelKeys:
+                                  description: Labels whose values must equal those of this pod.
+                                  type: array
+                                  items:
+                                    type: string
+                                    maxLength: 317
+                                  maxItems: 1000
+                                  x-kubernetes-list-type: atomic
+                                mismatchLabelKeys:
+                                  description: Labels whose values must differ from those of this pod.
+                                  type: array
+                                  items:
+                                    type: string
+                                    maxLength: 317
+                                  maxItems: 1000
+                                  x-kubernetes-list-type: atomic
+                              required:
+                              - topologyKey
+                            maxItems: 1000
+                            x-kubernetes-list-type: atomic
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            description: Rules that should hold.
+                            type: array
+                            items:
+                              type: object
+                              properties:
+                                weight:
+                                  description: Weight of this preference relative to the others.
+                                  type: integer
+                                  minimum: 1
+                                  maximum: 100
+                                podAffinityTerm:
+                                  description: Pods and topology domain that this preference refers to.
+                                  type: object
+                                  properties:
+                                    topologyKey:
+                                      description: The node label that defines a domain.
+                                      type: string
+                                      maxLength: 317
+                                    labelSelector:
+                                      description: Selector of the pods that this term refers to.
+                                      type: object
+                                      properties:
+                                        matchLabels:
+                                          description: Labels that must have these values.
+                                          type: object
+                                          additionalProperties:
+                                            type: string
+                                            maxLength: 63
+                                            pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                                          maxProperties: 64
+                                        matchExpressions:
+                                          description: Conditions on labels.
+                                          type: array
+                                          items:
+                                            type: object
+                                            properties:
+                                              key:
+                                                description: Label key.
+                                                type: string
+                                                maxLength: 317
+                                              operator:
+                                                description: Relationship between the label and `values`.
+                                                type: string
+                                                enum:
+                                                - In
+                                                - NotIn
+                                                - Exists
+                                                - DoesNotExist
+                                              values:
+                                                description: The values to compare with.
+                                                type: array
+                                                items:
+                                                  type: string
+                                                  maxLength: 253
+                                                maxItems: 1000
+                                                x-kubernetes-list-type: atomic
+                                            required:
+                                            - key
+                                            - operator
+                                            x-kubernetes-validations:
+                                            - rule: (has(self.values) && self.values.size() > 0) != (self.operator == 'Exists'
+                                                || self.operator == 'DoesNotExist')
+                                              message: must be empty for Exists and DoesNotExist, and set for the other operators
+                                              fieldPath: .values
+                                          maxItems: 64
+                                          x-kubernetes-list-type: atomic
+                                    namespaces:
+                                      description: Names of the namespaces in which pods are selected.
+                                      type: array
+                                      items:
+                                        type: string
+                                        maxLength: 253
+                                      maxItems: 1000
+                                      x-kubernetes-list-type: atomic
+                                    namespaceSelector:
+                                      description: Selector of the namespaces in which pods are selected.
+                                      type: object
+                                      properties:
+                                        matchLabels:
+                                          description: Labels that must have these values.
+                                          type: object
+                                          additionalProperties:
+                                            type: string
+                                            maxLength: 63
+                                            pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                                          maxProperties: 64
+                                        matchExpressions:
+                                          description: Conditions on labels.
+                                          type: array
+                                          items:
+                                            type: object
+                                            properties:
+                                              key:
+                                                description: Label key.
+                                                type: string
+                                                maxLength: 317
+                                              operator:
+                                                description: Relationship between the label and `values`.
+                                                type: string
+                                                enum:
+                                                - In
+                                                - NotIn
+                                                - Exists
+                                                - DoesNotExist
+                                              values:
+                                                description: The values to compare with.
+                                                type: array
+                                                items:
+                                                  type: string
+                                                  maxLength: 253
+                                                maxItems: 1000
+                                                x-kubernetes-list-type: atomic
+                                            required:
+                                            - key
+                                            - operator
+                                            x-kubernetes-validations:
+                                            - rule: (has(self.values) && self.values.size() > 0) != (self.operator == 'Exists'
+                                                || self.operator == 'DoesNotExist')
+                                              message: must be empty for Exists and DoesNotExist, and set for the other operators
+                                              fieldPath: .values
+                                          maxItems: 64
+                                          x-kubernetes-list-type: atomic
+                                    matchLabelKeys:
+                                      description: Labels whose values must equal those of this pod.
+                                      type: array
+                                      items:
+                                        type: string
+                                        maxLength: 317
+                                      maxItems: 1000
+                                      x-kubernetes-list-type: atomic
+                                    mismatchLabelKeys:
+                                      description: Labels whose values must differ from those of this pod.
+                                      type: array
+                                      items:
+                                        type: string
+                                        maxLength: 317
+                                      maxItems: 1000
+                                      x-kubernetes-list-type: atomic
+                                  required:
+                                  - topologyKey
+                              required:
+                              - weight
+                              - podAffinityTerm
+                            maxItems: 1000
+                            x-kubernetes-list-type: atomic
+                      podAntiAffinity:
+                        description: Pod anti-affinity rules, as in a Pod.
+                        type: object
+                        properties:
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            description: Rules that must hold.
+                            type: array
+                            items:
+                              type: object
+                              properties:
+                                topologyKey:
+                                  description: The node label that defines a domain.
+                                  type: string
+                                  maxLength: 317
+                                labelSelector:
+                                  description: Selector of the pods that this term refers to.
+                                  type: object
+                                  properties:
+                                    matchLabels:
+                                      description: Labels that must have these values.
+                                      type: object
+                                      additionalProperties:
+                                        type: string
+                                        maxLength: 63
+                                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                                      maxProperties: 64
+                                    matchExpressions:
+                                      description: Conditions on labels.
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          key:
+                                            description: Label key.
+                                            type: string
+                                            maxLength: 317
+                                          operator:
+                                            description: Relationship between the label and `values`.
+                                            type: string
+                                            enum:
+                                            - In
+                                            - NotIn
+                                            - Exists
+                                            - DoesNotExist
+                                          values:
+                                            description: The values to compare with.
+                                            type: array
+                                            items:
+                                              type: string
+                                              maxLength: 253
+                                            maxItems: 1000
+                                            x-kubernetes-list-type: atomic
+                                        required:
+                                        - key
+                                        - operator
+                                        x-kubernetes-validations:
+                                        - rule: (has(self.values) && self.values.size() > 0) != (self.operator == 'Exists'
+                                            || self.operator == 'DoesNotExist')
+                                          message: must be empty for Exists and DoesNotExist, and set for the other operators
+                                          fieldPath: .values
+                                      maxItems: 64
+                                      x-kubernetes-list-type: atomic
+                                namespaces:
+                                  description: Names of the namespaces in which pods are selected.
+                                  type: array
+                                  items:
+                                    type: string
+                                    maxLength: 253
+                                  maxItems: 1000
+                                  x-kubernetes-list-type: atomic
+                                namespaceSelector:
+                                  description: Selector of the namespaces in which pods are selected.
+                                  type: object
+                                  properties:
+                                    matchLabels:
+                                      description: Labels that must have these values.
+                                      type: object
+                                      additionalProperties:
+                                        type: string
+                                        maxLength: 63
+                                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                                      maxProperties: 64
+                                    matchExpressions:
+                                      description: Conditions on labels.
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          key:
+                                            description: Label key.
+                                            type: string
+                                            maxLength: 317
+                                          operator:
+                                            description: Relationship between the label and `values`.
+                                            type: string
+                                            enum:
+                                            - In
+                                            - NotIn
+                                            - Exists
+                                            - DoesNotExist
+                                          values:
+                                            description: The values to compare with.
+                                            type: array
+                                            items:
+                                              type: string
+                                              maxLength: 253
+                                            maxItems: 1000
+                                            x-kubernetes-list-type: atomic
+                                        required:
+                                        - key
+                                        - operator
+                                        x-kubernetes-validations:
+                                        - rule: (has(self.values) && self.values.size() > 0) != (self.operator == 'Exists'
+                                            || self.operator == 'DoesNotExist')
+                                          message: must be empty for Exists and DoesNotExist, and set for the other operators
+                                          fieldPath: .values
+                                      maxItems: 64
+                                      x-kubernetes-list-type: atomic
+                                matchLabelKeys:
+                                  description: Labels whose values must equal those of this pod.
+                                  type: array
+                                  items:
+                                    type: string
+                                    maxLength: 317
+                                  maxItems: 1000
+                                  x-kubernetes-list-type: atomic
+                                mismatchLabelKeys:
+                                  description: Labels whose values must differ from those of this pod.
+                                  type: array
+                                  items:
+                                    type: string
+                                    maxLength: 317
+                                  maxItems: 1000
+                                  x-kubernetes-list-type: atomic
+                              required:
+                              - topologyKey
+                            maxItems: 1000
+                            x-kubernetes-list-type: atomic
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            description: Rules that should hold.
+                            type: array
+                            items:
+                              type: object
+                              properties:
+                                weight:
+                                  description: Weight of this preference relative to the others.
+                                  type: integer
+                                  minimum: 1
+                                  maximum: 100
+                                podAffinityTerm:
+                                  description: Pods and topology domain that this preference refers to.
+                                  type: object
+                                  properties:
+                                    topologyKey:
+                                      description: The node label that defines a domain.
+                                      type: string
+                                      maxLength: 317
+                                    labelSelector:
+                                      description: Selector of the pods that this term refers to.
+                                      type: object
+                                      properties:
+                                        matchLabels:
+                                          description: Labels that must have these values.
+                                          type: object
+                                          additionalProperties:
+                                            type: string
+                                            maxLength: 63
+                                            pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                                          maxProperties: 64
+                                        matchExpressions:
+                                          description: Conditions on labels.
+                                          type: array
+                                          items:
+                                            type: object
+                                            properties:
+                                              key:
+                                                description: Label key.
+                                                type: string
+                                                maxLength: 317
+                                              operator:
+                                                description: Relationship between the label and `values`.
+                                                type: string
+                                                enum:
+                                                - In
+                                                - NotIn
+                                                - Exists
+                                                - DoesNotExist
+                                              values:
+                                                description: The values to compare with.
+                                                type: array
+                                                items:
+                                                  type: string
+                                                  maxLength: 253
+                                                maxItems: 1000
+                                                x-kubernetes-list-type: atomic
+                                            required:
+                                            - key
+                                            - operator
+                                            x-kubernetes-validations:
+                                            - rule: (has(self.values) && self.values.size() > 0) != (self.operator == 'Exists'
+                                                || self.operator == 'DoesNotExist')
+                                              message: must be empty for Exists and DoesNotExist, and set for the other operators
+                                              fieldPath: .values
+                                          maxItems: 64
+                                          x-kubernetes-list-type: atomic
+                                    namespaces:
+                                      description: Names of the namespaces in which pods are selected.
+                                      type: array
+                                      items:
+                                        type: string
+                                        maxLength: 253
+                                      maxItems: 1000
+                                      x-kubernetes-list-type: atomic
+                                    namespaceSelector:
+                                      description: Selector of the namespaces in which pods are selected.
+                                      type: object
+                                      properties:
+                                        matchLabels:
+                                          description: Labels that must have these values.
+                                          type: object
+                                          additionalProperties:
+                                            type: string
+                                            maxLength: 63
+                                            pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                                          maxProperties: 64
+                                        matchExpressions:
+                                          description: Conditions on labels.
+                                          type: array
+                                          items:
+                                            type: object
+                                            properties:
+                                              key:
+                                                description: Label key.
+                                                type: string
+                                                maxLength: 317
+                                              operator:
+                                                description: Relationship between the label and `values`.
+                                                type: string
+                                                enum:
+                                                - In
+                                                - NotIn
+                                                - Exists
+                                                - DoesNotExist
+                                              values:
+                                                description: The values to compare with.
+                                                type: array
+                                                items:
+                                                  type: string
+                                                  maxLength: 253
+                                                maxItems: 1000
+                                                x-kubernetes-list-type: atomic
+                                            required:
+                                            - key
+                                            - operator
+                                            x-kubernetes-validations:
+                                            - rule: (has(self.values) && self.values.size() > 0) != (self.operator == 'Exists'
+                                                || self.operator == 'DoesNotExist')
+                                              message: must be empty for Exists and DoesNotExist, and set for the other operators
+                                              fieldPath: .values
+                                          maxItems: 64
+                                          x-kubernetes-list-type: atomic
+                                    matchLabelKeys:
+                                      description: Labels whose values must equal those of this pod.
+                                      type: array
+                                      items:
+                                        type: string
+                                        maxLength: 317
+                                      maxItems: 1000
+                                      x-kubernetes-list-type: atomic
+                                    mismatchLabelKeys:
+                                      description: Labels whose values must differ from those of this pod.
+                                      type: array
+                                      items:
+                                        type: string
+                                        maxLength: 317
+                                      maxItems: 1000
+                                      x-kubernetes-list-type: atomic
+                                  required:
+                                  - topologyKey
+                              required:
+                              - weight
+                              - podAffinityTerm
+                            maxItems: 1000
+                            x-kubernetes-list-type: atomic
+                  tolerations:
+                    description: Tolerations, as in a Pod.
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        key:
+                          description: 'The key of the taint. Default: any.'
+                          type: string
+                          maxLength: 317
+                        operator:
+                          description: 'Relationship between the taint''s value and `value`. Default: `Equal`.'
+                          type: string
+                          enum:
+                          - Equal
+                          - Exists
+                        value:
+                          description: The value of the taint.
+                          type: string
+                          maxLength: 253
+                        effect:
+                          description: 'The effect of the taint. Default: any.'
+                          type: string
+                          enum:
+                          - ''
+                          - NoSchedule
+                          - PreferNoSchedule
+                          - NoExecute
+                        tolerationSeconds:
+                          description: 'Time for which the pod stays on a node with a `NoExecute` taint. Default: forever.'
+                          type: integer
+                          minimum: 0
+                          maximum: 2147483647
+                      x-kubernetes-validations:
+                      - rule: 'self.?operator.orValue('''') == ''Exists'' ? self.?value.orValue('''') == '''' : self.?key.orValue('''')
+                          != '''''
+                        message: must be Exists without a key, and Equal with a value
+                        fieldPath: .operator
+                      - rule: '!has(self.tolerationSeconds) || self.?effect.orValue('''') == ''NoExecute'''
+                        message: needs the effect NoExecute
+                        fieldPath: .tolerationSeconds
+                    maxItems: 1000
+                    x-kubernetes-list-type: atomic
+                  topologySpreadConstraints:
+                    description: Spread constraints, as in a Pod. One without `labelSelector` counts the pods of this resource.
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        maxSkew:
+                          description: The largest difference between the numbers of pods in two domains.
+                          type: integer
+                          minimum: 1
+                          maximum: 2147483647
+                        topologyKey:
+                          description: The node label that defines a domain.
+                          type: string
+                          maxLength: 317
+                        whenUnsatisfiable:
+                          description: Action when scheduling a pod would exceed `maxSkew`.
+                          type: string
+                          enum:
+                          - DoNotSchedule
+                          - ScheduleAnyway
+                        labelSelector:
+                          description: 'The pods to count. Default: those of this resource.'
+                          type: object
+                          properties:
+                            matchLabels:
+                              description: Labels that must have these values.
+                              type: object
+                              additionalProperties:
+                                type: string
+                                maxLength: 63
+                                pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                              maxProperties: 64
+                            matchExpressions:
+                              description: Conditions on labels.
+                              type: array
+                              items:
+                                type: object
+                                properties:
+                                  key:
+                                    description: Label key.
+                                    type: string
+                                    maxLength: 317
+                                  operator:
+                                    description: Relationship between the label and `values`.
+                                    type: string
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                  values:
+                                    description: The values to compare with.
+                                    type: array
+                                    items:
+                                      type: string
+                                      maxLength: 253
+                                    maxItems: 1000
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                x-kubernetes-validations:
+                                - rule: (has(self.values) && self.values.size() > 0) != (self.operator == 'Exists' || self.operator
+                                    == 'DoesNotExist')
+                                  message: must be empty for Exists and DoesNotExist, and set for the other operators
+                                  fieldPath: .values
+                              maxItems: 64
+                              x-kubernetes-list-type: atomic
+                        matchLabelKeys:
+                          description: Labels whose values must equal those of this pod.
+                          type: array
+                          items:
+                            type: string
+                            maxLength: 317
+                          maxItems: 1000
+                          x-kubernetes-list-type: atomic
+                        minDomains:
+                          description: The minimum number of domains.
+                          type: integer
+                          minimum: 1
+                          maximum: 2147483647
+                        nodeAffinityPolicy:
+                          description: Whether only nodes that match the pod's node affinity count.
+                          type: string
+                          enum:
+                          - Honor
+                          - Ignore
+                        nodeTaintsPolicy:
+                          description: Whether only nodes whose taints the pod tolerates count.
+                          type: string
+                          enum:
+                          - Honor
+                          - Ignore
+                      required:
+                      - maxSkew
+                      - topologyKey
+                      - whenUnsatisfiable
+                    maxItems: 1000
+                    x-kubernetes-list-type: atomic
+                  priorityClassName:
+                    description: Name of the pods' PriorityClass.
+                    type: string
+                    maxLength: 253
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
+                  securityContext:
+                    description: Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift
+                      requires.
+                    type: object
+                    properties:
+                      runAsUser:
+                        description: The user ID; root is not allowed.
+                        type: integer
+                        minimum: 1
+                        maximum: 2147483647
+                      runAsGroup:
+                        description: The primary group ID.
+                        type: integer
+                        minimum: 0
+                        maximum: 2147483647
+                      fsGroup:
+                        description: The group that owns the volumes.
+                        type: integer
+                        minimum: 0
+                        maximum: 2147483647
+                      supplementalGroups:
+                        description: Additional groups.
+                        type: array
+                        items:
+                          type: integer
+                          minimum: 0
+                          maximum: 2147483647
+                        maxItems: 1000
+                        x-kubernetes-list-type: atomic
+                  resources:
+                    description: Requests and limits. Each amount replaces that of the chart.
+                    type: object
+                    properties:
+                      requests:
+                        description: Amounts that the scheduler reserves.
+                        type: object
+                        properties:
+                          cpu:
+                            description: CPU time.
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            x-kubernetes-int-or-string: true
+                            maxLength: 40
+                            pattern: ^([0-9]{1,7}m|[0-9]{1,4}(\.[0-9]{1,3})?)$
+                            x-kubernetes-validations:
+                            - rule: 'type(self) == int ? self > 0 && self <= 1024 : isQuantity(self) && quantity(self).isGreaterThan(quantity(''0''))
+                                && !quantity(self).isGreaterThan(quantity(''1024''))'
+                              message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
+                          memory:
+                            description: Memory. Not for the kinds that have a memory setting of their own.
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            x-kubernetes-int-or-string: true
+                            maxLength: 40
+                            pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
+                            x-kubernetes-validations:
+                            - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : [quantity(self.replace(''KB'',
+                                ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''134217728'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
+                              message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
+                      limits:
+                        description: Amounts that the container cannot exceed.
+                        type: object
+                        properties:
+                          cpu:
+                            description: CPU time.
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            x-kubernetes-int-or-string: true
+                            maxLength: 40
+                            pattern: ^([0-9]{1,7}m|[0-9]{1,4}(\.[0-9]{1,3})?)$
+                            x-kubernetes-validations:
+                            - rule: 'type(self) == int ? self > 0 && self <= 1024 : isQuantity(self) && quantity(self).isGreaterThan(quantity(''0''))
+                                && !quantity(self).isGreaterThan(quantity(''1024''))'
+                              message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
+                          memory:
+                            description: Memory. Not for the kinds that have a memory setting of their own.
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            x-kubernetes-int-or-string: true
+                            maxLength: 40
+                            pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
+                            x-kubernetes-validations:
+                            - rule: 'type(self) == int ? self >= 134217728 && self <= 1099511627776 : [quantity(self.replace(''KB'',
+                                ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''134217728'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
+                              message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
+                    x-kubernetes-validations:
+                    - rule: '!(has(self.requests) && has(self.requests.cpu) && has(self.limits) && has(self.limits.cpu) &&
+                        (type(self.requests.cpu) == int || isQuantity(self.requests.cpu)) && (type(self.limits.cpu) == int
+                        || isQuantity(self.limits.cpu))) || (type(self.requests.cpu) == int ? quantity(''0'').add(self.requests.cpu)
+                        : quantity(self.requests.cpu)).compareTo((type(self.limits.cpu) == int ? quantity(''0'').add(self.limits.cpu)
+                        : quantity(self.limits.cpu))) <= 0'
+                      message: must not exceed limits.cpu; lower it or raise limits.cpu
+                      fieldPath: .requests.cpu
+                    - rule: '!(has(self.requests) && has(self.requests.memory) && has(self.limits) && has(self.limits.memory)
+                        && (type(self.requests.memory) == int || isQuantity(self.requests.memory.replace(''KB'', ''k'').replace(''B'',
+                        ''''))) && (type(self.limits.memory) == int || isQuantity(self.limits.memory.replace(''KB'', ''k'').replace(''B'',
+                        '''')))) || (type(self.requests.memory) == int ? quantity(''0'').add(self.requests.memory) : quantity(self.requests.memory.replace(''KB'',
+                        ''k'').replace(''B'', ''''))).compareTo((type(self.limits.memory) == int ? quantity(''0'').add(self.limits.memory)
+                        : quantity(self.limits.memory.replace(''KB'', ''k'').replace(''B'', '''')))) <= 0'
+                      message: must not exceed limits.memory; lower it or raise limits.memory
+                      fieldPath: .requests.memory
+                  serviceAccountName:
+                    description: An existing ServiceAccount to run as, e.g. one with a cloud role.
+                    type: string
+                    maxLength: 253
+                    x-kubernetes-validations:
+                    - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                      message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
+                  env:
+                    description: Additional environment variables. Those that the operator sets take precedence.
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        name:
+                          description: Its name.
+                          type: string
+                          maxLength: 128
+                          x-kubernetes-validations:
+                          - rule: self.matches("^[A-Za-z_][A-Za-z0-9_]*$")
+                            message: expected a variable name, e.g. HTTPS_PROXY
+                        value:
+                          description: Its value, as in a Pod.
+                          type: string
+                          maxLength: 4096
+                          x-kubernetes-validations:
+                          - rule: self.matches("^.*$")
+                            message: expected one line of text
+                          default: ''
+                      required:
+                      - name
+                    maxItems: 32
+                    x-kubernetes-list-type: map
+                    x-kubernetes-list-map-keys:
+                    - name
+                  caFrom:
+                    description: CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when
+                      a pod starts.
+                    type: object
+                    properties:
+                      secretRef:
+                        description: A Secret with the certificates.
+                        type: object
+                        properties:
+                          name:
+                            description: Name of the object.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                              message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                or digit
+                          key:
+                            description: Key within its data.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[-._a-zA-Z0-9]+$")
+                              message: expected letters, digits, '-', '_' and '.'
+                            default: ca.crt
+                        required:
+                        - name
+                      configMapRef:
+                        description: A ConfigMap with the certificates.
+                        type: object
+                        properties:
+                          name:
+                            description: Name of the object.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                              message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
+                                or digit
+                          key:
+                            description: Key within its data.
+                            type: string
+                            maxLength: 253
+                            x-kubernetes-validations:
+                            - rule: self.matches("^[-._a-zA-Z0-9]+$")
+                              message: expected letters, digits, '-', '_' and '.'
+                            default: ca.crt
+                        required:
+                        - name
+                    x-kubernetes-validations:
+                    - rule: (has(self.secretRef)) || (has(self.configMapRef))
+                      message: is required; set one of secretRef or configMapRef
+                      reason: FieldValueRequired
+                      fieldPath: .secretRef
+                    - rule: '!(has(self.secretRef) && has(self.configMapRef))'
+                      message: cannot be set together with secretRef; remove one of them
+                      reason: FieldValueForbidden
+                      fieldPath: .configMapRef
+                x-kubernetes-validations:
+                - rule: '!has(self.nodeSelector) || self.nodeSelector.all(key, key.matches(''^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$''))'
+                  message: must have label keys, e.g. example.com/pool
+                  fieldPath: .nodeSelector
               detachedRetention:
                 description: Retention period for the keys of a deleted service, after which a Job purges them. Only used
                   in Kubernetes.

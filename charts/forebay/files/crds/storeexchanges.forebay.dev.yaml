@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:7bd06fe4083d19aa5830f04f18d34cdba6d51336099e0bf535e5501d93a8b113
+    forebay.dev/checksum: sha256:0c2fbafb3e4877e4e6f60c558f645bcaea894792022fded069af72e6e96c3a16
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -188,11 +188,11 @@ spec:
               message: cannot be set together with hashHeader; remove one of them
               reason: FieldValueForbidden
               fieldPath: .hashProperty
-            - rule: '!(has(self.hashHeader)) || self.type in ["x-consistent-hash"]'
+            - rule: '!(has(self.hashHeader)) || has(self.type) && self.type in ["x-consistent-hash"]'
               message: is only allowed when type is x-consistent-hash; remove it
               reason: FieldValueForbidden
               fieldPath: .hashHeader
-            - rule: '!(has(self.hashProperty)) || self.type in ["x-consistent-hash"]'
+            - rule: '!(has(self.hashProperty)) || has(self.type) && self.type in ["x-consistent-hash"]'
               message: is only allowed when type is x-consistent-hash; remove it
               reason: FieldValueForbidden
               fieldPath: .hashProperty

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:1dbceeb4ef3766f4408daecab4fd4f3d7f5b70492aaaf915906e229c8cf89a3c
+    forebay.dev/checksum: sha256:2a4d95aeba06db07457cdd1c2362d47e4417e06d8d23923e635f660424df0ba9
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -308,55 +308,60 @@ spec:
               message: cannot be set together with deadLetter; remove one of them
               reason: FieldValueForbidden
               fieldPath: .deadLetterKey
-            - rule: '!(has(self.alternateExchange)) || self.applyTo in ["All", "Exchanges"]'
+            - rule: '!(has(self.alternateExchange)) || has(self.applyTo) && self.applyTo in ["All", "Exchanges"]'
               message: is only allowed when applyTo is All or Exchanges; remove it
               reason: FieldValueForbidden
               fieldPath: .alternateExchange
-            - rule: '!(has(self.ttl)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+            - rule: '!(has(self.ttl)) || has(self.applyTo) && self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
               message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
               reason: FieldValueForbidden
               fieldPath: .ttl
-            - rule: '!(has(self.expires)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+            - rule: '!(has(self.expires)) || has(self.applyTo) && self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
               message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
               reason: FieldValueForbidden
               fieldPath: .expires
-            - rule: '!(has(self.maxLength)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+            - rule: '!(has(self.maxLength)) || has(self.applyTo) && self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
               message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
               reason: FieldValueForbidden
               fieldPath: .maxLength
-            - rule: '!(has(self.maxLengthBytes)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+            - rule: '!(has(self.maxLengthBytes)) || has(self.applyTo) && self.applyTo in ["All", "Queues", "ClassicQueues",
+                "QuorumQueues"]'
               message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
               reason: FieldValueForbidden
               fieldPath: .maxLengthBytes
-            - rule: '!(has(self.overflow)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+            - rule: '!(has(self.overflow)) || has(self.applyTo) && self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
               message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
               reason: FieldValueForbidden
               fieldPath: .overflow
-            - rule: '!(has(self.deadLetter)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+            - rule: '!(has(self.deadLetter)) || has(self.applyTo) && self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
               message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
               reason: FieldValueForbidden
               fieldPath: .deadLetter
-            - rule: '!(has(self.deadLetterStrategy)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+            - rule: '!(has(self.deadLetterStrategy)) || has(self.applyTo) && self.applyTo in ["All", "Queues", "ClassicQueues",
+                "QuorumQueues"]'
               message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
               reason: FieldValueForbidden
               fieldPath: .deadLetterStrategy
-            - rule: '!(has(self.deliveryLimit)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+            - rule: '!(has(self.deliveryLimit)) || has(self.applyTo) && self.applyTo in ["All", "Queues", "ClassicQueues",
+                "QuorumQueues"]'
               message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
               reason: FieldValueForbidden
               fieldPath: .deliveryLimit
-            - rule: '!(has(self.ackTimeout)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+            - rule: '!(has(self.ackTimeout)) || has(self.applyTo) && self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
               message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
               reason: FieldValueForbidden
               fieldPath: .ackTimeout
-            - rule: '!(has(self.requeueDelay)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+            - rule: '!(has(self.requeueDelay)) || has(self.applyTo) && self.applyTo in ["All", "Queues", "ClassicQueues",
+                "QuorumQueues"]'
               message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
               reason: FieldValueForbidden
               fieldPath: .requeueDelay
-            - rule: '!(has(self.redelivery)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+            - rule: '!(has(self.redelivery)) || has(self.applyTo) && self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
               message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
               reason: FieldValueForbidden
               fieldPath: .redelivery
-            - rule: '!(has(self.deadLetterKey)) || self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+            - rule: '!(has(self.deadLetterKey)) || has(self.applyTo) && self.applyTo in ["All", "Queues", "ClassicQueues",
+                "QuorumQueues"]'
               message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
               reason: FieldValueForbidden
               fieldPath: .deadLetterKey

@@ -193,7 +193,7 @@ def _(rule: DeterminedBy, model: type[Model]) -> Iterator[Validation]:
 
 @rule_validations.register
 def _(rule: AllowedWhen, model: type[Model]) -> Iterator[Validation]:
-    allowed = f"self.{rule.other} in {cel.literals(rule.values)}"
+    allowed = f"{cel.has_field(rule.other)} && self.{rule.other} in {cel.literals(rule.values)}"
     yield _validation(f"!({cel.has_field(rule.field)}) || {allowed}", rule.problem, FORBIDDEN)
 
 

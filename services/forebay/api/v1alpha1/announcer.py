@@ -20,7 +20,13 @@ from forebay.api.v1alpha1.service import (
     Port,
     ServerTls,
 )
-from forebay.api.v1alpha1.workload import ServiceOptions, ServiceSpec, VolumeOptions, memory_set_by
+from forebay.api.v1alpha1.workload import (
+    CLIENT_SERVICE_RULES,
+    ServiceOptions,
+    ServiceSpec,
+    VolumeOptions,
+    memory_set_by,
+)
 from forebay.api.values import (
     Duration,
     Flag,
@@ -262,6 +268,7 @@ class AnnouncerSpec(ServiceSpec):
     """Desired state of an Announcer."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
+        *CLIENT_SERVICE_RULES,
         Distinct("clients"),
         RequiredWhen("spillRef", "forwarding.overflow", ("spill",)),
     )

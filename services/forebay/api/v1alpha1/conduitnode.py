@@ -22,7 +22,7 @@ from forebay.api.v1alpha1.service import (
     ClientName,
     ServerTls,
 )
-from forebay.api.v1alpha1.workload import ServiceOptions, ServiceSpec, memory_set_by
+from forebay.api.v1alpha1.workload import CLIENT_SERVICE_RULES, ServiceOptions, ServiceSpec, memory_set_by
 from forebay.api.values import Duration, Flag, Integer, Size, Text
 from forebay.util.sizes import GIBIBYTE, MEBIBYTE
 
@@ -219,6 +219,7 @@ class ConduitNodeSpec(ServiceSpec):
     """Desired state of a ConduitNode."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
+        *CLIENT_SERVICE_RULES,
         Distinct("clients"),
         Distinct("peers"),
         Distinct("unicastByPeer", key="peerId"),

@@ -22,7 +22,7 @@ from forebay.api.v1alpha1.service import (
     ServerTls,
 )
 from forebay.api.v1alpha1.spill import PemSource
-from forebay.api.v1alpha1.workload import ServiceSpec, VolumeOptions
+from forebay.api.v1alpha1.workload import CLIENT_SERVICE_RULES, ServiceSpec, VolumeOptions
 from forebay.api.values import Duration, Flag, Integer, Size, Text
 from forebay.util.sizes import GIBIBYTE
 
@@ -154,6 +154,7 @@ class OutfeedSpec(ServiceSpec):
     """Desired state of an Outfeed."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
+        *CLIENT_SERVICE_RULES,
         Distinct("clients"),
         Distinct("patterns", "name"),
         ConflictsWith(

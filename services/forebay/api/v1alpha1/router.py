@@ -17,7 +17,7 @@ from forebay.api.v1alpha1.service import (
     Port,
     ServerTls,
 )
-from forebay.api.v1alpha1.workload import ServiceOptions, ServiceSpec, memory_set_by
+from forebay.api.v1alpha1.workload import CLIENT_SERVICE_RULES, ServiceOptions, ServiceSpec, memory_set_by
 from forebay.api.values import Duration, Flag, Integer, Size, Text
 from forebay.util.sizes import GIBIBYTE, MEBIBYTE
 
@@ -177,7 +177,7 @@ class DomainAccess(Model):
 class RouterSpec(ServiceSpec):
     """Desired state of a Router."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (Distinct("clients"), Distinct("peers"))
+    rules: ClassVar[tuple[Rule, ...]] = (*CLIENT_SERVICE_RULES, Distinct("clients"), Distinct("peers"))
     transitions: ClassVar[tuple[Transition, ...]] = (
         memory_set_by("spec.memory"),
         SetOnce("spillRef", "spilled messages are stored in that Spill"),

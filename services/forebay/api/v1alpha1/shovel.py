@@ -11,7 +11,7 @@ from forebay.api.v1alpha1.router import HOST_PORT
 from forebay.api.v1alpha1.service import Access, ClientName, GrpcListener, HealthListener, Port, ServerTls
 from forebay.api.v1alpha1.storeexchange import AmqpName
 from forebay.api.v1alpha1.storequeue import Address, QueueReference
-from forebay.api.v1alpha1.workload import ServiceSpec, memory_set_by
+from forebay.api.v1alpha1.workload import CLIENT_SERVICE_RULES, ServiceSpec, memory_set_by
 from forebay.api.values import Duration, Flag, Integer, Size, Text
 from forebay.util.qualified_names import DEFAULT_HOST, split
 from forebay.util.sizes import MEBIBYTE
@@ -325,7 +325,7 @@ class ShovelSpec(ServiceSpec):
     """Desired state of a Shovel."""
 
     transitions: ClassVar[tuple[Transition, ...]] = (memory_set_by("spec.memory"),)
-    rules: ClassVar[tuple[Rule, ...]] = (Distinct("clients"),)
+    rules: ClassVar[tuple[Rule, ...]] = (*CLIENT_SERVICE_RULES, Distinct("clients"))
 
     source: ShovelSource
     """Where messages come from."""

@@ -127,6 +127,11 @@ class SpillSpec(Model):
     Outfeed rebuilds its backlogs from disk, but other services lose what was stored only there."""
     tls: SpillTls | None = None
     """A private CA and a client certificate. Requires a URL whose scheme starts with `rediss`."""
+    purge_pod: PodOptions | None = None
+    """Metadata, placement and identity of the Job that purges the keys of a deleted service in Kubernetes.
+
+    Default: the labels, annotations, identity and resources in `managed.pod`, and the chart's values under `service`.
+    """
     detached_retention: Annotated[timedelta, Duration("0s", "365d")] = timedelta(days=7)
     """Retention period for the keys of a deleted service, after which a Job purges them. Only used in Kubernetes."""
 

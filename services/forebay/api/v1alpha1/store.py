@@ -23,7 +23,13 @@ from forebay.api.v1alpha1.scheduledbackup import RestoreSource
 from forebay.api.v1alpha1.service import Access, BindAddress, ClientName, GrpcListener, HealthListener, Port, ServerTls
 from forebay.api.v1alpha1.store_grant import MAX_GRANTS, Grant
 from forebay.api.v1alpha1.storeexchange import AmqpName, VirtualHostName
-from forebay.api.v1alpha1.workload import ServiceOptions, ServiceSpec, VolumeOptions, memory_set_by
+from forebay.api.v1alpha1.workload import (
+    CLIENT_SERVICE_RULES,
+    ServiceOptions,
+    ServiceSpec,
+    VolumeOptions,
+    memory_set_by,
+)
 from forebay.api.values import Duration, Flag, Integer, Number, Size, Text
 from forebay.util.sizes import GIBIBYTE, MEBIBYTE
 
@@ -221,7 +227,7 @@ class ExposedListener(StrEnum):
 class StoreExternalService(ServiceOptions):
     """A Kubernetes Service for clients outside the cluster."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (Distinct("listeners"),)
+    rules: ClassVar[tuple[Rule, ...]] = (*ServiceOptions.rules, Distinct("listeners"))
 
     listeners: Annotated[Items[ExposedListener], Field(max_length=len(ExposedListener))] = ()
     """Listeners to expose. Default: `grpc`, and `grpcs`, `amqps`, `mqtts` and `wss` if they are enabled."""
@@ -426,6 +432,7 @@ class StoreSpec(ServiceSpec):
     """Desired state of a Store."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
+        *CLIENT_SERVICE_RULES,
         Distinct("clients"),
         Distinct("virtualHosts", "name"),
         Distinct("grants", "namespace"),

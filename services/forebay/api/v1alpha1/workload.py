@@ -1,15 +1,17 @@
 """Kubernetes settings that all resources with pods share. They have no effect outside a cluster."""
 
 from enum import StrEnum
+from functools import partial
+from ipaddress import ip_network
 from typing import Annotated, ClassVar
 
-from annotated_types import MaxLen
+from annotated_types import MaxLen, MinLen
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import ClusterRule, Distinct, ExactlyOne, NotAbove, Rule, Transition
-from forebay.api.v1alpha1.metadata import WORD, DataKey, Name
+from forebay.api.rules import AllowedWhen, ClusterRule, ConflictsWith, Distinct, ExactlyOne, NotAbove, Rule, Transition
+from forebay.api.v1alpha1.metadata import IPV4, IPV6, WORD, DataKey, Name
 from forebay.api.v1alpha1.scheduling import Affinity, Labels, Toleration, TopologySpreadConstraint
-from forebay.api.values import LABEL_KEY, Cpu, Integer, Size, StringMap, Text
+from forebay.api.values import LABEL_KEY, Cpu, Integer, IpText, Size, StringMap, Text
 
 CA_KEY = "ca.crt"
 RESERVED_PREFIX = "forebay.dev/"
@@ -152,13 +154,38 @@ class ServiceType(StrEnum):
     LOAD_BALANCER = "LoadBalancer"
 
 
+SourceRange = Annotated[
+    str,
+    IpText(
+        f"^({IPV4}/([12]?[0-9]|3[0-2])|{IPV6}/([1-9]?[0-9]|1[01][0-9]|12[0-8]))$",
+        "a network with a prefix length, e.g. 192.0.2.0/24 or 2001:db8::/32",
+        max_length=49,
+        parse=partial(ip_network, strict=False),
+    ),
+]
+LOAD_BALANCER_FIELDS = ("loadBalancerSourceRanges", "loadBalancerClass")
+CLIENT_SERVICE_RULES = tuple(
+    AllowedWhen(f"service.{field}", "service.type", ("LoadBalancer",)) for field in LOAD_BALANCER_FIELDS
+)
+"""For every `ServiceSpec`: its `service` is no load balancer by default."""
+
+
 class ServiceOptions(Model):
     """Settings of a Kubernetes Service."""
+
+    rules: ClassVar[tuple[Rule, ...]] = tuple(
+        ConflictsWith("type", ("ClusterIP", "NodePort"), field, "that needs a load balancer")
+        for field in LOAD_BALANCER_FIELDS
+    )
 
     type: ServiceType | None = None
     """Type of the Service. Default: `ClusterIP` in `spec.service`, `LoadBalancer` in `spec.externalService`."""
     annotations: Annotations | None = None
     """Annotations of the Service, such as those that configure a load balancer."""
+    load_balancer_source_ranges: Annotated[Items[SourceRange], MinLen(1), MaxLen(64)] | None = None
+    """Networks whose clients the load balancer admits, if its provider supports that. Default: all."""
+    load_balancer_class: Annotated[str, Text(LABEL_KEY, "a label key, e.g. example.com/internal", 317)] | None = None
+    """Implementation of the load balancer. A change replaces it, usually with a new address. Default: the cluster's."""
 
 
 class VolumeOptions(Model):

@@ -50,6 +50,10 @@ def template_of(kind, pod):
         return restore_pod(RestoreTarget("Store", "shop"), {"image": {"name": "a"}}, make.store(pod=pod).spec.pod)
     if kind == "valkey":
         return find_one(make.objects_of_valkey(make.managed_spill(pod=pod)), "StatefulSet")["spec"]["template"]
+    if kind == "purge":
+        return purge_job(make.external_spill(url="redis://a", purgePod=pod), "Outfeed", make.UID, settings())["spec"][
+            "template"
+        ]
     if kind == "job":
         return spark_job(spark_run(compaction(pod=pod)), spark_settings())["spec"]["template"]
     if kind in ("driver", "executor"):
@@ -57,7 +61,7 @@ def template_of(kind, pod):
     return find_one(SERVICES[kind](pod=pod), "StatefulSet")["spec"]["template"]
 
 
-CALLERS = [*SERVICES, "backup", "restore", "job", "driver", "executor"]
+CALLERS = [*SERVICES, "backup", "restore", "purge", "job", "driver", "executor"]
 each_pod = pytest.mark.parametrize("kind", [*CALLERS, "valkey", "kubectl"])
 
 
@@ -229,3 +233,15 @@ def test_backups_restores_and_compactions_read_the_same_keys_of_a_secret():
     [restore] = template_of("restore", None)["spec"]["initContainers"]
     assert job["envFrom"] == backup["envFrom"] == restore["envFrom"]
     assert job["env"] == backup["env"] == restore["env"] == [{"name": "ca.crt"}]
+
+
+BALANCER = {"loadBalancerSourceRanges": ["192.0.2.0/24", "2001:db8::/32"], "loadBalancerClass": "example.com/internal"}
+
+
+@pytest.mark.parametrize("name", SERVICES)
+def test_source_ranges_and_class_reach_every_load_balancer(name):
+    external = {} if name == "hub-outfeed" else {"externalService": BALANCER}
+    objects = SERVICES[name](service={"type": "LoadBalancer", **BALANCER}, **external)
+    balancers = [each["spec"] for each in objects if each["kind"] == "Service" and each["spec"]["type"] != "ClusterIP"]
+    assert len(balancers) == 1 + len(external)
+    assert all(BALANCER.items() <= spec.items() for spec in balancers)
