@@ -23,6 +23,7 @@ from forebay_operator.reconcile.pinned_services import outdated_services
 from forebay_operator.reconcile.secret_store import secret_bytes
 from forebay_operator.resources import digest
 from forebay_operator.resources.connection import PASSWORD, user_secret, user_secret_name
+from forebay_operator.resources.pod_spec import published_defaults
 from forebay_operator.team_names import is_foreign, relocated
 
 GENERATED = "forebay.dev/generated-password"
@@ -222,6 +223,8 @@ class UserSecrets:
                 certificates = renewed(current, authority, [user_name(user)], context.now())
         secret = user_secret(self.store, user, password, trusted, certificates)
         secret["metadata"]["annotations"] = {GENERATED: "false" if user.spec.has_credentials else "true"}
+        if user.metadata.namespace != self.store.metadata.namespace:
+            secret["metadata"]["annotations"] |= published_defaults(context.settings)
         await context.secrets.put(secret, found)
         written.password = "" if user.spec.has_credentials else password
         if _gets_certificate(user) and not certificates:

@@ -1,7 +1,10 @@
 """Supplies the pod builder with a resource's labels and the operator's settings, and relates pods to each other."""
 
+from typing import Any
+
 from forebay.api.container_resources import parse_quantity
 from forebay.api.pods.builder import SPREAD, PodBase, counting
+from forebay.api.pods.defaults import ANNOTATION
 from forebay.api.v1alpha1 import Resource
 from forebay.api.v1alpha1.workload import PodOptions
 from forebay_operator.body import Body
@@ -32,6 +35,13 @@ def pod_base(owner: Resource, role: str, settings: Settings, defaults: Placement
         pull_secrets=image.pull_secrets if image else (),
         annotations={f"forebay.dev/{name}": digest for name, digest in digests.items()},
     )
+
+
+def published_defaults(settings: Settings) -> dict[str, str]:
+    """Return the annotation from which `kubectl forebay` learns how to run a pod in a team's namespace."""
+    wanted: Any = {"image": True, "pod_security_context": True, "service": set(Placement.model_fields)}
+    defaults = settings.model_dump_json(by_alias=True, exclude_none=True, exclude_unset=True, include=wanted)
+    return {ANNOTATION: defaults}
 
 
 def with_cpu_limit(resources: Body, settings: Settings) -> Body:

@@ -19,7 +19,7 @@ class ServiceGroup(NamedTuple):
 
     commands: typer.Typer
     kinds: tuple[str, ...]
-    """The kinds that they can call. A name without a kind means the first."""
+    """The kinds that they can call; empty for all. A name without a kind is looked up in the first one first."""
     example: str
     """The service in the plugin's examples."""
     local_parameters: tuple[str, ...] = ()

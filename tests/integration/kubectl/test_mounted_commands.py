@@ -1,5 +1,6 @@
 """Client commands with real services, a real API server and a fake port-forward."""
 
+import json
 import signal
 from contextlib import AsyncExitStack
 
@@ -59,6 +60,11 @@ async def test_store_commands_publish_list_back_up_and_consume(store, call, tmp_
     await call("backup", "store/main", tmp_path / "main.tar")
     assert b"two" in (tmp_path / "main.tar").read_bytes()
     assert (await call("store", "consume", "main", "orders", "--limit", 2)).out == "one\ntwo\n"
+
+
+async def test_top_finds_a_store_by_its_bare_name(store, call):
+    sample = (await call("top", "main", "--once", "--interval", "0.1", "-o", "json")).json()
+    assert "orders" in json.dumps(sample["items"])
 
 
 async def test_conduit_command_calls_the_selected_pod(deploy, call, plugin, namespace, tmp_path):

@@ -17,7 +17,19 @@ from forebay.cli.terminal import echo
 PLURALS = {name: kind.qualified_plural for name, kind in RESOURCE_KINDS.items()}
 SERVICES: dict[str, type[Service]] = {model.__name__: model for model in get_args(Service)}
 """Models of the kinds that run services."""
+ALL_KINDS = sorted(SERVICES, key=lambda kind: kind != "Outfeed")
+"""Outfeeds come first, because a bare name has always meant one."""
 S = TypeVar("S", bound=Service)
+
+
+class ServiceNotFoundError(InputError):
+    """The namespace has no service with this name among the kinds that were searched."""
+
+    def __init__(self, kinds: Sequence[str], name: str, known: Sequence[str]) -> None:
+        error = not_found(kinds[0] if len(kinds) == 1 else "service", name, known)
+        super().__init__(error.message, error.remedy)
+        self.kinds = kinds
+        self.name = name
 
 
 @dataclass(frozen=True)
@@ -48,17 +60,40 @@ def inventory(kubectl: Kubectl) -> Inventory:
 def resolve_service(kubectl: Kubectl, text: str, kinds: Sequence[str] = ()) -> Service:
     """Return the service that `KIND/NAME` names, which must be of one of `kinds` if any are given.
 
-    A bare name means the first of these, or else an Outfeed.
+    A bare name means a service of the first of these kinds, by default an Outfeed, or else the only one of that name.
     Raises `KubectlError`, or `InputError` if it does not exist.
     """
     word, _, name = text.rpartition("/")
-    kind = parse_kind(word) if word else next(iter(kinds), "Outfeed")
+    if not word:
+        return _find_by_name(kubectl, name, kinds or ALL_KINDS)
+    kind = parse_kind(word)
     if kinds and kind not in kinds:
         forms = " or ".join(f"{each.lower()}/NAME" for each in kinds)
         raise InputError(f"{text}: this command does not apply to the kind {kind}", f"Specify {forms}.")
     if kind not in SERVICES:
         raise InputError(f"{text}: {kind} is not a service kind", f"Use one of {', '.join(SERVICES)}, e.g. store/main.")
     return get_service(kubectl, SERVICES[kind], name)
+
+
+def _find_by_name(kubectl: Kubectl, name: str, kinds: Sequence[str]) -> Service:
+    found: list[Resource] = []
+    refusals: list[ForbiddenError] = []
+    for kind in kinds:
+        try:
+            found += map(Resource, kubectl.items(PLURALS[kind]))
+        except ForbiddenError as error:
+            refusals.append(error)
+        if kind == kinds[0] and any(each.name == name for each in found):
+            break
+    named = [each for each in found if each.name == name]
+    if len(named) > 1:
+        forms = " or ".join(each.title.lower() for each in named)
+        raise InputError(f"several services are named {name}", f"Specify {forms}.")
+    if named:
+        return as_model(SERVICES[named[0].kind], named[0])
+    if refusals:
+        raise refusals[0]
+    raise ServiceNotFoundError(kinds, name, [each.name for each in found])
 
 
 def get_service(kubectl: Kubectl, model: type[S], name: str) -> S:
@@ -68,7 +103,7 @@ def get_service(kubectl: Kubectl, model: type[S], name: str) -> S:
     for each in found:
         if each.name == name:
             return as_model(model, each)
-    raise not_found(kind, name, [each.name for each in found])
+    raise ServiceNotFoundError([kind], name, [each.name for each in found])
 
 
 def as_model(model: type[S], found: Resource) -> S:

@@ -8,11 +8,11 @@ from forebay.cli.async_runner import run_loop
 from forebay.cli.errors import CliError
 from forebay.cli.kubectl.cluster import SERVICES, get_service, inventory
 from forebay.cli.kubectl.credentials import client_principal, private_directory
-from forebay.cli.kubectl.kubectl import Kubectl
+from forebay.cli.kubectl.kubectl import LOOPBACK, Kubectl
 from forebay.cli.kubectl.objects import FALSE, TRUE
 from forebay.cli.kubectl.port_forward import tunnel
 from forebay.cli.kubectl.problems import pod_step, resource_step, unhealthy_conditions
-from forebay.cli.kubectl.service_connection import LOOPBACK, cancel_on_signal, prepare_connection
+from forebay.cli.kubectl.service_connection import cancel_on_signal, prepare_connection
 from forebay.cli.kubectl.tree import Branch, trees
 from forebay.cli.terminal import echo
 from forebay.console.server import ConsoleServer

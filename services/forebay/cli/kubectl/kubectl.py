@@ -13,6 +13,7 @@ Body = dict[str, Any]
 """A Kubernetes object as JSON."""
 PROGRAM = "KUBECTL"
 """The environment variable that overrides the path of kubectl."""
+LOOPBACK = "127.0.0.1"
 REQUEST_TIMEOUT = "--request-timeout=30s"
 
 
@@ -42,6 +43,10 @@ class Kubectl:
         """Return a complete kubectl command line. Raises `KubectlError` if kubectl is not found."""
         given = {"--namespace": self.namespace, "--context": self.context, "--kubeconfig": self.kubeconfig}
         return [program(), *arguments, *(f"{option}={value}" for option, value in given.items() if value)]
+
+    def port_forward(self, pod: str, remote: int, local: int) -> list[str]:
+        """Return the command line that forwards a loopback port to a pod; 0 selects a free one."""
+        return self.command("port-forward", f"pod/{pod}", f"{local or ''}:{remote}", f"--address={LOOPBACK}")
 
     def run(self, *arguments: str, stdin: str | None = None) -> str:
         """Run kubectl and return its output. Raises `KubectlError`."""

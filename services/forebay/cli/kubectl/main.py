@@ -3,6 +3,8 @@
 import os
 from typing import Any
 
+from typer.models import CommandInfo
+
 from forebay.cli.backup import commands as backup
 from forebay.cli.help_panels import in_panels
 from forebay.cli.kubectl import commands
@@ -10,6 +12,7 @@ from forebay.cli.kubectl.mounting import client_commands, mount_command, mount_g
 from forebay.cli.main import Application
 from forebay.cli.migrate import commands as migrate
 from forebay.cli.service_groups import SERVICE_GROUPS, ServiceGroup
+from forebay.cli.top.command import top
 
 HELP = """Inspect and administer Forebay on a Kubernetes cluster.
 
@@ -19,14 +22,14 @@ They are those of `forebay`, with the name of the service first: `kubectl foreba
 """
 NAME = "kubectl forebay"
 PANELS = {
-    "Observe": ("status", "console"),
+    "Observe": ("status", "top", "console"),
     "Work with messages": ("store", "shovel", "migrate"),
     "Manage access": ("clients", "access"),
     "Manage data": ("backup", "upload-backup", "restore", "detached", "losses", "purges"),
     "Use the other services": ("outfeed", "announcer", "router", "conduit"),
 }
 ALIASES = {
-    "outfeed": ("peers", "top", "explain", "refusals", "dead-letters", "replay"),
+    "outfeed": ("peers", "explain", "refusals", "dead-letters", "replay"),
     "announcer": ("forwarders", "queue", "swarms"),
     "router": ("threads", "alarms"),
 }
@@ -55,6 +58,14 @@ app = Plugin(
     rich_markup_mode="markdown",
 )
 app.command(epilog="Example: `kubectl forebay status store/main`")(commands.status)
+mount_command(
+    app,
+    "top",
+    CommandInfo(
+        "top", callback=top, help="Show live rates, backlogs and problems of a service of any kind, until Ctrl-C."
+    ),
+    ServiceGroup(app, (), "main", ("data",)),
+)
 app.command(epilog="Example: `kubectl forebay console -n shop`")(commands.console)
 app.command(epilog="Example: `kubectl forebay backup store/main main.tar`")(commands.backup)
 mount_command(app, "upload-backup", client_commands(backup.group)["upload"], BACKUPS)

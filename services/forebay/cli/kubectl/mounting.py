@@ -63,11 +63,9 @@ def _through_tunnel(command: Command, group: ServiceGroup) -> Command:
 
     @wraps(command)
     def run(*, service_name: str, service_pod: str, service_client: str, kubectl: Kubectl, **arguments: Any) -> None:
-        from forebay.cli.kubectl.cluster import resolve_service
-        from forebay.cli.kubectl.service_connection import forwarded, prepare_connection
+        from forebay.cli.kubectl.service_connection import connect
 
-        service = resolve_service(kubectl, service_name, group.kinds)
-        with forwarded(prepare_connection(kubectl, service, service_client, service_pod)) as (address, tls):
+        with connect(kubectl, service_name, group.kinds, service_client, service_pod) as (address, tls):
             if "addresses" in parameters:
                 command(addresses=[address], tls=tls, **arguments)
             else:
@@ -89,6 +87,6 @@ def _through_tunnel(command: Command, group: ServiceGroup) -> Command:
 
 
 def _service_argument(kinds: tuple[str, ...]) -> object:
-    if len(kinds) > 1:
+    if len(kinds) != 1:
         return ServiceArgument
     return Annotated[str, typer.Argument(metavar=kinds[0].upper(), help=f"Name of the {kinds[0]}.")]

@@ -20,10 +20,10 @@ KubeconfigOption = Annotated[
 ]
 AllNamespacesOption = Annotated[bool, typer.Option("--all-namespaces", "-A", help="Include all namespaces.")]
 ServiceArgument = Annotated[
-    str, typer.Argument(metavar="[KIND/]NAME", help="Name of an Outfeed, or kind and name, e.g. store/main.")
+    str, typer.Argument(metavar="[KIND/]NAME", help="Name of a service, or kind and name, e.g. store/main.")
 ]
 ClientOption = Annotated[
-    str, typer.Option("--client", metavar="NAME", help="Authenticate with this client's certificate.")
+    str, typer.Option("--client", metavar="NAME", help="Authenticate as this client, or StoreUser of a shared Store.")
 ]
 PodOption = Annotated[
     str, typer.Option("--pod", metavar="NAME", help="Pod to call. Default: the primary, or else the first pod.")

@@ -1,6 +1,5 @@
 """Restores a backup onto a new volume, which a service created afterwards starts from."""
 
-import json
 import re
 import subprocess
 from collections.abc import Sequence
@@ -10,24 +9,23 @@ from pathlib import Path
 import yaml
 
 from forebay.api import read_files
-from forebay.api.pods.builder import PodBase, build_pod
+from forebay.api.pods.builder import build_pod
 from forebay.api.pods.container import ContainerSpec, claim_volume
+from forebay.api.pods.defaults import default_base
 from forebay.api.quantities import format_size, parse_size
 from forebay.api.v1alpha1 import Outfeed, OutfeedSpec, Store, StoreSpec
-from forebay.api.v1alpha1.workload import PodOptions, PodSecurityContext
+from forebay.api.v1alpha1.workload import PodOptions
 from forebay.cli.backup.restore import parse_name, print_result, verify_file
 from forebay.cli.errors import CliError, InputError
 from forebay.cli.kubectl.cluster import PLURALS
-from forebay.cli.kubectl.errors import ForbiddenError, KubectlError
+from forebay.cli.kubectl.errors import ForbiddenError
 from forebay.cli.kubectl.kubectl import Body, Kubectl
-from forebay.cli.kubectl.objects import INSTANCE, NAME, Object, Pod
+from forebay.cli.kubectl.objects import INSTANCE, NAME, Object
+from forebay.cli.kubectl.temporary_pod import PART_OF, POD_TIMEOUT, as_temporary, create, wait_until_ready
 from forebay.cli.options import Output
 from forebay.cli.terminal import echo
 
-POD_TIMEOUT = "--timeout=300s"
-
 DATA = "/var/lib/forebay"
-PART_OF = {"app.kubernetes.io/part-of": "forebay"}
 RESOURCES = {"requests": {"cpu": "100m", "memory": "256Mi"}, "limits": {"memory": "256Mi"}}
 """For users who cannot read the chart's values. A quota refuses a pod that states none."""
 MAX_SECONDS = 24 * 3600
@@ -88,7 +86,7 @@ def restore_volume(kubectl: Kubectl, file: Path, options: RestoreOptions, output
     _check_unused(kubectl, target)
     settings = _settings(kubectl, namespace, options.image)
     storage_class = options.storage_class or settings.get("service", {}).get("storageClass", "")
-    _create(kubectl, restore_claim(target, size, storage_class))
+    create(kubectl, restore_claim(target, size, storage_class))
     try:
         _fill(kubectl, target, restore_pod(target, settings, spec.pod if spec else None), file, namespace)
     except BaseException:
@@ -168,15 +166,11 @@ def _settings(kubectl: Kubectl, namespace: str, image: str) -> Body:
     return settings
 
 
-def _create(kubectl: Kubectl, body: Body) -> None:
-    kubectl.run("create", "--filename=-", stdin=json.dumps(body))
-
-
 def _fill(kubectl: Kubectl, target: RestoreTarget, pod: Body, file: Path, namespace: str) -> None:
-    _create(kubectl, pod)
+    create(kubectl, pod)
     try:
         echo(f"Waiting for pod {target.pod} (image {pod['spec']['containers'][0]['image']})", err=True)
-        _wait_until_ready(kubectl, target.pod)
+        wait_until_ready(kubectl, target.pod, "Check --storage-class, --size and --image.")
         restore = ("forebay", "restore", "-", f"--data={DATA}", f"--name={namespace}/{target.name}")
         command = [*kubectl.command("exec", "--stdin", "--container=restore", target.pod), "--", *restore]
         with file.open("rb") as source:
@@ -186,15 +180,6 @@ def _fill(kubectl: Kubectl, target: RestoreTarget, pod: Body, file: Path, namesp
             raise CliError(f"the restore failed in pod {target.pod}", "Fix the error above, and run it again.")
     finally:
         kubectl.run("delete", "pod", target.pod, "--ignore-not-found", POD_TIMEOUT)
-
-
-def _wait_until_ready(kubectl: Kubectl, name: str) -> None:
-    try:
-        kubectl.run("wait", f"pod/{name}", "--for=condition=Ready", POD_TIMEOUT)
-    except KubectlError as error:
-        ready = Pod(kubectl.get("pod", name)).ready
-        problem = f"{error.message} ({ready.reason}: {ready.message})"
-        raise KubectlError(problem, "Check --storage-class, --size and --image.") from error
 
 
 def restore_claim(target: RestoreTarget, size: int, storage_class: str) -> Body:
@@ -213,16 +198,7 @@ def restore_pod(target: RestoreTarget, settings: Body, options: PodOptions | Non
     """
     image = settings["image"]
     service = settings.get("service", {})
-    identity = settings.get("podSecurityContext")
-    labels = {NAME: "restore", INSTANCE: target.name, **PART_OF}
-    base = PodBase(
-        labels=labels,
-        selector=labels,
-        placement=service,
-        identity=None if identity is None else PodSecurityContext.model_validate(identity),
-        pull_policy=image.get("pullPolicy", "IfNotPresent"),
-        pull_secrets=image.get("pullSecrets", ()),
-    )
+    base = default_base(settings, {NAME: "restore", INSTANCE: target.name, **PART_OF})
     container = ContainerSpec(
         name="restore",
         image=image["name"],
@@ -232,6 +208,4 @@ def restore_pod(target: RestoreTarget, settings: Body, options: PodOptions | Non
     )
     # It calls no server, and the CA may be among the manifests that are applied afterwards.
     pod = build_pod(base, (options or PodOptions()).model_copy(update={"ca_from": None}), container)
-    pod["metadata"]["name"] = target.pod
-    pod["spec"] |= {"restartPolicy": "Never", "terminationGracePeriodSeconds": 1}
-    return {"apiVersion": "v1", "kind": "Pod", **pod}
+    return as_temporary(target.pod, pod)

@@ -2,23 +2,22 @@
 
 import asyncio
 import signal
-from collections.abc import Awaitable, Iterator
-from contextlib import contextmanager
+from collections.abc import Awaitable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from forebay.api.v1alpha1 import Service, Store
 from forebay.cli.errors import CliError, InputError, UnreachableError
 from forebay.cli.kubectl.background_tunnel import BackgroundTunnel
-from forebay.cli.kubectl.cluster import PLURALS
+from forebay.cli.kubectl.cluster import PLURALS, ServiceNotFoundError, resolve_service
 from forebay.cli.kubectl.credentials import certificate_files
-from forebay.cli.kubectl.kubectl import Kubectl
+from forebay.cli.kubectl.kubectl import LOOPBACK, Kubectl
 from forebay.cli.kubectl.objects import Pod, Resource
 from forebay.cli.kubectl.problems import pod_step
+from forebay.cli.kubectl.shared_store import choose_user, read_login, relayed, users_of_shared_store
 from forebay.cli.termination import SIGNAL_EXIT_BASE, TERMINATION_SIGNALS, always_cleaning_up
 from forebay.runtime import PermissionDeniedError, UnavailableError
-
-LOOPBACK = "127.0.0.1"
 
 
 @dataclass(frozen=True)
@@ -49,8 +48,23 @@ class ServiceConnection:
 
     def forward(self, port: int) -> list[str]:
         """Return the port-forward command for a local port; 0 selects a free one."""
-        ports = f"{port or ''}:{self.service.spec.listeners.grpc.port}"
-        return self.kubectl.command("port-forward", f"pod/{self.pod}", ports, f"--address={LOOPBACK}")
+        return self.kubectl.port_forward(self.pod, self.service.spec.listeners.grpc.port, port)
+
+
+def connect(
+    kubectl: Kubectl, text: str, kinds: Sequence[str], client: str, pod: str
+) -> AbstractContextManager[tuple[str, Path]]:
+    """Find a service of the namespace, or else a shared Store, and return what `forwarded` does. Raises `CliError`."""
+    try:
+        service = resolve_service(kubectl, text, kinds)
+    except ServiceNotFoundError as error:
+        users = users_of_shared_store(kubectl, error.name) if "Store" in error.kinds else []
+        if not users:
+            raise
+        if pod:
+            raise InputError(f"--pod does not apply to the shared Store {error.name}", "Omit it.") from None
+        return relayed(kubectl, read_login(kubectl, choose_user(users, client)))
+    return forwarded(prepare_connection(kubectl, service, client, pod))
 
 
 def prepare_connection(kubectl: Kubectl, service: Service, client: str, pod: str = "") -> ServiceConnection:
