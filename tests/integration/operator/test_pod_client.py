@@ -38,6 +38,7 @@ from support.common.manifests import (
     storequeue,
 )
 from support.common.ports import free_port
+from support.peers.valkey import run_valkey
 
 SERVICE = "news/main-outfeed"
 NAME = server_name("main-outfeed", "news")
@@ -233,6 +234,20 @@ async def test_operator_reads_conduit_node_status_regardless_of_access_rules(tls
         view = await client.apply(ConfigDocument(3, (document,)))
     assert (view.reachable, view.problem) == (True, "")
     assert (view.conduit.peer_id, list(view.conduit.peers), view.conduit.undelivered) == (b"\x0a\x0b", [], 0)
+
+
+async def test_operator_lists_durable_subscriptions_regardless_of_access_rules(tls, clients, tmp_path):
+    rules = [{"principal": "panel.news.client.forebay", "methods": ["Attach"]}]
+    service = ConduitNodeService(("news", "main"), tmp_path / "data", ConduitEnvironment())
+    async with run_valkey() as valkey, serving(service, tls) as host:
+        client = clients.client(SERVICE, pod(), host.grpc_port, NAME)
+        node = conduitnode(access=rules, spillRef={"name": "main"}, listeners={"udp": {"port": free_port()}})
+        await client.apply(ConfigDocument(3, (spill(url=valkey.url), node)))
+
+        async def is_listed():
+            return (await client.view()).subscriptions == ()
+
+        await eventually(is_listed)
 
 
 async def test_renewed_certificates_are_used_at_the_next_call(client, clients, authority, now):
