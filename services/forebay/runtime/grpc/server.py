@@ -126,27 +126,35 @@ def bind(server: grpc.aio.Server, settings: GrpcSettings, certificates: Certific
         check_plaintext(address, settings.insecure or settings.requires_login)
     if settings.login_listen and certificates:
         # gRPC for Python cannot make client certificates optional, so this takes a port of its own.
-        credentials = server_credentials(CertificateDirectory(certificates.path), verify_clients=False)
-        _add_port(server, parse_address(settings.login_listen), credentials, "grpcs")
+        own = CertificateDirectory(certificates.path)
+        _add_port(server, parse_address(settings.login_listen), own, "grpcs", verify_clients=False)
     elif settings.login_listen and settings.requires_login:
         _add_port(server, parse_address(settings.login_listen), None, "grpc")
     elif settings.login_listen:
         raise AddressError("spec.listeners.grpcs needs a certificate: start the service with --tls, or remove it")
-    return _add_port(server, address, server_credentials(certificates) if certificates else None, "grpc")
+    return _add_port(server, address, certificates, "grpc")
 
 
-def _add_port(server: grpc.aio.Server, address: Address, credentials: grpc.ServerCredentials | None, name: str) -> int:
-    def add(target: Address) -> int:
-        if credentials is None:
+def _add_port(
+    server: grpc.aio.Server,
+    address: Address,
+    certificates: CertificateDirectory | None,
+    name: str,
+    *,
+    verify_clients: bool = True,
+) -> int:
+    def add(target: Address, directory: CertificateDirectory | None) -> int:
+        if directory is None:
             return server.add_insecure_port(str(target))
-        return server.add_secure_port(str(target), credentials)
+        return server.add_secure_port(str(target), server_credentials(directory, verify_clients=verify_clients))
 
     try:
-        port = add(address)
+        port = add(address, certificates)
         # gRPC would log an error for an address that it cannot bind.
         if probe := localhost_socket(address.host, port):
             probe.close()
-            add(Address(IPV6_LOOPBACK, port))
+            # Credentials give their first certificate, and each renewal, to only one listener.
+            add(Address(IPV6_LOOPBACK, port), CertificateDirectory(certificates.path) if certificates else None)
     except RuntimeError as error:
         raise AddressError(
             f"cannot listen on {address}: the port is in use, or the address does not belong to this machine; "
