@@ -5,17 +5,26 @@ import os
 import shutil
 import tempfile
 from collections.abc import Mapping
+from contextlib import suppress
+from datetime import UTC, datetime, timedelta
+from functools import cache
 from pathlib import Path
+from threading import Timer
 from typing import NamedTuple
 
 from forebay.runtime.arguments import Directory
 from forebay.runtime.errors import AddressError, CertificateError
-from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY
+from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, expiry_of
+from forebay.util.library_log import LibraryLogger
 
 ADDRESS, URI = "FOREBAY_ADDRESS", "FOREBAY_URI"
 PEM_VARIABLES = {CHAIN: "FOREBAY_TLS_CRT", KEY: "FOREBAY_TLS_KEY", AUTHORITIES: "FOREBAY_CA_CRT"}
 SHARED_MEMORY = Path("/dev/shm")  # noqa: S108 only a private directory in it is used
 """Writable even in a container with a read-only root file system, and not on a disk."""
+WARNING_PERIOD = timedelta(days=29)
+"""The operator has renewed a certificate by then, so a restart helps."""
+
+log = LibraryLogger(__name__)
 
 
 class Endpoint(NamedTuple):
@@ -32,7 +41,7 @@ def read_secret(directory: Directory | None = None) -> Endpoint:
 
     Args:
         directory: Where the Secret is mounted. If None, read the environment, which `envFrom` fills. Only a mount
-            receives renewed certificates.
+            receives renewed certificates, so a daily warning precedes the expiry of one from the environment.
 
     Returns:
         The address and the certificate directory.
@@ -55,7 +64,26 @@ def read_secret(directory: Directory | None = None) -> Endpoint:
             f"{source} has no {', '.join(missing)}: use a Secret with a client certificate, "
             f"or set {URI} to grpc://{address} if the service does not use TLS"
         )
-    return Endpoint(address, mount or _save({name: values[key] for name, key in PEM_VARIABLES.items()}))
+    if mount:
+        return Endpoint(address, mount)
+    _watch_expiry(values[PEM_VARIABLES[CHAIN]], os.getpid())
+    return Endpoint(address, _save({name: values[key] for name, key in PEM_VARIABLES.items()}))
+
+
+@cache
+def _watch_expiry(chain: str, _process: int) -> None:
+    """Start the warnings about one certificate, once in each process."""
+    with suppress(ValueError, IndexError):  # Loading the certificate reports that.
+        _warn_daily(expiry_of(chain.encode()))
+
+
+def _warn_daily(expires: datetime) -> None:
+    if expires - datetime.now(UTC) < WARNING_PERIOD:
+        remedy = "restart this process to get the renewed one, or mount the Secret"
+        log.warning("the certificate from the environment expires", expires=expires.isoformat(), remedy=remedy)
+    timer = Timer(timedelta(days=1).total_seconds(), _warn_daily, [expires])
+    timer.daemon = True
+    timer.start()
 
 
 def _read_mount(mount: Path) -> Mapping[str, str]:

@@ -3,6 +3,7 @@
 import asyncio
 import pickle
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
 
 import pytest
 from cryptography import x509
@@ -91,3 +92,13 @@ def test_concurrent_readers_of_the_environment_share_one_private_directory(provi
 def test_worker_loads_the_certificate_of_its_endpoint(tmp_path):
     with pytest.raises(CertificateError, match=f"{tmp_path}/tls.crt"):
         run_worker(Endpoint(f"unix:{tmp_path}/socket", tmp_path), "jobs", print, retry_timeout=0)
+
+
+@pytest.mark.parametrize("provide", ["envFrom"], indirect=True)
+@pytest.mark.parametrize(("days", "warnings"), [(0, 0), (100_000, 1)])
+def test_certificate_from_the_environment_warns_before_it_expires(provide, monkeypatch, caplog, days, warnings):
+    monkeypatch.setattr(secret, "WARNING_PERIOD", timedelta(days=days))
+    provide(secret_data("store:1"))
+    for _ in range(2):
+        read_secret()
+    assert caplog.text.count("restart this process") == warnings
