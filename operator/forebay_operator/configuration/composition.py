@@ -42,10 +42,11 @@ class Entry(NamedTuple):
         """Return whether a resource of the same name would give this entry."""
         known = self.manifest["metadata"]
         metadata = body["metadata"]
+        spec = body.get("spec", {})
         return bool(
             known.get("generation") == metadata.get("generation")
             and known.get("uid") == metadata.get("uid")
-            and self.manifest["spec"] == body.get("spec", {})
+            and (self.manifest["spec"] is spec or self.manifest["spec"] == spec)
         )
 
 

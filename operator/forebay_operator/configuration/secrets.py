@@ -1,6 +1,6 @@
 """Finds the Secrets that resources refer to, including the implicit Secret of a managed Spill."""
 
-import json
+import marshal
 from base64 import b64decode
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
@@ -25,9 +25,8 @@ def referenced_secrets(bodies: Iterable[Body]) -> frozenset[str]:
 
     A service's own certificate (`spec.tls`) is not part of its configuration.
     """
-    return frozenset(
-        qualified_name(body, reference) for body in bodies for _, reference in references_in(with_managed_url(body))
-    )
+    referring = (with_managed_url(body) for body in bodies if body.get("kind") not in WITHOUT_SECRETS)
+    return frozenset(qualified_name(body, reference) for body in referring for _, reference in references_in(body))
 
 
 def references_in(body: Body) -> Sequence[tuple[Path, SecretReference]]:
@@ -35,13 +34,13 @@ def references_in(body: Body) -> Sequence[tuple[Path, SecretReference]]:
     if body.get("kind") in WITHOUT_SECRETS:
         return ()
     metadata = {name: value for name, value in body["metadata"].items() if name in ("name", "namespace")}
-    return _references(json.dumps({**{part: body.get(part) for part in PARTS}, "metadata": metadata}))
+    return _references(marshal.dumps({**{part: body.get(part) for part in PARTS}, "metadata": metadata}, 2))
 
 
 @lru_cache(maxsize=CACHE_SIZE)
-def _references(manifest: str) -> tuple[tuple[Path, SecretReference], ...]:
-    """Parse the references in a JSON manifest. Cached, because parsing thousands per reconcile takes seconds."""
-    return tuple(references(read_object(json.loads(manifest), lenient=True).resource))
+def _references(manifest: bytes) -> tuple[tuple[Path, SecretReference], ...]:
+    """Parse the references in a serialized manifest. Cached, because parsing thousands per reconcile takes seconds."""
+    return tuple(references(read_object(marshal.loads(manifest), lenient=True).resource))  # noqa: S302 our own
 
 
 def qualified_name(body: Body, reference: SecretReference) -> str:

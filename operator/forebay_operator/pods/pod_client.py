@@ -23,7 +23,7 @@ from forebay.pb.shovel.v1 import shovel_pb2
 from forebay.pb.shovel.v1.shovel_pb2_grpc import ShovelServiceStub
 from forebay.pb.store.v1 import store_pb2
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from forebay.runtime import ClientChannel, ConfigDocument, UnavailableError, from_rpc_error
+from forebay.runtime import ClientChannel, ConfigDocument, ResourceResult, UnavailableError, from_rpc_error
 from forebay.runtime.config.document import encode
 from forebay.runtime.config.parts import Part
 from forebay.runtime.grpc.cancellation import cancellable
@@ -49,18 +49,25 @@ class PodClient:
         self.name = name
         self.channel = channel
         self._slots = slots
+        self._results: tuple[str, Sequence[ResourceResult]] = ("", ())
+        """The last token and results, so that the pod need not repeat those of thousands of resources."""
 
     async def view(self, *, brief: bool = False) -> PodView:
         """Query the service's status and its kind-specific details. Each call times out after 5 s.
 
         A `brief` view tells nothing about single resources, and so costs the same for any number of them.
         """
-        request = config_pb2.GetStatusRequest(brief=brief)
+        token, earlier = self._results
+        request = config_pb2.GetStatusRequest(brief=brief, results_since=token)
         async with self._slots:
             try:
                 with cancellable():
                     status = await self._config().GetStatus(request, timeout=STATUS_SECONDS)
-                    return build_view(self.name, status, **({} if brief else await self._details(status)))
+                    if brief:
+                        return build_view(self.name, status)
+                    view = build_view(self.name, status, earlier=earlier, **await self._details(status))
+                    self._results = status.results_token, view.results
+                    return view
             except AioRpcError as error:
                 return PodView(self.name, problem=describe_failure(error, self.channel.target))
 

@@ -1,7 +1,7 @@
 """A snapshot of the status that one service pod reported."""
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -130,8 +130,9 @@ def build_view(
     shovel: shovel_pb2.GetShovelResponse | None = None,
     usage: Iterable[store_pb2.Usage] = (),
     subscriptions: tuple[conduit_pb2.SubscriptionStatus, ...] | None = None,
+    earlier: Sequence[ResourceResult] = (),
 ) -> PodView:
-    """Build the view of a pod that responded."""
+    """Build the view of a pod that responded. `earlier` are the results to which its changes refer."""
     return PodView(
         name,
         ready=status.ready,
@@ -139,7 +140,7 @@ def build_view(
         revision=status.revision,
         version=status.version,
         parts=frozenset(status.parts) if status.accepts_parts else None,
-        results=tuple(map(_result, status.resources)),
+        results=_results(status, earlier),
         degradations=tuple(
             Degradation(each.reason, each.message, each.kind, each.name) for each in status.degradations
         ),
@@ -154,6 +155,13 @@ def build_view(
         subscriptions=subscriptions,
         shovel=shovel,
     )
+
+
+def _results(status: config_pb2.GetStatusResponse, earlier: Sequence[ResourceResult]) -> tuple[ResourceResult, ...]:
+    kept = earlier if status.results_are_changes else ()
+    if outdated := set(map(_result, status.outdated_resources)):
+        kept = [each for each in kept if each not in outdated]
+    return (*kept, *map(_result, status.resources))
 
 
 def _result(message: config_pb2.ResourceResult) -> ResourceResult:

@@ -329,5 +329,6 @@ async def test_parts_that_a_service_has_need_not_be_sent_again(tls, clients, tmp
         view = await client.apply(ConfigDocument(1), [kept, old])
         view = await client.apply(ConfigDocument(2), [new, kept], view.parts)
         assert [each.name for each in view.results] == ["main", "new"]
+        assert (await client.view()).results == view.results
         brief = await client.view(brief=True)
         assert (brief.revision, brief.parts, brief.results) == (2, {kept.name, new.name}, ())

@@ -4,6 +4,7 @@ import pytest
 
 from forebay.runtime import ConfigDocument, FieldViolation, ResourceResult
 from forebay.runtime.config.applier import Configuration
+from forebay.runtime.config.revisions import Revisions
 from support.common.fake_clock import settle
 
 
@@ -77,3 +78,14 @@ async def test_apply_completes_even_if_its_caller_is_canceled():
 def test_a_result_with_violations_is_not_applied():
     assert ResourceResult("Peerfeed", "default", "a").applied
     assert not ResourceResult("Peerfeed", "default", "a", violations=(FieldViolation("spec", "no"),)).applied
+
+
+def test_only_the_results_that_changed_since_a_known_token_are_reported():
+    kept, old, new = (ResourceResult("StoreQueue", "shop", name) for name in ("kept", "old", "new"))
+    revisions = Revisions()
+    revisions.applied(1, [kept, old])
+    token = revisions.token
+    revisions.applied(1, [kept, new])
+    assert revisions.changes_since(token) == ([new], [old])
+    assert revisions.changes_since(revisions.token) == ([], [])
+    assert revisions.changes_since("") is revisions.changes_since("of another process") is None

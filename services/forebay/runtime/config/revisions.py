@@ -1,6 +1,7 @@
 """The applied configuration revision and the result for each of its resources."""
 
 from collections.abc import Iterable, Mapping, Sequence
+from secrets import token_hex
 from typing import NamedTuple
 
 from forebay.runtime.errors import FieldViolation
@@ -46,6 +47,9 @@ class Revisions:
         self.current = 0
         """0 until a configuration is applied."""
         self.results: tuple[ResourceResult, ...] = ()
+        self.token = ""
+        """Identifies `results`, also across restarts."""
+        self._previous: tuple[str, tuple[ResourceResult, ...]] = ("", ())
 
     def is_newer(self, revision: int) -> bool:
         """Return whether a revision should be applied. Older ones come from a delayed sender."""
@@ -53,7 +57,19 @@ class Revisions:
 
     def applied(self, revision: int, results: Sequence[ResourceResult]) -> None:
         """Record that a revision was applied."""
-        self.current, self.results = revision, tuple(results)
+        self._previous = self.token, self.results
+        self.current = revision
+        self.results = tuple(results)
+        self.token = token_hex(8)
+
+    def changes_since(self, token: str) -> tuple[list[ResourceResult], list[ResourceResult]] | None:
+        """Return the new and the outdated results; None unless the token is the present or the previous one."""
+        if not token or token not in (self.token, self._previous[0]):
+            return None
+        if token == self.token:
+            return [], []
+        before = set(self._previous[1])
+        return [each for each in self.results if each not in before], list(before.difference(self.results))
 
 
 def with_violations(

@@ -64,7 +64,12 @@ class ConfigServicer(ConfigServiceServicer):
             parts=list(self._parts.by_name),
         )
         if not request.brief:
-            response.resources.extend(map(result_message, revisions.results))
+            changes = revisions.changes_since(request.results_since)
+            results, outdated = changes or (revisions.results, ())
+            response.results_token = revisions.token
+            response.results_are_changes = changes is not None
+            response.resources.extend(map(result_message, results))
+            response.outdated_resources.extend(map(result_message, outdated))
             response.degradations.extend(pb.Degradation(**each._asdict()) for each in self._state.degradations())
         return response
 

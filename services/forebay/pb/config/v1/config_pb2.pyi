@@ -117,13 +117,15 @@ class FieldViolation(_message.Message):
     def __init__(self, field: _Optional[str] = ..., description: _Optional[str] = ...) -> None: ...
 
 class GetStatusRequest(_message.Message):
-    __slots__ = ("brief",)
+    __slots__ = ("brief", "results_since")
     BRIEF_FIELD_NUMBER: _ClassVar[int]
+    RESULTS_SINCE_FIELD_NUMBER: _ClassVar[int]
     brief: bool
-    def __init__(self, brief: _Optional[bool] = ...) -> None: ...
+    results_since: str
+    def __init__(self, brief: _Optional[bool] = ..., results_since: _Optional[str] = ...) -> None: ...
 
 class GetStatusResponse(_message.Message):
-    __slots__ = ("revision", "service", "version", "resources", "degradations", "ready", "accepts_parts", "parts")
+    __slots__ = ("revision", "service", "version", "resources", "degradations", "ready", "accepts_parts", "parts", "results_token", "results_are_changes", "outdated_resources")
     REVISION_FIELD_NUMBER: _ClassVar[int]
     SERVICE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
@@ -132,6 +134,9 @@ class GetStatusResponse(_message.Message):
     READY_FIELD_NUMBER: _ClassVar[int]
     ACCEPTS_PARTS_FIELD_NUMBER: _ClassVar[int]
     PARTS_FIELD_NUMBER: _ClassVar[int]
+    RESULTS_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    RESULTS_ARE_CHANGES_FIELD_NUMBER: _ClassVar[int]
+    OUTDATED_RESOURCES_FIELD_NUMBER: _ClassVar[int]
     revision: int
     service: str
     version: str
@@ -140,7 +145,10 @@ class GetStatusResponse(_message.Message):
     ready: bool
     accepts_parts: bool
     parts: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, revision: _Optional[int] = ..., service: _Optional[str] = ..., version: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[ResourceResult, _Mapping]]] = ..., degradations: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., ready: _Optional[bool] = ..., accepts_parts: _Optional[bool] = ..., parts: _Optional[_Iterable[str]] = ...) -> None: ...
+    results_token: str
+    results_are_changes: bool
+    outdated_resources: _containers.RepeatedCompositeFieldContainer[ResourceResult]
+    def __init__(self, revision: _Optional[int] = ..., service: _Optional[str] = ..., version: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[ResourceResult, _Mapping]]] = ..., degradations: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., ready: _Optional[bool] = ..., accepts_parts: _Optional[bool] = ..., parts: _Optional[_Iterable[str]] = ..., results_token: _Optional[str] = ..., results_are_changes: _Optional[bool] = ..., outdated_resources: _Optional[_Iterable[_Union[ResourceResult, _Mapping]]] = ...) -> None: ...
 
 class Degradation(_message.Message):
     __slots__ = ("reason", "message", "kind", "name")
