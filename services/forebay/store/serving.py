@@ -105,9 +105,10 @@ class ServingStore:
             )
 
     def review_bindings(self, spec: StoreSpec) -> None:
-        """Suspend the bindings that the present users and grants do not allow, and resume the others."""
+        """Suspend the bindings and routes that the present users and grants do not allow, and resume the others."""
         users = self._connections.authenticator.users
         self.broker.binding_owners.review(users.by_name, spec.grants, users.configured)
+        self.broker.forwarding_owners.review(users.by_name, spec.grants, users.configured)
 
     def degradations(self) -> Iterator[Degradation]:
         """Yield the problems of single tenants."""
@@ -115,6 +116,8 @@ class ServingStore:
         yield from self.broker.set_aside.degradations()
         if suspended := self.broker.binding_owners.problem:
             yield Degradation("BindingsSuspended", suspended)
+        if suspended := self.broker.forwarding_owners.problem:
+            yield Degradation("ForwardingSuspended", suspended)
 
     def protocols(self) -> dict[str, Callable[[Client], ClientProtocol]]:
         """Return the protocol of each listener."""

@@ -78,6 +78,7 @@ class BindingOwners:
         changed = self._changed(users)
         if not changed and (len(users), by_team, configured) == (len(self._versions), self._grants, self._configured):
             return
+        self._report_orphans({*self._versions, *self._configured}, {*users, *configured})
         self._versions = {name: (user, user.revision) for name, user in users.items()}
         self._configured = configured
         self._grants = by_team
@@ -96,6 +97,18 @@ class BindingOwners:
                 self._suspended.append(binding)
         if problem := self._describe([each for each in self.suspended if each not in before]):
             log.warning("bindings suspended", problem=problem)
+
+    def _report_orphans(self, before: set[str], existing: set[str]) -> None:
+        """Name the bindings whose last owner has just been deleted. Suspending them would drop others' messages."""
+        deleted = before - existing
+        orphans = []
+        for binding in self._exchanges.bindings if deleted else ():
+            names = {each.user for each in self._owners(binding)}
+            if names & deleted and not names & existing:
+                orphans.append(binding)
+        if orphans:
+            remedy = "delete those that no application needs"
+            log.warning("the bindings of deleted users still route", bindings=self._named(orphans), remedy=remedy)
 
     def preview(self, users: Mapping[str, Principal], grants: Iterable[Grant], configured: Collection[str]) -> str:
         """Return the `problem` that `review` would leave."""
@@ -120,6 +133,10 @@ class BindingOwners:
     def _describe(self, bindings: list[Binding]) -> str:
         if not bindings:
             return ""
+        problem = "these bindings route nothing, because their users have lost access to the source or their grant"
+        return f"{problem}: {self._named(bindings)}. Restore the access, bind them as another user, or delete them"
+
+    def _named(self, bindings: list[Binding]) -> str:
         named = [
             f"from {each.source!r} to {each.destination!r} with the key {each.key!r} "
             f"(bound by {', '.join(repr(owner.user or owner.team) for owner in self._owners(each))})"
@@ -127,11 +144,10 @@ class BindingOwners:
         ]
         if len(bindings) > MAX_NAMED:
             named.append(f"and {len(bindings) - MAX_NAMED} more, which `forebay store bindings` lists")
-        problem = "these bindings route nothing, because their users have lost access to the source or their grant"
-        return f"{problem}: {'; '.join(named)}. Restore the access, bind them as another user, or delete them"
+        return "; ".join(named)
 
     def _owners(self, binding: Binding) -> Owners:
-        return _parse(self._exchanges.bindings[binding])
+        return parse_owners(self._exchanges.bindings[binding])
 
     def _store(self, binding: Binding, owners: Collection[Owner]) -> None:
         self._exchanges.set_owners(binding, json.dumps(owners).encode())
@@ -155,15 +171,19 @@ class BindingOwners:
 
 
 @lru_cache(1024)
-def _parse(record: bytes) -> Owners:
+def parse_owners(record: bytes) -> Owners:
+    """Read a record."""
     return tuple(Owner(*each) for each in json.loads(record or b"[]"))
 
 
-def _is_revoked(binding: Binding, owners: Owners, users: Collection[str], grants: Mapping[str, Grant]) -> bool:
-    """Return whether all owners have lost access. Deleted users count only while a binding has no other owners."""
+def has_lost_access(owners: Owners, users: Collection[str], is_granted: Callable[[str], bool]) -> bool:
+    """Return whether all owners have lost access. Deleted users count only while there are no other owners."""
     concerned = [each for each in owners if each.user in users] or owners
-    allowed = (each.permitted and (not each.team or _granted(grants.get(each.team), binding)) for each in concerned)
-    return bool(owners) and not any(allowed)
+    return bool(owners) and not any(each.permitted and (not each.team or is_granted(each.team)) for each in concerned)
+
+
+def _is_revoked(binding: Binding, owners: Owners, users: Collection[str], grants: Mapping[str, Grant]) -> bool:
+    return has_lost_access(owners, users, lambda team: _granted(grants.get(team), binding))
 
 
 def _granted(grant: Grant | None, binding: Binding) -> bool:

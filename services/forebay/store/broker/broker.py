@@ -19,6 +19,7 @@ from forebay.store.broker import arguments
 from forebay.store.broker.binding_owners import BindingOwners
 from forebay.store.broker.declared_queues import CAUSES, DeclaredQueues
 from forebay.store.broker.exchanges import RECORD_BYTES, Exchanges
+from forebay.store.broker.forwarding_owners import ForwardingOwners
 from forebay.store.broker.internal_queue import InternalQueue
 from forebay.store.broker.listing import Listing
 from forebay.store.broker.mqtt_gateway import MqttGateway
@@ -102,6 +103,7 @@ class Broker:
         )
         self.exchanges = Exchanges(hub, self.table, definitions)
         self.binding_owners = BindingOwners(self.exchanges, self.topology)
+        self.forwarding_owners = ForwardingOwners(self.exchanges, self.topology)
         self.undo_copies = UndoCopies(hub, self.table, lifecycle.report, clock)
         self.queues = DeclaredQueues(
             hub, self.table, self.exchanges, self.quorum_queues, lifecycle, self.undo_copies, clock, levels

@@ -289,6 +289,7 @@ class DeclaredQueues:
 
     def _unregister(self, queue: DeclaredQueue) -> None:
         del self.by_name[queue.declaration.name]
+        self._exchanges.forget_forwarding(queue.declaration.name, from_exchange=False)
         self._charge(queue.process.spec, -1)
         if queue.owned is not None:
             queue.owned.remove(queue)

@@ -16,6 +16,8 @@ from forebay.util.qualified_names import split
 
 EXCHANGE, BINDING = "exchange/", "binding/"
 """Prefixes of the table's keys. An exchange's value is its `Exchange`, and a binding's has its owners."""
+FORWARDING = "forwarding/"
+"""Prefix of the keys of `Forwarding` routes. A value has the owners."""
 HASH_EXCHANGE = "hash-exchange/"
 """Takes the place of `EXCHANGE` for a type with which release 0.3.0 would not start."""
 RECORD_BYTES, WORD_BYTES = 2000, 400
@@ -29,6 +31,16 @@ class ConfiguredExchange(NamedTuple):
     bindings: tuple[Binding, ...]
 
 
+class Forwarding(NamedTuple):
+    """The route from a declared queue to its dead-letter exchange, or from a declared exchange to its alternate."""
+
+    source: str
+    from_exchange: bool
+    exchange: str
+    key: str | None = None
+    """None if each message keeps its own."""
+
+
 class Exchanges:
     """Changes take effect at once. Those that are durable are stored by the next flush of the table."""
 
@@ -36,6 +48,8 @@ class Exchanges:
         self.declared: dict[str, ExchangeSpec] = {}
         self.bindings: dict[Binding, bytes] = {}
         """Those that clients have created, each with its record of `BindingOwners`."""
+        self.forwardings: dict[tuple[str, bool], tuple[Forwarding, bytes]] = {}
+        """Those that users have declared, each with its record of `ForwardingOwners`, by their first two fields."""
         self._topology = hub.router.topology
         self._table = table
         self._configured: dict[str, ConfiguredExchange] = {}
@@ -48,6 +62,9 @@ class Exchanges:
                 self._add_exchange(arguments.exchange_spec(pb.Exchange.FromString(value)))
             elif key.startswith(BINDING):
                 self._add_binding(Binding(*json.loads(key.removeprefix(BINDING))), value)
+            elif key.startswith(FORWARDING):
+                route = Forwarding(*json.loads(key.removeprefix(FORWARDING)))
+                self.forwardings[route.source, route.from_exchange] = route, value
 
     def configure(self, resources: Mapping[str, ConfiguredExchange]) -> dict[str, FieldViolation]:
         """Apply the StoreExchanges, and return the violations. Both are by resource name."""
@@ -87,6 +104,8 @@ class Exchanges:
 
     def _store(self, spec: ExchangeSpec) -> None:
         self._table.put(_exchange_key(spec), arguments.exchange_message(spec).SerializeToString())
+        if forwarding := self.forwardings.get((spec.name, True)):
+            self.set_forwarding(*forwarding, durable=True)
 
     def delete(self, name: str) -> None:
         """Remove a declared exchange and its declared bindings."""
@@ -112,6 +131,18 @@ class Exchanges:
         if _key(binding) in self._table.values:
             self._table.put(_key(binding), record)
 
+    def set_forwarding(self, route: Forwarding, record: bytes, *, durable: bool = False) -> None:
+        """Set the record of a route's owners. One that is stored stays so."""
+        self.forwardings[route.source, route.from_exchange] = route, record
+        if durable or _forwarding_key(route) in self._table.values:
+            self._table.put(_forwarding_key(route), record)
+
+    def forget_forwarding(self, source: str, *, from_exchange: bool) -> None:
+        """Remove the owners of the route from a queue or exchange, which thereby resumes."""
+        if found := self.forwardings.pop((source, from_exchange), None):
+            self._table.delete(_forwarding_key(found[0]))
+            self._topology.suspend_forwarding(source, from_exchange=from_exchange, suspended=False)
+
     def unbind(self, bindings: Iterable[Binding]) -> None:
         """Remove declared bindings, and the auto-delete exchanges that this leaves unused."""
         pending = list(bindings)
@@ -134,6 +165,7 @@ class Exchanges:
 
     def _remove_exchange(self, name: str) -> list[Binding]:
         spec = self.declared.pop(name)
+        self.forget_forwarding(name, from_exchange=True)
         self._quota.add(split(name)[0], -1, -RECORD_BYTES)
         self._topology.remove_exchange(name)
         self._table.delete(_exchange_key(spec))
@@ -159,6 +191,10 @@ def _exchange_key(spec: ExchangeSpec) -> str:
 
 def _key(binding: Binding) -> str:
     return BINDING + json.dumps(binding)
+
+
+def _forwarding_key(route: Forwarding) -> str:
+    return FORWARDING + json.dumps(route)
 
 
 def _size(binding: Binding) -> int:

@@ -3,6 +3,7 @@
 import asyncio
 import secrets
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING
 from urllib.parse import quote
 
@@ -13,6 +14,7 @@ from forebay.store.access.principal import Permission, Principal
 from forebay.store.broker import arguments
 from forebay.store.broker.arguments import describe
 from forebay.store.broker.broker import Broker
+from forebay.store.broker.exchanges import Forwarding
 from forebay.store.broker.queue import Queue
 from forebay.store.queueing.publishing.router import DELAYED
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
@@ -160,15 +162,31 @@ class Session:
         await queues.idle(name)
         if self.broker.has_queue(name):
             await self._redeclare(declaration)
+            if route := _dead_letter_route(declaration):
+                self.broker.forwarding_owners.repeated(route, self.principal)
         else:
             _check_not_reserved("queue", local)
             self._check_dead_letters(declaration)
             queues.add_defaults(declaration)
-            await queues.create(declaration, self._owned if declaration.exclusive else None)
+            await self._create_queue(declaration)
         process = self.queue(name, None)
         if process.state == pb.QUEUE_STATE_RUNNING:
             process.use()
         return process
+
+    async def _create_queue(self, declaration: pb.QueueDeclaration) -> None:
+        """Record the owner first, so that neither a crash nor a client that hangs up leaves a route without one."""
+        forget = partial(self.broker.exchanges.forget_forwarding, declaration.name, from_exchange=False)
+        forget()
+        if route := _dead_letter_route(declaration):
+            self.broker.forwarding_owners.created(
+                route, self.principal, durable=declaration.durable and not declaration.exclusive
+            )
+        try:
+            await self.broker.queues.create(declaration, self._owned if declaration.exclusive else None)
+        except Exception:
+            forget()
+            raise
 
     async def create_private_queue(self, name: str) -> Queue:
         """Create a temporary queue for the protocol's own use, which needs no permission."""
@@ -246,6 +264,8 @@ class Session:
             if spec.alternate is None and self.broker.exchanges.is_configured(spec.name):
                 spec = replace(spec, alternate=existing.alternate)
             arguments.check_same_exchange(spec, existing)
+            if spec.alternate is not None:
+                self.broker.forwarding_owners.repeated(Forwarding(spec.name, True, spec.alternate), self.principal)
         else:
             _check_not_reserved("exchange", local)
             if spec.alternate is not None:
@@ -253,6 +273,9 @@ class Session:
                 self.check(WRITE, "exchange", spec.alternate)
                 self._check_forwarding(spec.alternate)
             self.broker.exchanges.create(spec)
+            if spec.alternate is not None:
+                route = Forwarding(spec.name, True, spec.alternate)
+                self.broker.forwarding_owners.created(route, self.principal, durable=spec.durable)
         if spec.durable:
             await self.broker.table.flush()
 
@@ -334,6 +357,12 @@ def _permission_name(name: str) -> str:
 def _check_not_default(exchange: str) -> None:
     if not split(exchange)[1]:
         raise PermissionDeniedError("the default exchange cannot be changed: name another", reason="RESERVED_NAME")
+
+
+def _dead_letter_route(declaration: pb.QueueDeclaration) -> Forwarding | None:
+    settings = arguments.queue_settings(declaration)
+    exchange = settings.get("dead_letter_exchange")
+    return None if exchange is None else Forwarding(declaration.name, False, exchange, settings.get("dead_letter_key"))
 
 
 def _check_not_reserved(kind: str, name: str) -> None:

@@ -122,7 +122,7 @@ class DeadLetterPublisher:
         """Letters whose own targets are full or down. They do not hold up the others."""
         self._rejections = StoredRejections(core)
         self._watch: RouteWatch | None = None
-        self._target = core.spec.dead_letter_target, core.spec.retains_dead_letters
+        self._target = self._present_target()
         self._had_own_target = core.spec.has_own_dead_letter_target
         """Whether the target came from the queue's own definition, rather than from a policy."""
         self._in_flight = self._in_flight_bytes = 0
@@ -275,6 +275,14 @@ class DeadLetterPublisher:
             self._backlog.extend(self._batches)
             self._batches.clear()
 
+    @property
+    def _is_suspended(self) -> bool:
+        """Whether the users that named the target have lost access to it. Letters then count as having none."""
+        return self._topology.is_forwarding_suspended(self._core.spec.name, from_exchange=False)
+
+    def _present_target(self) -> object:
+        return self._core.spec.dead_letter_target, self._core.spec.retains_dead_letters, self._is_suspended
+
     def _end_pauses(self) -> None:
         now = self._core.clock.monotonic()
         if now >= self._retry_at:
@@ -287,7 +295,7 @@ class DeadLetterPublisher:
     def _resume_unrouted(self, *, urgent: bool) -> bool:
         """Put the letters without a target first in line if they may have one now, and return whether so."""
         core = self._core
-        target = core.spec.dead_letter_target, core.spec.retains_dead_letters
+        target = self._present_target()
         redirected = self._target != target
         self._target = target
         if not (self._watch and self.unrouted.count):
@@ -359,7 +367,7 @@ class DeadLetterPublisher:
         if spec.delays:
             return list(map(dead_letters.end_delay, contents))
         exchange = None if spec.has_dead_letter_address else spec.dead_letter_exchange
-        if not spec.has_dead_letter_target:
+        if not spec.has_dead_letter_target or self._is_suspended:
             exchange = qualify(split(spec.name)[0], NO_EXCHANGE)
         letters = [
             dead_letters.make_dead_letter(content, spec.name, reason, spec.dead_letter_key, now, exchange)

@@ -68,6 +68,7 @@ class Topology:
         """The part of `bindings` that resources own."""
         self._watchers: list[Callable[[], None]] = []
         self._suspended: set[Binding] = set()
+        self._suspended_forwardings: set[tuple[str, bool]] = set()
         self._from: dict[str, dict[Binding, None]] = {}
         self._to: dict[tuple[str, bool], dict[Binding, None]] = {}
         self._matchers: dict[str, Matcher] = {}
@@ -145,6 +146,16 @@ class Topology:
         """Return whether a binding routes nothing, which is never so if a resource defines it too."""
         return binding in self._suspended and self.bindings[binding] == 1
 
+    def suspend_forwarding(self, source: str, *, from_exchange: bool, suspended: bool) -> None:
+        """Stop or resume the flow from a queue to its dead-letter exchange, or from an exchange to its alternate."""
+        if suspended != self.is_forwarding_suspended(source, from_exchange=from_exchange):
+            self._suspended_forwardings ^= {(source, from_exchange)}
+            self.changed()
+
+    def is_forwarding_suspended(self, source: str, *, from_exchange: bool) -> bool:
+        """Return whether that flow is stopped."""
+        return (source, from_exchange) in self._suspended_forwardings
+
     def rebind(self, old: Iterable[Binding], new: Iterable[Binding]) -> None:
         """Replace the bindings of some resources."""
         for binding in new:
@@ -188,6 +199,8 @@ class Topology:
         return False
 
     def _alternate(self, spec: ExchangeSpec) -> str | None:
+        if self._suspended_forwardings and self.is_forwarding_suspended(spec.name, from_exchange=True):
+            return None
         return self._default_alternate(spec.name) if spec.alternate is None else spec.alternate
 
     def trace(
