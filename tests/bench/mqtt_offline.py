@@ -1,8 +1,10 @@
-"""The memory of offline MQTT sessions that each wait for a command and many broadcasts, also through a failover."""
+"""Offline MQTT sessions through a failover: their memory, and the time until a Store with a backlog admits clients."""
 
 import asyncio
 import re
+import time
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from bench.common import cost, scratch_directory
@@ -13,6 +15,8 @@ from support.store.pods import StorePods
 BROADCASTS = [b"%100d" % number for number in range(1000)]
 CONCURRENT = 50
 """Devices that are connected at the same time."""
+COMMANDS = 50
+"""Messages that wait for each device in `admission`."""
 
 
 async def run(parent: Path, devices: int) -> None:
@@ -58,6 +62,70 @@ async def run(parent: Path, devices: int) -> None:
             report("every device has received all its messages")
         finally:
             await pods.close()
+
+
+async def admission(parent: Path, devices: int) -> None:
+    """Print the time from a kill to the first CONNACK at three stages. In the end, every device checks its messages."""
+
+    def commands(name: str) -> list[bytes]:
+        return [f"{name} {number}".encode().ljust(100) for number in range(COMMANDS)]
+
+    async def subscribe(name: str) -> None:
+        async with connect_mqtt(pods.primary.mqtt_port, name) as client:
+            await client.subscribe(f"commands/{name}", 1)
+
+    async def catch_up(name: str) -> None:
+        async with connect_mqtt(pods.primary.mqtt_port, name) as client:
+            received = [await client.read() for _ in range(COMMANDS)]
+            assert [each.payload for each in received] == commands(name), name
+            client.writer.write(b"".join(bytes([PUBACK, 2]) + each.id.to_bytes(2) for each in received))
+            await client.subscribe(f"commands/{name}", 1)  # It fails if another message arrives.
+
+    names = [f"oven-{number}" for number in range(devices)]
+    with scratch_directory(parent) as directory:
+        pods = StorePods(directory)
+        pods.enable_mqtt()
+        try:
+            await pods.start()
+            await _publish(pods.primary.mqtt_port, [])
+            empty = await _fail_over(pods, "an empty Store")
+            await _for_each(names, subscribe)
+            await _fail_over(pods, f"{devices:,} sessions")
+            # In turns, so that the messages of one device are spread over the whole log.
+            for of_turn in zip(*map(commands, names), strict=True):
+                topics = (f"commands/{name}" for name in names)
+                await _publish(pods.primary.mqtt_port, list(zip(topics, of_turn, strict=True)))
+            full = await _fail_over(pods, f"{devices * COMMANDS:,} waiting messages")
+            print(f"mqtt-admission: {full / empty:.2f} times as long as the empty Store; the goal is 2", flush=True)
+            await _for_each(names, catch_up)
+            print(f"mqtt-admission: every device has received its messages: {cost(pods.primary.pid)}", flush=True)
+        finally:
+            await pods.close()
+
+
+async def _fail_over(pods: StorePods, stage: str) -> float:
+    """Return the seconds until a client is admitted. They include one second for the lease."""
+
+    async def admits() -> bool:
+        with suppress(ConnectionError):
+            async with connect_mqtt(pods.primary.mqtt_port):
+                return True
+        return False
+
+    for pod in pods.pods.values():
+        await pods.ensure_running(pod)
+    await pods.wait_in_sync()
+    holder = pods.holder
+    await pods.primary.kill()
+    killed = time.perf_counter()
+    pods.shorten_lease()
+    await eventually(lambda: pods.holder not in ("", holder), within=60, every=0.01)
+    elected = time.perf_counter()
+    await eventually(admits, within=300, every=0.01)
+    admitted = time.perf_counter()
+    times = f"{admitted - killed:.2f} s after the kill, {admitted - elected:.2f} s after the election"
+    print(f"mqtt-admission: {stage}: admits clients {times}", flush=True)
+    return admitted - killed
 
 
 async def _for_each(names: Sequence[str], action: Callable[[str], Awaitable[None]]) -> None:

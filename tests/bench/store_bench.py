@@ -185,6 +185,7 @@ OTHER_ROWS = {
     "mqtt-20": partial(Bench.mqtt, window=20),  # paho's default
     "mqtt-subscriber": partial(Bench.mqtt, window=1, subscriber=True),
     "mqtt-offline": lambda bench: mqtt_offline.run(bench.directory, bench.devices),
+    "mqtt-admission": lambda bench: mqtt_offline.admission(bench.directory, bench.devices),
     "mqtt-permissions": lambda bench: mqtt_permissions.compare(bench.directory, bench.devices, bench.rounds),
     "mqtt-memory": lambda bench: mqtt_fleet.memory(bench.directory, bench.devices),
     "mqtt-capacity": lambda bench: mqtt_fleet.capacity(bench.directory, 10 * bench.devices),
