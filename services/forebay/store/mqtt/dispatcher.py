@@ -3,15 +3,12 @@
 import asyncio
 from collections import deque
 from collections.abc import Callable, Collection
-from math import inf
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.access.topic_access import is_in_scope
 from forebay.store.broker.internal_queue import RunningQueue
 from forebay.store.budgets.intake import Intake
 from forebay.store.mqtt.backlog_space import BacklogSpace
 from forebay.store.mqtt.context import Context, Drop
-from forebay.store.mqtt.feed import Delivery
 from forebay.store.mqtt.feed_records import FeedRecords
 from forebay.store.mqtt.feeds import Feeds
 from forebay.store.mqtt.message_log import Entry, MessageLog
@@ -19,7 +16,9 @@ from forebay.store.mqtt.messages import Publication, sender_of
 from forebay.store.mqtt.outbox import Progress
 from forebay.store.mqtt.recovery import Recovery
 from forebay.store.mqtt.retained import RetainedMessages
+from forebay.store.mqtt.retained_lists import RetainedLists, Selection
 from forebay.store.mqtt.session import ClientSession
+from forebay.store.mqtt.snapshot import Snapshot
 from forebay.store.mqtt.topics import swap_separators
 from forebay.store.mqtt.trimmer import SESSIONS_PER_TURN, Trimmer
 
@@ -45,6 +44,7 @@ class Dispatcher:
     ) -> None:
         self.log = MessageLog(queue, lambda: context.shares().deliveries)
         self.retained = RetainedMessages(self.log, context.quotas)
+        self.retained_lists = RetainedLists(context, self.retained)
         self.space = space
         self.trimmer = Trimmer(context, self.log, feeds, space, sessions, self.dropped)
         self.may_deliver = queue.may_deliver
@@ -79,36 +79,26 @@ class Dispatcher:
         for session, progress in stored.items():
             for name, first, last in progress.snapshots:
                 if name in session.subscriptions:
-                    self.add_retained(session, name, first, last)
+                    snapshot = self._snapshot(session, name, first, last)
+                    snapshot.include_missed()
+                    session.outbox.set_snapshot(name, snapshot)
         await self.trimmer.run()
 
     def check_retained(self, message: pb.Message, size: int) -> None:
         """Raise `MqttError` unless there is room to retain a message of this stored size."""
         self.retained.reserve(sender_of(message).owner, swap_separators(message.address), size)
 
-    def add_retained(self, session: ClientSession, name: str, first: int = 0, last: float = inf) -> None:
-        """Put the retained messages of a subscription in its outbox, optionally only those between two positions."""
+    def add_retained(self, session: ClientSession, name: str) -> None:
+        """Put the retained messages of a subscription in its outbox."""
+        if self.retained.count:
+            session.outbox.set_snapshot(name, self._snapshot(session, name, 0, self.retained.newest))
+            if session.outbox.has_unsent:
+                self.unsaved.add(session)
+
+    def _snapshot(self, session: ClientSession, name: str, first: int, last: int) -> Snapshot:
         subscription = session.subscriptions[name]
-        found = {
-            each.position: each
-            for scope, _, until in subscription.grants
-            if until is None
-            for each in self.retained.matching(session.key.host, scope.pattern, self._context.now_ms)
-            if is_in_scope(scope, each.topic)
-        }
-        deliveries = [
-            Delivery(self.retained.entry(each), min(each.qos, subscription.options.qos), True, subscription.identifiers)
-            for position, each in sorted(found.items())
-            if first <= position <= last
-        ]
-        if deliveries:
-            session.outbox.set_snapshot(name, deliveries)
-            for delivery in deliveries:
-                self.log.release(delivery.entry)
-            self.unsaved.add(session)
-            self._work += len(deliveries)
-            if self._work >= DELIVERIES_PER_TURN and not self._reading:
-                self._limit_memory()
+        scopes = tuple(each.scope for each in subscription.grants if each.until is None)
+        return Snapshot(self.retained_lists, Selection(session.key.host, scopes), subscription.options, first, last)
 
     def pass_on(self, content: bytes) -> None:
         """Dispatch a message with QoS 0 without storing it, after those that have been published to the log."""
@@ -197,12 +187,9 @@ class Dispatcher:
                 delivered = self.assigned
         for entry in entries:
             self.log.release(entry)
-        self._limit_memory()
-        await asyncio.sleep(0)
-
-    def _limit_memory(self) -> None:
         self._work = 0
         self.trimmer.limit_memory()
+        await asyncio.sleep(0)
 
     def dropped(self, session: ClientSession, cause: Drop, count: int = 1) -> None:
         """Count messages that a session will not receive."""

@@ -8,7 +8,8 @@ from typing import NamedTuple
 
 from forebay.store.mqtt.backlog import Backlog
 from forebay.store.mqtt.feed import Delivery
-from forebay.store.mqtt.message_log import CACHED_BYTES, REFERENCE_BYTES, MessageLog
+from forebay.store.mqtt.message_log import CACHED_BYTES, MessageLog
+from forebay.store.mqtt.snapshot import Snapshot
 
 MAX_PACKET_ID = 65_535
 _NO_MESSAGES: deque[Delivery] = deque(maxlen=0)
@@ -55,7 +56,8 @@ class Outbox:
         self._transient = _NO_MESSAGES
         """The messages with QoS 0, which only a connected client has."""
         self._transient_bytes = 0
-        self._snapshots: dict[str, deque[Delivery]] = {}
+        self._snapshots: dict[str, Snapshot] = {}
+        """By filter. They are sent in turn."""
 
     @property
     def unsent(self) -> int:
@@ -64,7 +66,7 @@ class Outbox:
 
     @property
     def _unsent_retained(self) -> int:
-        return sum(map(len, self._snapshots.values()))
+        return sum(each.count for each in self._snapshots.values())
 
     @property
     def size_bytes(self) -> int:
@@ -87,31 +89,46 @@ class Outbox:
             transient.append(delivery)
             self._transient_bytes += self._log.hold(delivery.entry).size
 
-    def set_snapshot(self, name: str, deliveries: list[Delivery]) -> None:
+    def set_snapshot(self, name: str, snapshot: Snapshot | None) -> None:
         """Replace the unsent retained messages of a filter."""
-        for delivery in deliveries:
-            self._log.hold(delivery.entry)
-        for replaced in self._snapshots.pop(name, ()):
-            self._log.release(replaced.entry)
-        if deliveries:
-            self._snapshots[name] = deque(deliveries)
+        self._snapshots.pop(name, None)
+        if snapshot and snapshot.peek() is not None:
+            if self._snapshots:
+                snapshot.pause()
+            self._snapshots[name] = snapshot
+
+    def resume(self) -> None:
+        """Prepare for a client that has been offline."""
+        for snapshot in self._snapshots.values():
+            snapshot.include_missed()
 
     def take(self, count: int, size: int) -> list[Delivery]:
-        """Remove the next messages to send: at least one, and no more once either limit is reached."""
-        if self._transient or self._snapshots:
+        """Remove the next messages to send, and no more once either limit is reached."""
+        if self._snapshots and (retained := self._take_retained()):
+            return [retained]
+        if self._transient or (self._snapshots and self.backlog.heads):
             return [self._take_oldest()]
-        return self.backlog.take_many(count, size)
+        return self.backlog.take_many(count, size) if self.backlog.heads else []
+
+    def _take_retained(self) -> Delivery | None:
+        """Return the next retained message, unless an older one waits, which must not follow its topic's value."""
+        heads = self.backlog.heads
+        oldest = min(heads[0][0] if heads else inf, self._transient[0].entry.position if self._transient else inf)
+        while self._snapshots:
+            name, snapshot = next(iter(self._snapshots.items()))
+            delivery = snapshot.take(oldest)
+            is_finished = snapshot.peek() is None
+            if is_finished:
+                del self._snapshots[name]
+            if delivery or not is_finished:
+                return delivery
+        return None
 
     def _take_oldest(self) -> Delivery:
         heads = self.backlog.heads
         transient = self._transient
         next_stored = heads[0][0] if heads else inf
         next_transient = transient[0].entry.position if transient else inf
-        # An older message must not follow the current value of its topic.
-        if self._snapshots and next(iter(self._snapshots.values()))[0].entry.position <= min(
-            next_stored, next_transient
-        ):
-            return self._take_retained()
         if next_transient < next_stored:
             self.backlog.cursor = transient[0].entry.position + 1
             return self._take_transient()
@@ -120,12 +137,6 @@ class Outbox:
             delivery = delivery.merge(self._take_transient())
             self._log.release(delivery.entry)
         return delivery
-
-    def _take_retained(self) -> Delivery:
-        name, snapshot = next(iter(self._snapshots.items()))
-        if len(snapshot) == 1:
-            del self._snapshots[name]
-        return snapshot.popleft()
 
     def _take_transient(self) -> Delivery:
         delivery = self._transient.popleft()
@@ -146,18 +157,14 @@ class Outbox:
     @property
     def weight(self) -> int:
         """An upper bound on the memory that `shed` can free."""
-        return self._transient_bytes + CACHED_BYTES * len(self._transient) + REFERENCE_BYTES * self._unsent_retained
+        return self._transient_bytes + CACHED_BYTES * len(self._transient)
 
     def shed(self, weight: float) -> int:
-        """Drop old messages with QoS 0, and then copies of retained ones, of this weight. Returns their number."""
+        """Drop old messages with QoS 0 of this weight. Returns their number."""
         dropped = 0
-        while weight > 0 and (self._transient or self._snapshots):
-            if self._transient:
-                entry = self._take_transient().entry
-                weight -= entry.size + CACHED_BYTES
-            else:
-                entry = self._take_retained().entry
-                weight -= REFERENCE_BYTES
+        while weight > 0 and self._transient:
+            entry = self._take_transient().entry
+            weight -= entry.size + CACHED_BYTES
             self._log.release(entry)
             dropped += 1
         return dropped
@@ -203,7 +210,9 @@ class Outbox:
         held = [packet_id for packet_id, each in self.in_flight.items() if each]
         for packet_id in held:
             self.settle(packet_id)
-        return len(held) + self.shed(inf) + self.backlog.clear()
+        retained = self._unsent_retained
+        self._snapshots.clear()
+        return len(held) + retained + self.shed(inf) + self.backlog.clear()
 
     def record(self) -> bytes:
         """Serialize the `Progress`."""
@@ -211,5 +220,5 @@ class Outbox:
             (number, each.entry.position, *each[1:]) if each else (number, -1, 2, False, ())
             for number, each in self.in_flight.items()
         ]
-        snapshots = [(name, each[0].entry.position, each[-1].entry.position) for name, each in self._snapshots.items()]
+        snapshots = [(name, each.first, each.last) for name, each in self._snapshots.items()]
         return json.dumps(Progress(self.backlog.cursor, self.last_id, in_flight, snapshots)).encode()

@@ -52,6 +52,8 @@ class RetainedMessages:
     def __init__(self, log: MessageLog, quotas: MqttQuotas) -> None:
         self.count = 0
         self.size_bytes = 0
+        self.newest = -1
+        """The position of the last change."""
         self._log = log
         self._topics = defaultdict[str, TopicIndex[RetainedTopic]](TopicIndex)
         """By virtual host."""
@@ -102,6 +104,7 @@ class RetainedMessages:
         if expected := self._expected.pop((owner.host, topic), None):
             self._charge(expected, -1)
         self._log.pin(entry.position)
+        self.newest = entry.position
         index = self._topics[owner.host]
         replaced = None
         if current := index.get(topic):

@@ -175,6 +175,7 @@ class MqttServer:
                 dispatcher = self.sessions.dispatcher
                 if not turn % SAVES_PER_SWEEP:
                     dispatcher.retained.sweep(self.context.now_ms)
+                    dispatcher.retained_lists.sweep()
                 dispatcher.save_all()
                 dispatcher.log.work.set()  # It then notices a crash of its queue.
                 self.sessions.subscriptions.groups.limits.update()

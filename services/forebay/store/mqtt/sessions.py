@@ -129,6 +129,7 @@ class Sessions:
         session.expiry = expiry
         session.timer = None
         set_online(session)
+        session.outbox.resume()
         self.subscriptions.review(session)
         self.dispatcher.trimmer.trim(session)
         self._store(session, 0)

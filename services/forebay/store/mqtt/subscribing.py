@@ -124,7 +124,7 @@ class Subscribing:
         for name in names:
             if self._delivering.shared:
                 self._delivering.shared.stop(name)
-            self._session.outbox.set_snapshot(name, [])
+            self._session.outbox.set_snapshot(name, None)
             removed = self._subscriptions.remove(self._session, name)
             codes.append(Reason.SUCCESS if removed else Reason.NO_SUBSCRIPTION_EXISTED)
         await self._answer(self._link.codec.suback(UNSUBACK, packet_id, codes))

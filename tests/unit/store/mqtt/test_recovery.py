@@ -199,6 +199,7 @@ async def test_record_shrinks_with_its_backlog(core):
     await assert_receives(core, "device", [BODIES[3]])
 
 
+@pytest.mark.slow
 async def test_recorded_backlog_survives_a_crash_of_the_log(core, monkeypatch):
     restart_quickly(monkeypatch)
     (await subscriber(core, pattern="a")).send(DISCONNECT)
