@@ -1,10 +1,12 @@
 # The image of the operator and of all services, and that of the Spark jobs:
-#   docker build --target service -t forebay .
-#   docker build --target spark -t forebay-spark .
+#   docker build -f Containerfile --target service -t forebay .
+#   docker build -f Containerfile --target spark -t forebay-spark .
 # BASE is any image with glibc and Python 3.11 or later as `python3`; only the build stage needs its venv module.
 ARG BASE=docker.io/library/python:3.13-slim
-# SPARK_BASE is laid out as Apache's images are, with Python 3.11 or later and pip.
+# SPARK_BASE is laid out as Apache's images are. Its own Python is not used: theirs is the 3.10 of Ubuntu 22.04.
 ARG SPARK_BASE=docker.io/apache/spark:4.3.0-python3
+# Its /bin/micromamba installs the Python of the Spark image.
+ARG MICROMAMBA=docker.io/mambaorg/micromamba:2
 
 FROM ${BASE} AS build
 # Use the base image's CA certificates, which may include a private CA.
@@ -43,13 +45,24 @@ USER 10001:10001
 # and reaps its children, so no init process is needed. The default needs FOREBAY_USERNAME and FOREBAY_PASSWORD.
 CMD ["forebay", "up", "--listen", "0.0.0.0"]
 
+FROM ${MICROMAMBA} AS micromamba
+
 FROM ${SPARK_BASE} AS spark-build
 USER 0:0
-RUN python3 -c 'import sys; sys.version_info >= (3, 11) or sys.exit("SPARK_BASE has Python " + sys.version.split()[0] \
-      + ", and Forebay needs 3.11 or later: choose another image with --build-arg SPARK_BASE=...")'
+# The Python of BASE needs a newer glibc than Apache's images have; that of conda-forge does not.
+ARG SPARK_PYTHON=3.13
+ARG CONDA_CHANNEL=conda-forge
+ARG CA_BUNDLE=/etc/ssl/certs/ca-certificates.crt
+COPY --from=micromamba /bin/micromamba /opt/micromamba
+RUN /opt/micromamba create --quiet --yes --root-prefix /tmp/conda --prefix /opt/python --always-copy \
+      --override-channels --channel "${CONDA_CHANNEL}" "python=${SPARK_PYTHON}" pip \
+ && rm -r /tmp/conda \
+ && /opt/python/bin/python3 -m compileall -q -f -x '/(site-packages|tests?|idlelib)/' /opt/python/lib/python3.??
+# Trust the base image's CA certificates, which may include a private CA, instead of those of conda-forge.
+RUN if [ -f "${CA_BUNDLE}" ]; then ln -sf "${CA_BUNDLE}" /opt/python/ssl/cert.pem; fi
 ENV UV_COMPILE_BYTECODE=1 UV_LINK_MODE=copy UV_NO_CACHE=1 UV_PROJECT_ENVIRONMENT=/opt/forebay UV_PYTHON_DOWNLOADS=never \
-    UV_SYSTEM_CERTS=1
-RUN python3 -m pip install --no-cache-dir --disable-pip-version-check --target /opt/uv uv==0.13.9
+    UV_PYTHON=/opt/python/bin/python3 UV_SYSTEM_CERTS=1
+RUN /opt/python/bin/python3 -m pip install --no-cache-dir --disable-pip-version-check --target /opt/uv uv==0.13.9
 WORKDIR /src
 COPY pyproject.toml uv.lock ./
 # The base image already has PySpark and Java.
@@ -74,17 +87,18 @@ LABEL org.opencontainers.image.title="Forebay's Spark jobs" \
       org.opencontainers.image.description="Spark, and the jobs of Forebay at local:///opt/forebay/jobs.py" \
       org.opencontainers.image.licenses="Apache-2.0"
 COPY --from=spark-build /opt/s3/ ${SPARK_HOME}/jars/
+COPY --from=spark-build /opt/python /opt/python
 COPY --from=spark-build /opt/forebay /opt/forebay
 # Jobs run as the same user as the services, whose volumes they read and write. Java needs a name for that user;
 # for another `runAsUser`, the operator mounts an /etc/passwd.
 USER 0:0
 RUN echo 'forebay:x:10001:10001::/tmp:/usr/sbin/nologin' >> /etc/passwd
+ENV PYSPARK_PYTHON=/opt/forebay/bin/python HOME=/tmp
 # Spark imports PySpark from archives without byte code, so every driver and worker would compile it.
 RUN set -e; for archive in "${SPARK_HOME}"/python/lib/*.zip; do \
-      python3 -m zipfile -e "$archive" /tmp/archive; cd /tmp/archive; \
-      python3 -m compileall -q -b --invalidation-mode unchecked-hash -d "$archive" \
+      $PYSPARK_PYTHON -m zipfile -e "$archive" /tmp/archive; cd /tmp/archive; \
+      $PYSPARK_PYTHON -m compileall -q -b --invalidation-mode unchecked-hash -d "$archive" \
         -x '/(tests|testing|ml|mllib|connect)/|pyspark/pandas/' .; \
-      python3 -m zipfile -c "$archive" *; cd /; rm -r /tmp/archive; \
+      $PYSPARK_PYTHON -m zipfile -c "$archive" *; cd /; rm -r /tmp/archive; \
     done
-ENV PYSPARK_PYTHON=/opt/forebay/bin/python HOME=/tmp
 USER 10001:10001

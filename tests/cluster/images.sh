@@ -32,8 +32,16 @@ if ! has "$base"; then
   build_base python "$base"
 fi
 
-spark_base=localhost/forebay-base-spark:$spark
+micromamba=localhost/forebay-base-micromamba:2
+if ! has "$micromamba"; then
+  cp "$(command -v micromamba)" "$context/"
+  build_base micromamba "$micromamba"
+fi
+
+old_python=3.10 # that of Apache's image
+spark_base=localhost/forebay-base-spark:$spark-python$old_python
 if ! has "$spark_base"; then
+  conda_create "$context/old-python" --relocate-prefix /opt/old-python --always-copy "python=$old_python"
   "${UV:-uv}" pip install --quiet --no-deps --target "$context/site" "pyspark==$spark"
   mkdir "$context/spark"
   mv "$context"/site/pyspark/{bin,sbin,jars,python} "$context/spark/"
@@ -41,17 +49,20 @@ if ! has "$spark_base"; then
   build_base spark "$spark_base"
 fi
 
-releases=(84a5cdb f5426c90 8fb472d3)
+releases=(84a5cdb f5426c90 8fb472d3 913130e8)
 # Otherwise each run would leave 2 GB of unnamed images behind.
 buildah rmi "${releases[@]/#/$1-}" "$2-${releases[-1]}" "$1" "$2" >/dev/null 2>&1 || true
-make --silent image image-spark BUILDER=buildah IMAGE="$1" BASE="$base" SPARK_IMAGE="$2" SPARK_BASE="$spark_base"
+make --silent image image-spark BUILDER=buildah IMAGE="$1" BASE="$base" \
+  SPARK_IMAGE="$2" SPARK_BASE="$spark_base" MICROMAMBA="$micromamba"
 "$HERE/load-image.sh" "$1"
 "$HERE/load-image.sh" "$2"
 
 build_released() { # image commit
   mkdir -p "$context/$2"
   git archive "$2" services/forebay operator/forebay_operator spark/forebay_spark | tar -x -C "$context/$2"
-  buildah build -q -f "$HERE/released.Containerfile" --build-arg BASE="$1" -t "$1-$2" "$context/$2" >/dev/null
+  version=$(git show "$2:pyproject.toml" | sed -n 's/^version = "\([^"]*\)".*/\1/p')
+  buildah build -q -f "$HERE/released.Containerfile" --build-arg BASE="$1" --build-arg VERSION="$version" \
+    -t "$1-$2" "$context/$2" >/dev/null
   "$HERE/load-image.sh" "$1-$2" --incremental
 }
 

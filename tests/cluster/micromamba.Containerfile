@@ -1,0 +1,3 @@
+# A stand-in for the official micromamba image.
+FROM scratch
+COPY micromamba /bin/
