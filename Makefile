@@ -25,7 +25,7 @@ BUILDER ?= $(firstword $(notdir $(shell command -v docker podman buildah)))
 PLATFORMS ?= linux/amd64,linux/arm64
 SERVICE_BUILD = --target service $(if $(BASE),--build-arg BASE=$(BASE)) -f Containerfile .
 SPARK_BUILD = --target spark $(if $(SPARK_BASE),--build-arg SPARK_BASE=$(SPARK_BASE)) $(if $(S3),--build-arg S3=$(S3)) \
-	-f Containerfile .
+	$(if $(MICROMAMBA),--build-arg MICROMAMBA=$(MICROMAMBA)) -f Containerfile .
 
 .PHONY: help
 help: ## List the targets
@@ -159,23 +159,30 @@ dist: venv ## Build the three wheels, and a chart that uses the images of REGIST
 		&& sed -i 's|localhost/forebay|$(IMAGE_PREFIX)/forebay|' "$$copy"/forebay/{values.yaml,README.md} \
 		&& $(HELM) package "$$copy/forebay" --destination $(DIST)
 
-# $(call publish,NAME,BUILD ARGUMENTS) builds an image for all PLATFORMS, and pushes it.
+# $(call build,NAME,BUILD ARGUMENTS) builds an image for all PLATFORMS, and $(call push,...) with the same arguments pushes it.
 ifeq ($(notdir $(lastword $(BUILDER))),docker)
-publish = $(BUILDER) buildx build --platform $(PLATFORMS) --push -t $(1) $(2)
+# Docker cannot always store an image of several platforms, so the push takes it from the build cache.
+build = $(BUILDER) buildx build --platform $(PLATFORMS) --output type=cacheonly $(2)
+push = $(BUILDER) buildx build --platform $(PLATFORMS) --push -t $(1) $(2)
 else
-# A build adds to an existing list, so each gets a new one.
-publish = list=localhost/forebay-release:$$EPOCHSECONDS && $(BUILDER) build --platform $(PLATFORMS) --manifest $$list $(2) \
-	&& $(BUILDER) manifest push --all --rm $$list docker://$(1)
+# A build adds to an existing list, so each run gets new ones.
+RUN_ID := $(shell date +%s%N)
+list = localhost/release-$(RUN_ID)/$(notdir $(1))
+build = $(BUILDER) build --platform $(PLATFORMS) --manifest $(list) $(2)
+push = $(BUILDER) manifest push --all --rm $(list) docker://$(1)
 endif
 
+# A version is published only once, so nothing is pushed until everything is built.
 # The chart refers to exactly these names. It is pushed last, so that it never names a missing image.
 .PHONY: release
 release: override IMAGE = $(IMAGE_PREFIX)/forebay:$(VERSION)
 release: override SPARK_IMAGE = $(IMAGE_PREFIX)/forebay-spark:$(VERSION)
 release: S3 = true
-release: release-arguments dist ## Build everything for TAG, and push the images and the chart to REGISTRY
-	$(call publish,$(IMAGE),$(SERVICE_BUILD))
-	$(call publish,$(SPARK_IMAGE),$(SPARK_BUILD))
+release: release-arguments dist ## Build everything for TAG, and then push the images and the chart to REGISTRY
+	$(call build,$(IMAGE),$(SERVICE_BUILD))
+	$(call build,$(SPARK_IMAGE),$(SPARK_BUILD))
+	$(call push,$(IMAGE),$(SERVICE_BUILD))
+	$(call push,$(SPARK_IMAGE),$(SPARK_BUILD))
 	$(HELM) push $(HELM_PUSH_FLAGS) $(DIST)/forebay-$(VERSION).tgz oci://$(IMAGE_PREFIX)/charts
 
 .PHONY: release-arguments

@@ -71,10 +71,34 @@ async def test_release_builds_the_wheels_and_pushes_a_chart_that_names_its_image
 @pytest.mark.parametrize("builder", ["docker", "podman"])
 def test_release_builds_for_both_processors_and_with_the_s3_libraries(builder):
     done = release(f"TAG=v{VERSION}", "REGISTRY=registry.example", "HELM=true", "--old-file=dist", builder=builder)
-    service, spark = (line for line in done.stdout.splitlines() if "build --platform linux/amd64,linux/arm64 " in line)
+    service, spark = done.stdout.splitlines()[:2]
+    assert all("build --platform linux/amd64,linux/arm64 " in line for line in (service, spark))
     assert "--target service " in service
     assert "--target spark --build-arg S3=true " in spark
     assert f"registry.example/forebay-spark:{VERSION}" in done.stdout
+
+
+@pytest.mark.parametrize("builder", ["docker", "podman"])
+@pytest.mark.parametrize("target", ["service", "spark"])
+def test_release_pushes_nothing_if_an_image_cannot_be_built(builder, target, tmp_path):
+    fake = tmp_path / builder
+    fake.write_text(f'#!/bin/sh\necho "$*"\ncase "$*" in *"--target {target} "*) exit 1 ;; esac\n')
+    fake.chmod(0o755)
+    done = release(f"TAG=v{VERSION}", "REGISTRY=registry.example", f"BUILDER={fake}", "HELM=echo", "--old-file=dist")
+    assert done.returncode
+    assert f"--target {target} " in done.stdout
+    assert not {"push", "--push"} & set(done.stdout.split())
+
+
+def test_build_commands_in_the_containerfile_name_that_file():
+    commands = [line for line in (CHECKOUT / "Containerfile").read_text().splitlines() if "docker build" in line]
+    assert commands
+    assert all(" -f Containerfile " in command for command in commands)
+
+
+def test_ignore_list_has_the_name_that_every_builder_reads():
+    assert (CHECKOUT / ".dockerignore").exists()
+    assert not (CHECKOUT / ".containerignore").exists(), "Podman would prefer it"
 
 
 @pytest.mark.parametrize("processor", ["x86_64", "aarch64"])
