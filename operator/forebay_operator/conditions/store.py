@@ -188,7 +188,17 @@ def rollout_step(store: Body, workload: Workload, views: Sequence["PodView"], no
         return _without_primary(store, workload, views, outdated, now)
     if behind := [pod for pod in outdated if name_of(pod) not in primary.members]:
         return _replace(behind, "not in sync")
+    if _loses_relayed_sessions(store, primary) and (first := [pod for pod in outdated if name_of(pod) == primary.name]):
+        return _next_in_sync(workload, views, first, primary.name)
     return _next_in_sync(workload, views, outdated, primary.name)
+
+
+def _loses_relayed_sessions(store: Body, primary: "PodView") -> bool:
+    """Return whether a mirror's restart would publish the wills of its MQTT clients and erase their shared backlogs.
+
+    A primary of version 0.3.0 takes it for a failure of those clients. After a failover, they get the grace period.
+    """
+    return primary.version == "0.3.0" and not {"mqtt", "mqtts"}.isdisjoint(store["spec"].get("listeners", ()))
 
 
 def _next_in_sync(

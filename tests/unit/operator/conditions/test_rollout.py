@@ -67,6 +67,22 @@ def test_rollout_replaces_mirrors_one_at_a_time_and_the_primary_last(members, or
     assert not workload(*pods).is_rolling
 
 
+@pytest.mark.parametrize(
+    ("version", "listener", "first"),
+    [("0.3.0", "mqtt", 0), ("0.3.0", "mqtts", 0), ("0.3.0", "amqp", 2), ("0.4.0", "mqtt", 2)],
+)
+def test_primary_that_would_publish_the_wills_of_a_mirrors_clients_is_replaced_first(version, listener, first):
+    store = STORE | {"spec": {"listeners": {listener: {}}}}
+    answers = [replace(view, version=version) for view in views(0, 1, 2)]
+    assert rollout_step(store, workload(), answers, NOW).delete == [pod(first)]
+
+
+def test_primary_that_is_replaced_first_waits_until_the_mirrors_are_in_sync():
+    store = STORE | {"spec": {"listeners": {"mqtt": {}}}}
+    answers = [replace(view, version="0.3.0") for view in views(1, 2)]
+    assert not rollout_step(store, workload(pod(0, "new"), pod(1), pod(2)), answers, NOW).delete
+
+
 @pytest.mark.parametrize("unmanaged", [workload(observed=1), workload(strategy="RollingUpdate"), Workload()])
 def test_rollout_deletes_no_pod_until_the_on_delete_strategy_is_observed(unmanaged):
     assert rollout_step(STORE, unmanaged, views(0, 1, 2), NOW) is None
