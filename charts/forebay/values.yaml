@@ -43,6 +43,9 @@ crds:
   # that they match the chart.
   adopt: false
 
+# Upgrade from 0.3.0 although StoreQueues of a Store with an AMQP listener hold messages. The transient ones are lost.
+allowTransientLoss: false
+
 # High availability of the operator.
 leaderElection:
   # Run two replicas that elect a leader through a Lease, instead of one.

@@ -19,6 +19,7 @@ from support.kube.client import KubeClient
 from support.kube.helm_chart import (
     CHART,
     FIRST_RELEASE,
+    THIRD_RELEASE,
     HelmError,
     chart_of,
     chart_without_schemas,
@@ -27,6 +28,7 @@ from support.kube.helm_chart import (
     only,
     render,
 )
+from support.kube.operator_namespace import resource
 
 NAMES = ["spills.forebay.dev", "outfeeds.forebay.dev", "peerfeeds.forebay.dev", "compactions.forebay.dev"]
 ADOPT = ("--set=crds.adopt=true", "--take-ownership")
@@ -115,6 +117,30 @@ def test_leader_election_can_be_turned_on_and_off(apiserver, namespace, release)
     release("upgrade", *without_crds(), "--reset-values")
     assert strategy() == (1, "Recreate")
     assert not apiserver.admin.get("poddisruptionbudgets", "-n", namespace)["items"]
+
+
+def test_upgrade_from_0_3_0_stops_while_amqp_queues_may_hold_transient_messages(
+    apiserver, namespace, release, tmp_path
+):
+    def add_queue(name, store, messages, **spec):
+        apiserver.admin.apply(resource("StoreQueue", name, storeRef={"name": store}, **spec), namespace=namespace)
+        patch = json.dumps({"status": {"ready": messages}})
+        apiserver.admin.kubectl(
+            "patch", "storequeue", name, "-n", namespace, "--subresource=status", "--type=merge", "-p", patch
+        )
+
+    release("install", chart_of(THIRD_RELEASE, tmp_path), "--set=crds.enabled=false")
+    apiserver.admin.apply(resource("Store", "broker", listeners={"amqp": {}}), namespace=namespace)
+    apiserver.admin.apply(resource("Store", "plain"), namespace=namespace)
+    add_queue("orders", "broker", 7)
+    add_queue("empty", "broker", 0)
+    add_queue("scratch", "broker", 7, durable=False)
+    add_queue("jobs", "plain", 7)
+    with pytest.raises(HelmError, match=f"quorum queues: {namespace}/orders. Drain them"):
+        release("upgrade", *without_crds())
+    release("upgrade", *without_crds(), "--set=allowTransientLoss=true")
+    release("upgrade", *without_crds())
+    apiserver.admin.kubectl("delete", "stores,storequeues", "--all", "-n", namespace)
 
 
 def apply_server_side(apiserver, manifests):
