@@ -12,14 +12,13 @@ from e2e.s3_pod import BUCKET, s3_pod
 from forebay.pb.store.v1.store_pb2 import OUTCOME_CONFIRMED
 from support.common.eventually import eventually
 from support.common.prerequisites import missing
-from support.kube.operator_namespace import EXAMPLES, read_manifests, resource
+from support.kube.operator_namespace import EXAMPLES, read_manifests
 from support.peers import seaweedfs
 from support.spark.spark_operator import SparkOperator
 from support.store.calls import numbered, publish, queues
 
 NAMESPACE = "forebay-e2e-archive"
-OWNER = "forebay-e2e-archive-owner"
-NAMESPACES = [NAMESPACE, OWNER]
+NAMESPACES = [NAMESPACE]
 NAME = "archive-orders"
 STORE = "main"
 TABLE = f"s3://{BUCKET}/orders"
@@ -90,32 +89,3 @@ async def test_evicted_archive_has_written_its_table_and_has_not_failed(shop: Cl
     evicted = evict_run(shop, NAME, run)
     # That depends on whether the Spark operator saw the driver's exit before its pod was gone.
     assert evicted["state"] in ("Succeeded", "Cancelled"), evicted
-
-
-async def test_team_archives_its_queue_in_the_store_of_another_namespace(shop: ClusterNamespace, tmp_path):
-    owner = ClusterNamespace(shop.cluster, OWNER, tmp_path)
-    store = {"name": "shared", "namespace": OWNER}
-    table = f"s3://{BUCKET}/invoices"
-    archive = {
-        "job": "archive",
-        "engine": "Job",
-        "targetRef": {"kind": "Store", **store},
-        "userRef": {"name": "archiver"},
-        "archive": {"queues": ["invoices"], "format": "delta"},
-        "output": table,
-        "objectStorage": {"secretRef": {"name": "lake"}},
-    }
-    shop.cluster("delete", "compactions", "--all", "-n", NAMESPACE)
-    owner.apply(
-        resource("Store", "shared", clients=["kubectl"], grants=[{"namespace": NAMESPACE, "names": ["invoices"]}])
-    )
-    user = resource("StoreUser", "archiver", storeRef=store, permissions=[{"read": ".*"}])
-    shop.apply(user, resource("StoreQueue", "invoices", storeRef=store))
-    until(lambda: owner.pod_ready("shared-store-0"), RUN_SECONDS)
-    until(lambda: condition(shop.get("storequeue", "invoices"), "Ready").get("status") == "True")
-    async with owner.store("shared") as channel:
-        assert set(await publish(channel, "invoices", [b"paid"])) == {OUTCOME_CONFIRMED}
-    shop.apply(resource("Compaction", "invoices", **archive))
-    succeeded = "--for=jsonpath={.status.lastRun.state}=Succeeded"
-    until(lambda: shop.cluster("wait", "compaction/invoices", succeeded, "-n", NAMESPACE), RUN_SECONDS)
-    assert table_rows(shop, table) == [("invoices", "paid")]

@@ -1,4 +1,4 @@
-"""A mirrored Store is upgraded from versions 0.1.0 and 0.2.0."""
+"""A mirrored Store is upgraded from versions 0.1.0 to 0.3.0."""
 
 import time
 from collections.abc import Iterator
@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from e2e.cluster import Cluster, until
+from e2e.fleet import check_fleet, install_libraries, load_manifests, running_fleet
 from e2e.mirrored_store import (
     CLIENT,
     MESSAGE_COUNT,
@@ -24,7 +25,7 @@ from e2e.mirrored_store import (
 from e2e.namespace import ClusterNamespace
 from e2e.release import Release, installed
 from e2e.store_client import client_in
-from support.kube.helm_chart import FIRST_RELEASE, SECOND_RELEASE
+from support.kube.helm_chart import FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE
 from support.store.calls import numbered
 
 
@@ -73,3 +74,22 @@ async def test_upgrade_under_the_traffic_of_an_old_client_loses_no_message(old: 
 
     print(f"upgrade: confirms paused for {client.pause():.1f} s")  # noqa: T201
     await check_nothing_lost(namespace, client)
+
+
+@pytest.mark.parametrize("commit", [THIRD_RELEASE])
+async def test_upgrade_publishes_no_will_and_keeps_shared_subscriptions(old: Release, namespace: ClusterNamespace):
+    namespace.apply(*manifests(mirrors=2, listeners={"mqtt": {}}), *load_manifests(), client_pod(old))
+    install_libraries(namespace)
+    namespace.until_ready()
+    until_in_sync(namespace)
+    before = namespace.pods()
+
+    with running_fleet(namespace, "load") as fleet:
+        fleet.until("settled", 1)
+        old.install(wait=False)
+        until_rolled(namespace, before)
+        until_in_sync(namespace)
+        fleet.until("settled", 15, time.time())
+        fleet.end()
+
+    await check_fleet(namespace, fleet)
