@@ -160,10 +160,13 @@ async def test_shovel_cannot_use_another_clients_certificate_after_its_secret_is
     await harness.settle()
     harness.apply(store(clients=[]))
     await harness.settle()
-    harness.apply(shovel(destination={"store": {"remote": remote}}, maxLag="1m"))
-    await harness.settle()
+    # Its spec is unchanged, so the cached copy of the Secret is used.
+    await harness.reconciler.reconcile(Key(SHOVEL.kind, "news", "mover"), Depth.RECONCILE)
     assert harness.ready(SHOVEL, "mover") == ("False", "AccessDenied")
     assert ("Secret", "news", "mover-shovel-config") not in harness.kube.objects
+    harness.apply(shovel(destination={"store": {"remote": remote}}, maxLag="1m"))
+    await harness.settle()
+    assert not harness.service("mover", "shovel").document.secrets
 
 
 async def test_a_paused_shovel_reports_no_backlog(deployed):
