@@ -79,7 +79,7 @@ async def test_status_command_in_an_empty_namespace_suggests_kubectl_apply(read,
 
 async def test_misspelled_resource_name_error_suggests_the_correct_name(read, hub):
     status, _, err = read("clients", "hubb", "-n", hub.name)
-    assert (status, err) == (2, "Error: Outfeed hubb not found\nDid you mean hub?\n")
+    assert (status, err) == (2, "Error: service hubb not found\nDid you mean hub?\n")
 
 
 async def test_forbidden_error_suggests_kubectl_auth_can_i(read, hub, apiserver):
