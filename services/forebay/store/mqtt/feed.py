@@ -140,6 +140,12 @@ class Feed(Generic[S]):
         if online:
             self.online[reader.session] = reader
 
+    def compact(self) -> None:
+        """Free the memory that its emptied dictionaries keep."""
+        for emptied in self.online, self._places:
+            if not emptied:
+                emptied.clear()
+
     def restore(self, log: MessageLog, messages: "array[int]") -> None:
         """Fill an empty feed with pinned messages, given as the position, size and details of each in turn."""
         rows = self._rows

@@ -194,6 +194,5 @@ def set_offline(session: ClientSession) -> None:
     """Stop that, and count from now what the session misses."""
     for reader in readers_of(session):
         reader.feed.online.pop(session, None)
-        if not reader.feed.online:
-            reader.feed.online.clear()  # This frees its memory.
+        reader.feed.compact()
         reader.missed = reader.feed.missed

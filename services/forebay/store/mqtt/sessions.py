@@ -1,7 +1,6 @@
 """Creates, stores, resumes and expires the sessions of MQTT clients."""
 
 import asyncio
-import contextvars
 import json
 import secrets
 from functools import partial
@@ -26,6 +25,9 @@ PREFIX = "session/"
 INTERRUPTIONS = ("RELAY_LOST", "USER_CHANGED", "QUEUE_CRASHED")
 """The reasons for which the Store ends the connection of a healthy client, and expects it back."""
 
+TIMER_SECONDS = 7200
+"""A session gets its timer only this long before it expires, to save memory. That exceeds any grace period."""
+
 
 class Ending(NamedTuple):
     """Why a connection has ended."""
@@ -49,9 +51,7 @@ class Sessions:
         self.presence = presence
         self.dispatcher: Dispatcher
         self._context = context
-        # Each timer would otherwise have its own copy of both.
-        self._on_expiry = self.end
-        self._timer_context = contextvars.Context()
+        self._review_timer: asyncio.TimerHandle | None = None
         self._in_doubt: dict[ClientKey, tuple[Ending, asyncio.Future[bool]]] = {}
         """Ended connections whose mirror is being asked whether it still relays."""
 
@@ -86,10 +86,20 @@ class Sessions:
             if not session.ends_ms:
                 self._store(session, self._context.now_ms + session.expiry * 1000)
             self._expire_in(session, max((session.ends_ms - self._context.now_ms) / 1000, self._context.grace_seconds))
+        self._review_timers()
+
+    def _review_timers(self) -> None:
+        now_ms = self._context.now_ms
+        for session in self.by_key.values():
+            if session.ends_ms and not session.timer:
+                self._expire_in(session, (session.ends_ms - now_ms) / 1000)
+        self._review_timer = asyncio.get_running_loop().call_later(TIMER_SECONDS / 2, self._review_timers)
 
     def suspend(self, error: MqttError) -> None:
         """Disconnect all clients, and stop the timers."""
         self.subscriptions.groups.hold()
+        if self._review_timer:
+            self._review_timer.cancel()
         for session in list(self.by_key.values()):
             if session.connection:
                 session.connection.fail(error)
@@ -215,6 +225,5 @@ class Sessions:
             self._context.table.put(PREFIX + json.dumps(session.key), record.encode())
 
     def _expire_in(self, session: ClientSession, seconds: float) -> None:
-        session.timer = asyncio.get_running_loop().call_later(
-            seconds, self._on_expiry, session, context=self._timer_context
-        )
+        is_near = seconds <= TIMER_SECONDS
+        session.timer = asyncio.get_running_loop().call_later(seconds, self.end, session) if is_near else None

@@ -1,6 +1,6 @@
 """Validates and matches topics and filters, and converts them to the Store's addresses. No I/O."""
 
-from typing import Generic, NamedTuple, TypeVar
+from typing import Any, Generic, NamedTuple, TypeVar
 
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.fields import is_valid_text
@@ -13,6 +13,9 @@ MAX_BYTES, MAX_LEVELS = 255, 32
 """Limits of a topic or filter. The first is that of an AMQP routing key."""
 SHARE = "$share/"
 _LIMITS = f"1 to {MAX_BYTES} bytes in at most {MAX_LEVELS} levels"
+
+_NO_CHILDREN: dict[str, Any] = {}
+"""Shared by the leaves of all trees, to save memory. It stays empty."""
 
 
 def _within_limits(text: str) -> bool:
@@ -67,13 +70,15 @@ class TopicTree(Generic[T]):
     __slots__ = ("children", "value")
 
     def __init__(self) -> None:
-        self.children: dict[str, TopicTree[T]] = {}
+        self.children: dict[str, TopicTree[T]] = _NO_CHILDREN
         self.value: T | None = None
 
     def setdefault(self, host: str, name: str, value: T) -> T:
         """Like that of a dictionary."""
         node = self
         for level in (host, *name.split("/")):
+            if node.children is _NO_CHILDREN:
+                node.children = {}
             node = node.children.get(level) or node.children.setdefault(level, TopicTree())
         if node.value is None:
             node.value = value

@@ -65,3 +65,9 @@ def test_crowd_of_slow_clients_does_not_displace_the_oldest_handshakes():
         assert connections.make_room()
         accept(connections)
     assert (list(connections)[:10], len(connections.pending)) == (first, 20)
+
+
+@pytest.mark.parametrize(("limit", "allowed"), [(1000, 600), (19_488, 15_488)])
+def test_connections_leave_a_bounded_part_of_the_descriptors(connections, monkeypatch, limit, allowed):
+    monkeypatch.setattr("forebay.store.listeners.connections.connection_limit", lambda: limit)
+    assert allowed in [quota.budget() for quota in connections.quotas]

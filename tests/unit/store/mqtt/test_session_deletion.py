@@ -1,4 +1,4 @@
-"""The deletion of offline sessions by age and pattern."""
+"""The deletion of offline sessions by age and pattern, and their expiry."""
 
 from unittest.mock import Mock
 
@@ -65,3 +65,13 @@ async def test_sessions_of_other_users_are_spared(core, fleet):
 async def test_invalid_selection_is_refused(core, arguments):
     with pytest.raises(InvalidArgumentError):
         await delete(core, **{"pattern": "*"} | arguments)
+
+
+async def test_session_without_a_timer_gets_one_when_its_expiry_is_near(core, fleet):
+    sessions = core.mqtt.sessions
+    (session,) = (each for key, each in sessions.by_key.items() if key.client_id == "oven-old")
+    assert not session.timer
+    session.ends_ms = core.mqtt.context.now_ms
+    sessions._review_timer.cancel()
+    sessions._review_timers()
+    await core.until(lambda: remaining(core) == fleet - {"oven-old"})
