@@ -1,6 +1,7 @@
 """The parsers that see outside input. Each target may raise only the errors that its callers handle."""
 
 import gzip
+import zlib
 from contextlib import suppress
 from io import BytesIO
 from pathlib import Path
@@ -47,6 +48,7 @@ from forebay.protocols.conduit.wire import decoder
 from forebay.protocols.router import message
 from forebay.protocols.router.endpoint.frames import FrameError, FrameSplitter
 from forebay.runtime import AddressError, parse_address
+from forebay.runtime.config.parts import ReceivedParts
 from forebay.runtime.errors import ServiceError
 from forebay.spill.errors import SpillSettingsError
 from forebay.spill.redis.address import parse_url
@@ -200,6 +202,12 @@ def settings(data):
 @target(*(bytes([head, 1, 2, 1, 0, 1, 0, 1, 0]) for head in range(32)))
 def conduit_datagrams(data):
     decoder.decode(data, 14)
+
+
+@target(b'{"manifests": [{"kind": "Store", "metadata": {"name": "a"}}, {}], "texts": {"a/b": {"c": "d"}}}')
+def configuration_parts(data):
+    with suppress(ServiceError):
+        ReceivedParts().complete(1, [("", zlib.compress(data))])
 
 
 @target(b"/a/**/b?\n/a/*/c*")

@@ -174,7 +174,7 @@ def fleet(*revoked):
         (may(read="(?i)x|a"), may(read="a|b"), may()),
         ({}, may(read=".*"), {}),
         (may(read=".*"), {}, {}),
-        (may(read=".*"), {"permisions": []}, may(read=".*")),
+        (may(read=".*"), {"permission": []}, may(read=".*")),
         (may(read=".*"), may(read="^a$") | {"tags": 1}, may(read="^a$")),
         (may(topics=CLOSED), may(), may(topics=CLOSED)),
         (may(), may(topics=CLOSED), may(topics=CLOSED)),
