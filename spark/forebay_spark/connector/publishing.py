@@ -70,13 +70,16 @@ class BatchPublisher:
     def publish_spool(self, identity: bytes, spool: MessageSpool, *, preserve_order: bool) -> None:
         """Publish all messages of a task, unless an earlier attempt has done so in any order, and wait for that.
 
-        The last message is the proof. It follows the confirms of all others, under a name that does not depend on the
-        order, and with a number by which a later attempt finds it: one of its queues may have refused it.
+        The canonical order gives every attempt the same batches. With `preserve_order` they can differ, so the last
+        message is the proof. It follows the confirms of all others, under a name that does not depend on the order,
+        and with a number by which a later attempt finds it: one of its queues may have refused it.
         """
         if not len(spool):
             return
         name, numbers = _name(identity, spool.digest()), spool.numbers()
-        last = np.flatnonzero(numbers == self._connection.call(partial(_last_number, name)))[:1]
+        # The answer waits for every queue of the Store, so it is requested only if it is needed.
+        proof = self._connection.call(partial(_last_number, name)) if preserve_order else 0
+        last = np.flatnonzero(numbers == proof)[:1]
         if not len(last):
             order = np.arange(len(spool)) if preserve_order else spool.canonical_order()
             last = order[-1:]

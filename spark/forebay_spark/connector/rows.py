@@ -6,6 +6,7 @@ from functools import partial
 import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
+from numpy.typing import NDArray
 from pyspark.sql.types import DataType, StructType
 
 from forebay.client.store.messages import TOPIC_EXCHANGE
@@ -63,6 +64,14 @@ def _check_properties(kind: DataType) -> None:
             f"column {PROPERTIES} has the type {kind.simpleString()}: "
             f"use some or all fields of {PROPERTIES_TYPE.simpleString()}"
         )
+
+
+def row_ranks(batch: pa.RecordBatch) -> NDArray[np.int64]:
+    """Return each row's `position`, or 0 if it has no such integer."""
+    for name, values in zip(batch.schema.names, batch.columns, strict=True):
+        if name.lower() == "position" and pa.types.is_integer(values.type):
+            return np.asarray(values.fill_null(0).to_numpy(), np.int64)
+    return np.zeros(len(batch), np.int64)
 
 
 def encode_rows(

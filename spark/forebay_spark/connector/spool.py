@@ -17,18 +17,20 @@ Indexes = NDArray[np.int64]
 
 
 class MessageSpool:
-    """Serialized messages by index. Each takes 24 bytes of memory. Methods raise `OSError`."""
+    """Serialized messages by index. Each takes 32 bytes of memory. Methods raise `OSError`."""
 
     def __init__(self, file: IO[bytes]) -> None:
         self._file = file
         self._sizes = array("q")
         self._hashes = bytearray()
+        self._ranks = array("q")
 
     def __len__(self) -> int:
         return len(self._sizes)
 
-    def extend(self, contents: Sequence[bytes]) -> None:
-        """Append messages."""
+    def extend(self, contents: Sequence[bytes], ranks: Indexes) -> None:
+        """Append messages, each with its rank in `canonical_order`."""
+        self._ranks.frombytes(ranks.tobytes())
         self._file.writelines(contents)
         self._sizes.extend(map(len, contents))
         self._hashes += b"".join([blake2b(content, digest_size=8 * _HASH_WORDS).digest() for content in contents])
@@ -42,8 +44,8 @@ class MessageSpool:
         return (self._words()[:, 0] >> np.uint64(64 - _NUMBER_BITS)).astype(np.int64) + 1
 
     def canonical_order(self) -> Indexes:
-        """Return the indexes in an order that depends only on the contents."""
-        return np.lexsort(self._words().T).astype(np.int64)
+        """Return the indexes by rank, and within a rank in an order that depends only on the contents."""
+        return np.lexsort((*self._words().T, np.array(self._ranks, np.int64))).astype(np.int64)
 
     def batches(self, indexes: Indexes) -> Iterator[list[bytes]]:
         """Yield the messages with these indexes. A batch ends with the message that reaches one of the limits."""

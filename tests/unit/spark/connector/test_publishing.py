@@ -68,15 +68,17 @@ def run_task(writer, bodies, partition, properties):
     context = SimpleNamespace(partitionId=lambda: partition, getLocalProperty=properties.get)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(TaskContext, "get", lambda: context)
-        writer.write(pa.record_batch({"body": [body]}) for body in bodies)
+        rows = (each if isinstance(each, dict) else {"body": each} for each in bodies)
+        writer.write(pa.RecordBatch.from_pylist([row]) for row in rows)
 
 
-def write(bodies=BODIES, partition=0, write_id="first"):
-    options = OPTIONS | ({"writeId": write_id} if write_id else {})
+def write(bodies=BODIES, partition=0, write_id="first", preserve_order="true"):
+    options = OPTIONS | {"preserveOrder": preserve_order} | ({"writeId": write_id} if write_id else {})
     run_task(BatchWriter(options, SCHEMA, overwrite=False), bodies, partition, {})
 
 
-def stream(bodies=BODIES, partition=0, query="first", batch="1", **options):
+def stream(bodies=BODIES, partition=0, query="first", batch="1", preserve_order="true"):
+    options = {"preserveOrder": preserve_order} if preserve_order else {}
     properties = {"sql.streaming.queryId": query, "streaming.sql.batchId": batch}
     run_task(StreamWriter(OPTIONS | options, SCHEMA), bodies, partition, properties)
 
@@ -144,15 +146,37 @@ def test_retry_with_the_same_rows_in_another_order_is_deduplicated(store, task):
 
 @pytest.mark.parametrize("refused", BODIES)
 @pytest.mark.parametrize("retried", [BODIES, BODIES[::-1]])
-@pytest.mark.parametrize("preserve_order", [True, False])
+@pytest.mark.parametrize("preserve_order", ["true", "false", None])
 def test_retry_of_an_interrupted_task_loses_no_row(store, refused, retried, preserve_order):
     store.refused = refused
     with pytest.raises(ResourceExhaustedError):
-        stream(preserveOrder=str(preserve_order))
+        stream(preserve_order=preserve_order)
     store.refused = None
-    stream(retried, preserveOrder=str(preserve_order))
-    may_repeat = preserve_order and retried != BODIES
+    stream(retried, preserve_order=preserve_order)
+    may_repeat = preserve_order == "true" and retried != BODIES
     assert sorted(set(store.bodies) if may_repeat else store.bodies) == BODIES
+
+
+def test_rows_are_published_by_position_also_in_the_retry_of_an_interrupted_task(store):
+    rows = [{"body": b"%d" % number, "Position": number} for number in range(8)]
+    store.refused = b"5"
+    with pytest.raises(ResourceExhaustedError):
+        stream(rows[::-1], preserve_order=None)
+    store.refused = None
+    stream(rows[1::2] + rows[::2], preserve_order=None)
+    assert store.bodies == [row["body"] for row in rows]
+
+
+@pytest.mark.parametrize(("preserve_order", "warns"), [(None, True), ("false", False)])
+def test_write_without_an_order_warns_unless_that_was_chosen(store, caplog, preserve_order, warns):
+    stream(batch="0", preserve_order=preserve_order)
+    assert ("in no particular order" in caplog.text) == warns
+
+
+def test_default_write_asks_no_question_that_another_queue_could_delay(store):
+    store.last_number = None
+    stream(preserve_order=None)
+    assert sorted(store.bodies) == BODIES
 
 
 def test_writer_that_may_only_publish_is_deduplicated_in_the_same_order(store):
