@@ -17,6 +17,7 @@ from forebay_spark.archive.delta_vacuum import Vacuum
 from forebay_spark.archive.destination import Count, Destination
 from forebay_spark.archive.files import open_parquet, verify_files
 from forebay_spark.archive.parts import small_neighbors
+from forebay_spark.archive.progress import QUEUE_PREFIX
 from forebay_spark.archive.table import OWN_NAME, TableFile, table_files, table_schema
 from forebay_spark.archive.tasks import MergeTask
 
@@ -44,6 +45,12 @@ def plan_merges(files: Iterable[TableFile], target_bytes: int) -> Iterator[list[
                 del group[0]
             if len(group) > 1:
                 yield group
+
+
+def _has_invalid_uri(file: TableFile) -> bool:
+    """Return whether a file of an earlier release, or of a Parquet archive, keeps delta-spark from reading a table."""
+    directory = file.logged_path.partition("/")[0]
+    return file.is_replaceable and file.rows != 0 and directory.startswith(QUEUE_PREFIX) and ":" in directory
 
 
 class Maintenance:
@@ -76,8 +83,10 @@ class Maintenance:
         # One task for each core, so that the batches of the queues wait for one merge at most.
         groups = list(plan_merges(files, self._destination.file_bytes))
         planned = {file for group in groups for file in group}
+        misnamed = {file for file in files if _has_invalid_uri(file)} - planned
+        groups += ([file] for file in misnamed)
         try:
-            groups += ([file] for file in self._with_string_views(set(files) - planned))
+            groups += ([file] for file in self._with_string_views(set(files) - planned - misnamed))
         except (ForebayError, OSError) as error:
             failures.append(error)
         failures += (error for _, error in in_waves(groups, self._destination.cores, merge))

@@ -64,7 +64,7 @@ class Destination:
 
     def table_target(self, queue: str) -> Target:
         """Return a queue's directory in a table. Files there do not count until they are committed."""
-        return Target(self.arrow_files(), QueueLayout(self.root, queue).data, by_date=True)
+        return Target(self.arrow_files(), QueueLayout(self.root, queue).table_data, by_date=True)
 
     def arrow_files(self) -> ArrowFiles:
         """Return the file system for tasks, with current credentials."""

@@ -42,6 +42,14 @@ class QueueLayout:
         return self.root / f"{QUEUE_PREFIX}{self.queue}"
 
     @property
+    def table_data(self) -> Location:
+        """Like `data`, for a Delta table's new files.
+
+        Colons are escaped as in Hive. The log names a file by a relative URI, in which Java takes them for a scheme.
+        """
+        return self.root / f"{QUEUE_PREFIX}{self.queue.replace(':', '%3A')}"
+
+    @property
     def work(self) -> Location:
         """Directory of everything else."""
         return self.root / WORK / self.queue

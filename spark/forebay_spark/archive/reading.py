@@ -118,10 +118,9 @@ class Selection(NamedTuple):
         usual = []
         others = defaultdict(list)
         for file in self.files:
-            if (
-                not file.day
-                or file.location.parent == QueueLayout(self.root, file.queue).data / f"{DATE_PREFIX}{file.day}"
-            ):
+            layout, partition_name = QueueLayout(self.root, file.queue), f"{DATE_PREFIX}{file.day}"
+            directories = layout.data / partition_name, layout.table_data / partition_name
+            if not file.day or file.location.parent in directories:
                 usual.append(file.location.pattern)
             else:
                 others[file.queue, file.day].append(file.location.pattern)

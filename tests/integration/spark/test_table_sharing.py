@@ -12,6 +12,13 @@ from deltalake import DeltaTable, Field, write_deltalake
 
 from forebay.runtime import ForebayError
 from forebay_spark.archive import read_archive
+from forebay_spark.archive.columns import TABLE_SCHEMA
+from forebay_spark.archive.delta_actions import add_action, logged_path
+from forebay_spark.archive.delta_log import create_table
+from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.progress import QueueLayout
+from forebay_spark.runtime.locations import Location
+from support.spark.archive_files import row, write_rows
 from support.common.environment import CHECKOUT
 from support.spark.archives import committed_files
 from support.spark.tables import before_first_commit
@@ -153,3 +160,21 @@ def test_a_privacy_delete_beside_a_merge_leaves_no_copy(table, first):
         body for file in table.path.glob("queue=*/*/*") for body in pq.ParquetFile(file).read()["body"].to_pylist()
     ]
     assert {json.loads(body)["customer_id"] for body in bodies} == {41, 43, 44}
+
+
+def test_java_parses_the_logged_paths_of_a_virtual_host_and_spark_reads_both_spellings(spark, tmp_path, monkeypatch):
+    destination = Destination.open(Location.of(tmp_path), None)
+    with monkeypatch.context() as earlier_release:
+        earlier_release.setattr(QueueLayout, "table_data", QueueLayout.data)
+        old = write_rows(destination, [row(0, queue="shop::history")])
+    files = old, write_rows(destination, [row(1, queue="shop::history")])
+    create_table(destination, [add_action(destination.root, "shop::history", each, TABLE_SCHEMA) for each in files], [])
+
+    # delta-spark resolves a logged path in this way.
+    path, uri = spark._jvm.org.apache.hadoop.fs.Path, spark._jvm.java.net.URI
+    with pytest.raises(Exception, match="Illegal character in scheme name"):
+        uri(logged_path(destination.root, old))
+    resolved = path(path(str(tmp_path)), path(uri(logged_path(destination.root, files[1]))))
+    assert resolved.toString() == str(files[1].location)
+    found = read_archive(spark, str(tmp_path)).select("queue", "position").collect()
+    assert sorted(map(tuple, found)) == [("shop::history", 0), ("shop::history", 1)]

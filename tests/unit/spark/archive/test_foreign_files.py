@@ -17,6 +17,7 @@ from forebay_spark.archive.delta_log import DeltaLog
 from forebay_spark.archive.delta_maintenance import Maintenance
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import DataFile
+from forebay_spark.archive.progress import QueueLayout
 from forebay_spark.archive.table import RETENTION_PROPERTY, table_files
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import DAY, create_with_rows, row
@@ -47,6 +48,25 @@ def test_new_files_are_logged_as_deltalake_spells_them(table, tmp_path):
     create_with_rows(table, [row(0, queue="é " + "".join(sorted(set(string.punctuation) - set("/\\%="))))])
     [file] = table_files(DeltaTable(tmp_path), table.root)
     assert logged_path(table.root, DataFile(file.location, file.date, 0, None)) == file.logged_path
+
+
+def logged_directories(table):
+    return [file.logged_path.partition("/")[0] for file in table_files(DeltaTable(str(table.root)), table.root)]
+
+
+def test_colons_are_escaped_because_java_takes_them_for_a_scheme(table, tmp_path):
+    create_with_rows(table, [row(0, queue="shop::history")])
+    assert logged_directories(table) == ["queue=shop%253A%253Ahistory"]
+    assert pl.read_delta(str(tmp_path))["queue"].to_list() == ["shop::history"]
+
+
+def test_file_with_colons_in_its_path_is_read_and_moved(table, tmp_path, monkeypatch):
+    with monkeypatch.context() as earlier_release:
+        earlier_release.setattr(QueueLayout, "table_data", QueueLayout.data)
+        create_with_rows(table, [row(0, queue="shop::history")])
+    assert (logged_directories(table), committed_bodies(tmp_path)) == (["queue=shop::history"], [b"0"])
+    maintain(table, "shop::history")
+    assert (logged_directories(table), committed_bodies(tmp_path)) == (["queue=shop%253A%253Ahistory"], [b"0"])
 
 
 def test_file_with_another_spelling_is_merged(table, tmp_path):
