@@ -19,7 +19,7 @@ from pyspark.sql.types import DataType, FractionalType, IntegralType
 from forebay.api.table_schema import TIME_TYPES, ColumnType, names_in
 from forebay_spark.archive.columns import conform, optional_fields
 from forebay_spark.archive.delta_protocol import quoted
-from forebay_spark.archive.rows import KEPT, REJECTED, STORED_PREFIX, TableRows
+from forebay_spark.archive.rows import KEPT, REJECTED, STORED_PREFIX, UNSET_PREFIX, TableRows
 from forebay_spark.archive.tasks import RowTask, task_errors
 from forebay_spark.bodies.parsing import ERROR_SEPARATOR
 from forebay_spark.bodies.values import INTEGER_BITS
@@ -120,6 +120,10 @@ class RowEvaluator:
                 value = sql.coalesce(stored, value)
             elif rules.keeps_values:
                 is_lost = _is_lost(stored, value, column.type)
+                if column.name in rules.replaced_inputs:
+                    # Maps cannot be compared.
+                    differs = ~stored.cast("string").eqNullSafe(value.cast("string"))
+                    is_lost |= sql.col(UNSET_PREFIX + column.name) & stored.isNotNull() & differs
                 changes[KEPT] = sql.col(KEPT) | is_lost
                 value = sql.when(is_lost, stored).otherwise(value)
             changes[column.name] = value

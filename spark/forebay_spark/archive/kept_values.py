@@ -28,6 +28,12 @@ def keep_values(
     return values, lost | reset
 
 
+def has_default(values: pa.Array, default_texts: Collection[str]) -> NDArray[np.bool_]:
+    """Return the rows in which a protobuf field, or one within it, may be missing from the body."""
+    counts = _nested_counts(values, partial(_count_set, default_texts))
+    return np.asarray(np.any([each == 0 for each in counts], axis=0))
+
+
 def _keep(old: pa.Array, new: pa.Array, count: _Counter) -> tuple[pa.Array, NDArray[np.bool_]]:
     if pa.types.is_struct(old.type):
         members = [_keep(before, after, count) for before, after in zip(old.flatten(), new.flatten(), strict=True)]

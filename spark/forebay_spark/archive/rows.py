@@ -14,7 +14,7 @@ import pyarrow.compute as pc  # type: ignore[import-untyped]
 from forebay.api.message_type import MessageType
 from forebay.api.table_schema import Column
 from forebay_spark.archive.columns import arrow_type, conform_array, utc_dates, with_columns
-from forebay_spark.archive.kept_values import keep_values
+from forebay_spark.archive.kept_values import has_default, keep_values
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.bodies.parsing import ERROR_SEPARATOR, NOTHING_READ, parse_bodies
 from forebay_spark.bodies.protobuf import default_texts
@@ -27,6 +27,8 @@ KEPT = "#kept"
 """The temporary column that marks the rows in which a backfill has kept a value in place of null."""
 STORED_PREFIX = "#stored_"
 """Names the temporary copy of a column, to which a backfill returns if the new value violates a constraint."""
+UNSET_PREFIX = "#unset_"
+"""Names the temporary column that marks the rows whose body may lack a replaced input of a computed column."""
 _ERROR_BOUNDARY = re.compile(f"{ERROR_SEPARATOR}(?=column |the row )")
 
 
@@ -55,6 +57,8 @@ class TableRows:
     """Whether a backfill keeps a stored value where it finds none."""
     may_be_shared: bool = False
     """Whether a backfill may meet rows that another job has written with its own schema."""
+    replaced_inputs: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    """By computed column: the protobuf fields that earlier bodies may lack, and whose defaults must erase nothing."""
 
     @property
     def computed(self) -> list[Column]:
@@ -77,6 +81,7 @@ class TableRows:
         """The columns that exist only until the computed ones are evaluated."""
         fields = [pa.field(column.name, arrow_type(column.type)) for column in self.columns if column.hidden]
         fields += (self.schema.field(name).with_name(STORED_PREFIX + name) for name in self.restorable)
+        fields += (pa.field(UNSET_PREFIX + name, pa.bool_()) for name in self.replaced_inputs)
         return [*fields, pa.field(KEPT, pa.bool_())] if self.keeps_values else fields
 
     @property
@@ -121,6 +126,11 @@ class TableRows:
                 kept |= lost
             columns[name] = new
         columns |= {STORED_PREFIX + name: rows[name] for name in self.restorable}
+        if self.message:
+            texts = default_texts(self.message)
+            for name, inputs in self.replaced_inputs.items():
+                unset = [has_default(columns[each], texts) for each in inputs]
+                columns[UNSET_PREFIX + name] = pa.array(np.any(unset, axis=0))
         filled = with_columns(rows, {**columns, KEPT: pa.array(kept)})
         return with_columns(filled, {"body_error": self._errors(filled, errors, unchanged)})
 

@@ -17,7 +17,7 @@ from typing import NamedTuple, Self, TypeVar
 from zoneinfo import ZoneInfo
 
 from forebay.api.message_type import MessageType
-from forebay.api.table_schema import Column, format_schema, merge_schemas, parse_schema
+from forebay.api.table_schema import Column, format_schema, merge_schemas, names_in, parse_schema
 from forebay_spark.archive.table import SCHEMA_PROPERTY
 from forebay_spark.bodies.protobuf_columns import check_columns, follow_message
 from forebay_spark.errors import OptionError
@@ -93,6 +93,22 @@ class SchemaHistory:
         )
         return list(dict.fromkeys(stale))
 
+    def replaced_inputs(self, queue: str) -> dict[str, frozenset[str]]:
+        """Return, by computed column, the protobuf fields that an earlier version may not have derived it from."""
+        current = self.current(queue)
+        found: dict[str, set[str]] = defaultdict(set)
+        for former in (self.versions[index].schema for index in self._indexes(queue)) if current.message else ():
+            earlier = {column.name: column for column in former.columns}
+            for column in current.columns:
+                if column.name not in earlier:
+                    continue
+                known = {_source(each) for each in _inputs(earlier[column.name], former)}
+                for each in _inputs(column, current):
+                    # A field can get another number under the same name. Only a stored column outlasts that.
+                    if _source(each) not in known or (each.hidden and former.message != current.message):
+                        found[column.name].add(each.name)
+        return {name: frozenset(inputs) for name, inputs in found.items()}
+
     def revised(self, given: BodySchema, queues: Sequence[str], known: Collection[str], *, may_revert: bool) -> Self:
         """Return the history after a run's options. Raises `OptionError`.
 
@@ -145,6 +161,12 @@ def _parts(schema: BodySchema) -> dict[object, str]:
     if schema.message:
         parts[schema.message] = "this descriptor set"
     return parts
+
+
+def _inputs(column: Column, schema: BodySchema) -> list[Column]:
+    """Return the fields of the body that a column's expression uses."""
+    used = names_in(column.expression)
+    return [each for each in schema.columns if each.name.lower() in used and not each.expression]
 
 
 def _source(column: Column) -> object:

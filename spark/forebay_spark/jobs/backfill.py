@@ -6,7 +6,7 @@ running. Files are rewritten in parallel, and only replaced if a value has chang
 
 import argparse
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import date
 from functools import partial
@@ -95,13 +95,18 @@ def backfill(options: argparse.Namespace, destination: Destination) -> JobResult
             _check_current(history, queues, changes.schema)
         settings = changes.settings(table, queues, known)
     _check_selection(settings.rules.values(), options.column)
+    revised = SchemaHistory.from_properties(settings.properties)
     groups = defaultdict(list)
     for queue, rules in settings.rules.items():
-        groups[rules.columns, rules.time_zone, rules.message].append(queue)
+        replaced = frozenset(revised.replaced_inputs(queue).items())
+        groups[rules.columns, rules.time_zone, rules.message, replaced].append(queue)
     for group in groups.values() if any(column.expression for column in changes.schema.columns) else ():
         destination.check_rules(settings.rules[group[0]])
     may_be_shared = len(known) > 1 and not options.queue
-    runs = [(_filling(settings.rules[group[0]], options, may_be_shared), group) for group in groups.values()]
+    runs = [
+        (_filling(settings.rules[group[0]], options, may_be_shared, revised.replaced_inputs(group[0])), group)
+        for group in groups.values()
+    ]
     for rules, _ in runs:
         destination.check_rules(rules)
     apply_options(destination, log, changes, queues)
@@ -156,7 +161,7 @@ def _check_selection(rules: Iterable[TableRows], selected: Sequence[str]) -> Non
         raise OptionError(f"--column {unknown[0]!r} is not in the schema: use one of {', '.join(names.values())}")
 
 
-def _filling(rules: TableRows, options: argparse.Namespace, may_be_shared: bool) -> TableRows:
+def _filling(rules: TableRows, options: argparse.Namespace, may_be_shared: bool, replaced_inputs: Mapping[str, frozenset[str]]) -> TableRows:
     """Limit the rules to the columns that were asked for, and to what their expressions need."""
     given = {column.name.lower() for column in options.schema or ()}
     hidden = {column.name.lower() for column in rules.columns if column.hidden}
@@ -166,10 +171,12 @@ def _filling(rules: TableRows, options: argparse.Namespace, may_be_shared: bool)
         if column.name.lower() in filled | inputs:
             inputs |= names_in(column.expression)
     filled |= inputs & (given | hidden)
+    guarded = {name: fields for name, fields in replaced_inputs.items() if name.lower() in filled}
     return replace(
         rules,
         preserved=frozenset(each.name for each in rules.columns if each.name.lower() not in filled | inputs),
         completed=frozenset(each.name for each in rules.columns if each.name.lower() in inputs - filled),
         keeps_values=not options.allow_nulls,
         may_be_shared=may_be_shared,
+        replaced_inputs={} if options.allow_nulls else guarded,
     )

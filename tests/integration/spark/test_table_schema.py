@@ -179,6 +179,16 @@ def test_backfill_keeps_the_values_of_protobuf_fields_that_were_replaced(table, 
     assert table.rows("id", "state") == [(0, "NEW")]
 
 
+def test_backfill_keeps_what_was_computed_from_a_replaced_hidden_field(spark, table, tmp_path):
+    renumbered = ORDER.replace("int64 id = 1", "int64 id = 20")
+    schema = "--schema", "id BIGINT HIDDEN, twice BIGINT AS 2 * id"
+    table.store.publish(table.queue, [encoded(id=100), encoded(renumbered, id=7)])
+    table.archive(*protobuf(tmp_path, ORDER), *schema, spark=spark)
+
+    result = table.backfill(*protobuf(tmp_path, renumbered), *schema, spark=spark)
+    assert (table.rows("twice"), result.values["rowsWithKeptValues"]) == ([(200,), (14,)], 1)
+
+
 def test_preview_of_a_queue_decodes_protobuf_and_counts_what_it_has_not_read(table, tmp_path):
     table.store.publish(table.queue, [encoded(id=1), encoded(id=2)])
     result = run_job(None, "preview", *table.source, *protobuf(tmp_path, ORDER), "--sample", 1)
