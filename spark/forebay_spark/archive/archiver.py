@@ -21,6 +21,7 @@ from forebay_spark.archive.files import DataFile, verify_files
 from forebay_spark.archive.gaps import Gap, append_gap
 from forebay_spark.archive.misfits import MisfitShare
 from forebay_spark.archive.progress import Progress, QueueLayout
+from forebay_spark.archive.replay_key import ensure_marks
 from forebay_spark.archive.sources import Source
 from forebay_spark.archive.tasks import WriteTask, Written
 from forebay_spark.connector.connection import StoreConnection
@@ -28,6 +29,7 @@ from forebay_spark.connector.cursor import QueueCursor, ends_of
 from forebay_spark.connector.missing import missing_between
 from forebay_spark.connector.partitions import plan_partitions
 from forebay_spark.connector.ranges import QueueRanges
+from forebay_spark.connector.replay_marks import ReplayMarks
 from forebay_spark.connector.task_sizes import rows_per_task
 
 log = logging.getLogger(__name__)
@@ -57,6 +59,7 @@ class ArchiveRun:
 class _Session:
     ledger: Ledger
     cursor: QueueCursor
+    skipped: ReplayMarks
 
 
 class QueueArchiver:
@@ -121,7 +124,8 @@ class QueueArchiver:
             # Once this run has reserved positions, a later one could take the old batch for valid, and commit it.
             gap = _gap(cursor.stale, replaced=True)
             self._commit_with_gaps(ledger, replace(ledger.progress, ranges=None), (), [gap])
-        return _Session(ledger, cursor)
+        marks = ensure_marks(run.destination.storage, run.destination.root)
+        return _Session(ledger, cursor, ReplayMarks() if run.include_replays else marks)
 
     def _load_gaps(self, progress: Progress) -> None:
         if self._run.clear_gaps_until:
@@ -170,7 +174,7 @@ class QueueArchiver:
         run, target = self._run, session.ledger.target()
         task_rows = rows_per_task(batch.rows, run.cores, -(-run.max_rows // max(run.cores, TASKS_PER_BATCH)))
         rules = session.ledger.rules()
-        shared = rules, target, run.destination.file_bytes, self._rejected, run.include_replays
+        shared = rules, target, run.destination.file_bytes, self._rejected, session.skipped
         partitions = plan_partitions({self.source.queue: batch}, task_rows)
         try:
             results = run.destination.run_rows(

@@ -28,7 +28,7 @@ from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.archive.rows import REJECTED, TableRows
 from forebay_spark.archive.sources import Source
 from forebay_spark.connector.partitions import RangePartition, read_partition
-from forebay_spark.connector.replay_marks import find_replayed
+from forebay_spark.connector.replay_marks import ReplayMarks
 from forebay_spark.connector.schema import DEAD_LETTER
 from forebay_spark.errors import JobError, SparkFailedError
 from forebay_spark.runtime.locations import Location
@@ -122,7 +122,8 @@ class WriteTask(RowTask[Written]):
     file_bytes: int
     rejected: Location
     """The directory for the rows that the table does not admit."""
-    include_replays: bool = False
+    skipped: ReplayMarks
+    """The marks of the messages to omit."""
 
     def read(self) -> Iterator[pa.RecordBatch]:
         """Yield the messages with their typed fields. The driver accounts for missing ones. Raises `ServiceError`."""
@@ -139,7 +140,7 @@ class WriteTask(RowTask[Written]):
         complete = pa.schema([*schema, *optional.values()])
         aside = Target(self.target.files, self.rejected, by_date=False)
         with FileWriter(self.target, self.file_bytes) as writer, FileWriter(aside) as rejected:
-            for rows in batches if self.include_replays else without_replays(batches, columns, figures):
+            for rows in without_replays(batches, self.skipped, columns, figures):
                 sizes = pc.binary_length(rows["body"])
                 figures.update(rows=len(rows), bytes=pc.sum(sizes).as_py())
                 largest = max(largest, pc.max(sizes).as_py())
@@ -160,12 +161,12 @@ class WriteTask(RowTask[Written]):
 
 
 def without_replays(
-    batches: Iterable[pa.RecordBatch], schema: pa.Schema, figures: Counter[str]
+    batches: Iterable[pa.RecordBatch], marks: ReplayMarks, schema: pa.Schema, figures: Counter[str]
 ) -> Iterator[pa.RecordBatch]:
     """Yield the rows that are no replay's copies, and count the others."""
     dead_letter_column = optional_fields(schema)[DEAD_LETTER].name
     for rows in batches:
-        replayed = find_replayed(rows, dead_letter_column)
+        replayed = marks.find_copies(rows, dead_letter_column)
         figures.update(replaysSkipped=replayed.true_count)
         if replayed.false_count:
             yield rows.filter(pc.invert(replayed)) if replayed.true_count else rows

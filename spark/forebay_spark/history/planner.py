@@ -12,6 +12,7 @@ from forebay_spark.archive.rows import TableRows
 from forebay_spark.archive.sources import Source
 from forebay_spark.connector.ranges import LEVEL_POSITIONS, QueueRanges, overlap
 from forebay_spark.connector.readers import DEFAULT_PARTITION_ROWS
+from forebay_spark.connector.replay_marks import ReplayMarks
 from forebay_spark.connector.task_sizes import rows_per_task
 from forebay_spark.connector.time_order import cut_by_time
 from forebay_spark.errors import OptionError
@@ -203,7 +204,8 @@ class Planner:
             steps.append(TableStep(access, series, stored, since, pieces))
         if span.archived and (queued := overlap(span.queued, positions)):
             source, rules = self._source(series.queue, span.archived.store), self._rules(series.queue)
-            steps.append(QueueStep(access, series, queued, since, (), source, rules, span.archived.includes_replays))
+            skipped = ReplayMarks() if span.archived.includes_replays else self._snapshot.replay_marks()
+            steps.append(QueueStep(access, series, queued, since, (), source, rules, skipped))
         return Task(steps)
 
     def _source(self, queue: str, store: str) -> Source:

@@ -10,8 +10,10 @@ from deltalake import DeltaTable
 
 from forebay_spark.archive.delta_records import Record, read_record, record_number
 from forebay_spark.archive.progress import WORK, QueueLayout
+from forebay_spark.archive.replay_key import read_marks
 from forebay_spark.archive.table import LOG, TableFile, check_table, delta_errors, table_files, table_schema
 from forebay_spark.connector.ranges import overlap
+from forebay_spark.connector.replay_marks import ReplayMarks
 from forebay_spark.errors import OptionError
 from forebay_spark.history.offsets import Series
 from forebay_spark.history.pieces import Piece, PieceReader
@@ -49,6 +51,7 @@ class Snapshot:
         self._files: dict[str, list[TableFile]] | None = None
         self._series: dict[str, dict[Series, list[Piece]]] = {}
         self._records: dict[str, Record] = {}
+        self._marks = ReplayMarks()
         self._pieces: dict[str, dict[Location, list[Piece]]] = {}
         """By queue. They outlast a version, since a file never changes."""
         self._open(access)
@@ -69,6 +72,7 @@ class Snapshot:
         self._files = None
         self._series = {}
         self._records = {}
+        self._marks = ReplayMarks()
         return True
 
     def series(self, queue: str) -> dict[Series, list[Piece]]:
@@ -110,6 +114,12 @@ class Snapshot:
                 number = record_number(self.table, queue)
             self._records[queue] = read_record(open_storage(None, root), QueueLayout(root, queue), number)
         return self._records[queue]
+
+    def replay_marks(self) -> ReplayMarks:
+        """Return the marks of the table's own replays. This needs the driver."""
+        if not self._marks.key:
+            self._marks = read_marks(open_storage(None, self.access.root), self.access.root)
+        return self._marks
 
     def _open(self, access: TableAccess) -> None:
         with delta_errors(f"read the table {access.root}"):

@@ -14,6 +14,7 @@ from forebay_spark.archive.sources import Source
 from forebay_spark.archive.tasks import message_rows, without_replays
 from forebay_spark.connector.partitions import RangePartition, read_partition
 from forebay_spark.connector.ranges import overlap
+from forebay_spark.connector.replay_marks import ReplayMarks
 from forebay_spark.errors import StorageError
 from forebay_spark.history.offsets import Series
 from forebay_spark.history.pieces import Piece, PieceReader, received_since
@@ -63,13 +64,14 @@ class QueueStep(TableStep):
 
     source: Source
     rules: TableRows
-    includes_replays: bool
+    skipped: ReplayMarks
+    """The marks of the messages that the archive will omit."""
 
     def read(self, schema: pa.Schema) -> Iterator[pa.RecordBatch]:
         """Yield the rows that the archive will make of the messages. Raises `ForebayError` or `OSError`."""
         done: list[pa.Array] = []
         batches = self._read_queue(done)
-        for rows in batches if self.includes_replays else without_replays(batches, self.rules.schema, Counter()):
+        for rows in without_replays(batches, self.skipped, self.rules.schema, Counter()):
             yield conform(rows, schema)
         if sum(map(len, done)) < len(self.positions):
             # The archive commits a message before it removes it. Reporting the ones that it missed is its job.

@@ -1,7 +1,7 @@
 """Publish messages from an archive to a Store again, selected by queue, time range or SQL predicate.
 
 The messages of each queue are published in the order in which they were received. They are marked with headers, so
-that no archive stores them again, and stay in their virtual host.
+that this archive does not store them again, and stay in their virtual host.
 """
 
 import argparse
@@ -9,6 +9,7 @@ import logging
 import math
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from functools import partial
 from uuid import uuid4
 
@@ -19,6 +20,7 @@ from forebay.client.store.target import PublishTarget
 from forebay_spark.archive.arguments import add_store_arguments
 from forebay_spark.archive.files import FOOTER_READERS, has_all_bodies
 from forebay_spark.archive.reading import Selection, TimeRange, select_files
+from forebay_spark.archive.replay_key import ensure_marks
 from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
 from forebay_spark.connector.schema import MQTT_ORIGIN, PROPERTIES
 from forebay_spark.errors import OptionError
@@ -74,13 +76,18 @@ def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
         raise OptionError(f"--from {options.since} is not before --until {options.until}: swap or widen them")
     endpoint = StoreEndpoint(options.store, options.tls)
     replay = Replay(endpoint, _text("--run-id", options.run_id) or uuid4().hex, _target(options), options.rate)
-    receipt = Receipt(open_storage(spark, options.input), options.input, replay.run_id)
+    storage = open_storage(spark, options.input)
+    receipt = Receipt(storage, options.input, replay.run_id)
     if receipt.exists():
         log.warning("the replay %s is already complete: use another ID or name to publish again", replay.run_id)
         return JobResult({"rows": 0, "bytes": 0, "alreadyComplete": 1}, [])
     with StoreConnection(endpoint) as connection:
         connection.check()
     selection = select_files(spark, options.input, options.queue, TimeRange.between(options.since, options.until))
+    try:
+        replay = replace(replay, marks=ensure_marks(storage, options.input))
+    except OSError as error:  # a read-only archive of an earlier release
+        log.warning("the copies are not signed, so this archive would store them again: %s", error)
     # One task needs no coordination to keep a limit for all queues.
     tasks = 1 if options.rate else min(len({file.queue for file in selection.files}) or 1, MAX_TASKS)
     if options.where is None and (files := _direct_access(spark, selection)):

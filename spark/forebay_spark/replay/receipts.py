@@ -7,12 +7,11 @@ from hashlib import sha256
 
 from forebay.api.replay_job import ONCE_PREFIX
 from forebay.runtime import ForebayError
+from forebay_spark.archive.replay_key import REPLAYS
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import Storage
 
 log = logging.getLogger(__name__)
-
-DIRECTORY = "_forebay_replays"
 
 
 class Receipt:
@@ -22,7 +21,7 @@ class Receipt:
         self._storage = storage
         self._run_id = run_id
         self._is_wanted = run_id.startswith(ONCE_PREFIX)
-        self._file = root / DIRECTORY / f"{sha256(run_id.encode()).hexdigest()[:32]}.json"
+        self._file = root / REPLAYS / f"{sha256(run_id.encode()).hexdigest()[:32]}.json"
 
     def exists(self) -> bool:
         """Return whether the run has been completed before. Raises `OSError`."""

@@ -16,7 +16,7 @@ from forebay.util.qualified_names import split
 from forebay_spark.archive.reading import ArchiveFile, TimeRange
 from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
 from forebay_spark.connector.publishing import BatchPublisher, RateLimit
-from forebay_spark.connector.replay_marks import mark_headers
+from forebay_spark.connector.replay_marks import ReplayMarks
 from forebay_spark.connector.rows import encode_rows
 from forebay_spark.connector.schema import MQTT_ORIGIN, PROPERTIES
 from forebay_spark.errors import JobError
@@ -61,6 +61,7 @@ class Replay:
     target: PublishTarget = field(default_factory=PublishTarget)
     rate: float | None = None
     """Messages per second of one task."""
+    marks: ReplayMarks = field(default_factory=ReplayMarks)
 
     def publish_files(
         self,
@@ -106,7 +107,7 @@ class Replay:
     def _encode(self, batch: pa.RecordBatch, queue: str) -> list[bytes]:
         host, _ = split(queue)
         route = self.target.route(host)
-        marks = mark_headers(self.run_id, batch, route.address if route else None)
+        marks = self.marks.headers(self.run_id, batch, route.address if route else None)
         return encode_rows(batch, route, virtual_host=host, added_headers=marks)
 
 

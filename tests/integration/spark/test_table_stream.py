@@ -8,8 +8,8 @@ import time
 from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from zlib import crc32
 
+import pyarrow as pa
 import pytest
 from deltalake import DeltaTable, write_deltalake
 
@@ -20,11 +20,10 @@ from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.archive.tasks import run_here
 from forebay_spark.connector import register
 from forebay_spark.connector.queue_lane import QueueLane
-from forebay_spark.connector.replay_marks import ADDRESS_HEADER, CHECKSUM_HEADER
 from forebay_spark.errors import OptionError, StorageError
 from forebay_spark.history import reader
 from forebay_spark.runtime.locations import Location
-from support.spark.archives import committed_files, run_archive
+from support.spark.archives import committed_files, replay_marks, run_archive
 from support.spark.jobs import run_job
 from support.spark.queues import blocking_store
 from support.spark.table_streams import TableQuery
@@ -103,7 +102,8 @@ def test_rows_from_the_queue_equal_those_that_the_archive_writes_later(table, st
 def test_queued_replay_appears_only_if_the_archive_keeps_replays(table, start, options, expected):
     table.archive(*SCHEMA, *options)
     publish(table.store, table.queue, 0)
-    marks = {ADDRESS_HEADER: table.queue, CHECKSUM_HEADER: str(crc32(*bodies([1])))}
+    copy = pa.record_batch({"address": [table.queue], "body": bodies([1])})
+    marks = {name: values[0].as_py() for name, values in replay_marks(table.path).headers("run", copy, None).items()}
     publish(table.store, table.queue, 1, headers=marks)
     assert start(table.path, **table.store.options).batches() == [expected]
 

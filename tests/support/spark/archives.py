@@ -11,7 +11,9 @@ from forebay_spark.__main__ import build_parser
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.parts import current_parts, find_parts
 from forebay_spark.archive.progress import QueueLayout, parquet_queues, read_progress
+from forebay_spark.archive.replay_key import ensure_marks
 from forebay_spark.archive.table import is_table, table_files
+from forebay_spark.connector.replay_marks import ReplayMarks
 from forebay_spark.jobs.archive import archive
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import arrow_files, delta_location, open_storage
@@ -26,6 +28,11 @@ def run_archive(*arguments, report=lambda status: None, stop=None, **changes):
     options = build_parser(["archive"]).parse_args(["archive", *map(str, arguments)])
     destination = Destination(options.output, open_storage(None, options.output), file_bytes=options.file_size)
     return archive(options, replace(destination, **changes), report, stop or threading.Event())
+
+
+def replay_marks(output) -> ReplayMarks:
+    root = Location.parse(str(output))
+    return ensure_marks(open_storage(None, root), root)
 
 
 def delta_table(output) -> DeltaTable:

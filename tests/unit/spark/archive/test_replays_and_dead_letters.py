@@ -6,17 +6,19 @@ import pytest
 from forebay.client.store.target import PublishTarget
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay_spark.connector.connection import StoreEndpoint
+from forebay_spark.connector.replay_marks import ReplayMarks
 from forebay_spark.replay.tasks import Replay
-from support.spark.archives import committed_bodies, committed_files, read_file
+from support.spark.archives import committed_bodies, committed_files, read_file, replay_marks
 from unit.spark.archive.test_archiver import BODIES, LEDGERS, archive, store
 
 __all__ = ["store"]
 
 
-def replayed(queue="orders", exchange=None, /, **target):
+def replayed(queue="orders", exchange=None, /, source=None, **target):
     properties = pa.array([{"exchange": exchange}], pa.struct([("exchange", pa.string())]))
     rows = pa.record_batch({"address": ["orders"], "body": [b"copy"], "message_properties": properties})
-    (content,) = Replay(StoreEndpoint(""), "run", PublishTarget(**target))._encode(rows, queue)
+    marks = replay_marks(source) if source else ReplayMarks()
+    (content,) = Replay(StoreEndpoint(""), "run", PublishTarget(**target), marks=marks)._encode(rows, queue)
     return pb.Message.FromString(content)
 
 
@@ -43,16 +45,22 @@ def test_replay_is_marked_and_leaves_its_virtual_host_only_by_name(queue, archiv
 
 @pytest.mark.parametrize("kind", LEDGERS)
 async def test_replayed_message_is_not_archived_but_a_result_with_its_headers_is(store, tmp_path, kind):
-    forwarded = pb.Message(address="orders", body=b"copy", headers=replayed(address="jobs").headers)
-    result = pb.Message(address="orders", body=b"result", headers=replayed().headers)
-    await store.publish(replayed(), forwarded, result)
+    forwarded = pb.Message(address="orders", body=b"copy", headers=replayed(source=tmp_path, address="jobs").headers)
+    result = pb.Message(address="orders", body=b"result", headers=replayed(source=tmp_path).headers)
+    await store.publish(replayed(source=tmp_path), forwarded, result)
     run = await archive(tmp_path, kind)
     assert (run.failures, run.values["replaysSkipped"], run.values["messagesExpired"]) == ([], 1, 0)
     assert (committed_bodies(tmp_path), await store.bodies("orders")) == (sorted([*BODIES, b"copy", b"result"]), [])
 
 
+async def test_replay_of_another_archive_and_marks_without_the_key_are_archived(store, tmp_path):
+    await store.publish(replayed(source=tmp_path / "other"), replayed())
+    await archive(tmp_path / "lake", "parquet")
+    assert committed_bodies(tmp_path / "lake") == sorted([*BODIES, b"copy", b"copy"])
+
+
 async def test_replayed_message_is_archived_on_request(store, tmp_path):
-    await store.publish(replayed())
+    await store.publish(replayed(source=tmp_path))
     await archive(tmp_path, "parquet", "--include-replays")
     assert committed_bodies(tmp_path) == sorted([*BODIES, b"copy"])
 
@@ -62,7 +70,8 @@ async def test_dead_letter_is_archived_with_its_reason_and_address(store, tmp_pa
     await archive(tmp_path, kind)
     store.add("StoreQueue", "mail", bindings=["mail.#"], maxLength=1, deadLetter={"address": "orders"})
     await store.apply()
-    marks = replayed().headers
+    dead = pa.record_batch({"address": ["orders"], "body": [b"dead"]})
+    marks = {name: values[0].as_py() for name, values in replay_marks(tmp_path).headers("run", dead, None).items()}
     await store.publish(*[pb.Message(address="mail.eu", body=b"dead", headers=marks)] * 2)
     await store.flush()
 
