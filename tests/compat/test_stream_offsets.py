@@ -46,3 +46,12 @@ def test_repeated_batch_has_the_tasks_of_the_run_that_recorded_it(monkeypatch):
 
 def test_progress_record_says_whether_replays_are_archived():
     assert Progress.from_json(STORED["progress"]).includes_replays
+
+
+def test_offsets_have_the_times_of_their_last_messages():
+    time = 1_772_323_200_001_000
+    offset = Offset.from_json(STORED["forebay.table with last times"])
+    ranges = QueueRanges.from_json(STORED["ranges with last times"])
+    assert (offset.last_times, ranges.last_times) == ({Series("orders", "a1b2", 0): time}, (time,))
+    assert offset.to_json() == STORED["forebay.table with last times"]
+    assert ranges.to_json() == STORED["ranges with last times"]

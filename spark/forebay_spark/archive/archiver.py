@@ -151,6 +151,7 @@ class QueueArchiver:
             batch = previous.following(positions, ends, self._run.max_rows)
             if previous is last and (batch.ends, batch.incarnation) == (last.ends, last.incarnation):
                 return
+            batch = cursor.with_last_times(previous, batch)
             results, files = self._write_files(session, batch)
             figures = sum((result.figures for result in results), Counter[str]())
             missing = cursor.count_missing(previous, batch, positions, figures["rows"] + figures["replaysSkipped"])

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 
 from forebay.client.store.client import Store
@@ -9,7 +10,8 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError
 from forebay_spark.connector.connection import StoreConnection
 from forebay_spark.connector.missing import LOSS_CAUSES, Missing, missing_between, missing_in_page, report_loss
-from forebay_spark.connector.ranges import QueueRanges
+from forebay_spark.connector.queue_lane import first_time
+from forebay_spark.connector.ranges import LEVEL_POSITIONS, QueueRanges
 
 REPLACED = "QUEUE_REPLACED"
 
@@ -43,6 +45,8 @@ class QueueCursor:
         self._reached: Sequence[int] = ()
         self._replaced = False
         """The queue was replaced while this cursor was following it, and `resume` has not yet started over."""
+        self._has_diverged = False
+        """Whether a position of the stale batch has another message now."""
         self.queue = queue
         self.stale: QueueRanges | None = None
         """The batch of an earlier run that no longer describes the queue, if losses are accepted.
@@ -54,7 +58,7 @@ class QueueCursor:
         """Owner of the claim when the cursor was created."""
         self.incarnation = positions.incarnation
         """The last incarnation that the queue is known to have had; empty if the Store predates incarnations."""
-        if last and self._is_stale(last, positions):
+        if last and self._is_stale(last, positions, verify=True):
             self.stale = last
         elif last and (last.incarnation or not read_only):  # an older Store has not recorded an observation
             self.incarnation, self._reached = self.incarnation or last.incarnation, last.ends
@@ -64,8 +68,9 @@ class QueueCursor:
         self._owner, self._token = owner, self._connection.call(lambda store: store.claim(self.queue, owner))
         if self.stale and self.incarnation and self.stale.incarnation == self.incarnation:
             # The Store cannot know that it runs on a snapshot. These positions prove it, and end the incarnation.
+            unreached = [end | LEVEL_POSITIONS - 1 for end in self.stale.ends]
             with suppress(FailedPreconditionError):
-                self._reserve(self.stale.ends, self.stale.period)
+                self._reserve(unreached if self._has_diverged else self.stale.ends, self.stale.period)
             self.incarnation = self._connection.positions(self.queue).incarnation
 
     def release(self) -> None:
@@ -114,11 +119,19 @@ class QueueCursor:
         """Return the batch that the next one follows: `last`, unless reading starts over at the head."""
         stale, self.stale = self.stale, None
         replaced, self._replaced = self._replaced, False
-        if last is None or last == stale or replaced or self._is_stale(last, positions):
+        # A restore cannot escape the running owner of a claim, since nobody else reserves positions.
+        verify = self._read_only and last is not None and last.ends != ends_of(positions)
+        if last is None or last == stale or replaced or self._is_stale(last, positions, verify=verify):
             return QueueRanges.at_head(positions)
         if lost := missing_between(last, [level.first for level in positions.levels], positions).lost:
             report_loss(f"queue {self.queue} lost {lost} unread messages: {LOSS_CAUSES}", fail=self._fail_on_gap)
         return last
+
+    def with_last_times(self, previous: QueueRanges, batch: QueueRanges) -> QueueRanges:
+        """Add the times by which a later run verifies that the queue still has the history of a batch."""
+        known = dict(zip(previous.ends, previous.last_times, strict=False))
+        times = (self._time_before(level.stop) if level else known.get(level.stop, 0) for level in batch.levels)
+        return replace(batch, last_times=tuple(times))
 
     def count_missing(
         self, previous: QueueRanges, batch: QueueRanges, positions: pb.GetPositionsResponse, rows: int
@@ -155,12 +168,21 @@ class QueueCursor:
             )
         )
 
-    def _is_stale(self, last: QueueRanges, positions: pb.GetPositionsResponse) -> bool:
-        """Return whether a batch no longer describes the queue, which is reported as a loss."""
+    def _is_stale(self, last: QueueRanges, positions: pb.GetPositionsResponse, *, verify: bool) -> bool:
+        """Return whether a batch no longer describes the queue, which is reported as a loss.
+
+        Other readers can hide a restore from the positions, so `verify` also compares the batch's last messages.
+        """
         if last.continues_in(positions, read_only=self._read_only):
-            return False
+            recorded = zip(last.ends, last.last_times if verify else (), strict=False)
+            self._has_diverged = any(time and self._time_before(end) not in (0, time) for end, time in recorded)
+            if not self._has_diverged:
+                return False
         self._report_replaced(same_id=positions.queue_id == last.queue_id)
         return True
+
+    def _time_before(self, end: int) -> int:
+        return first_time(self._connection, self.queue, self.incarnation, range(end - 1, end)) or 0
 
     def _report_replaced(self, *, same_id: bool = True) -> None:
         event = "restored to an older state or created again" if same_id else "replaced by another"

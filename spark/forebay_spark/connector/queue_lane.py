@@ -9,12 +9,22 @@ from forebay_spark.connector.time_order import Prefix
 _AFTER_ALL = 1 << 62
 
 
+def first_time(connection: StoreConnection, queue: str, incarnation: str, positions: range) -> int | None:
+    """Return the time of receipt of the first message in a range, or None if it has none. Raises `ServiceError`."""
+    start, end = positions.start, positions.stop
+    while start < end:
+        page = connection.call(partial(Store.read_range, queue=queue, start=start, end=end, incarnation=incarnation))
+        if page.messages:
+            return page.messages[0].taken_ms * 1000
+        start = page.next
+    return None
+
+
 class QueueLane:
     """A range of positions. An empty position counts as a row with the time of the next message."""
 
     def __init__(self, connection: StoreConnection, queue: str, incarnation: str, positions: range) -> None:
-        self._connection = connection
-        self._read = partial(Store.read_range, queue=queue, incarnation=incarnation)
+        self._first_time = partial(first_time, connection, queue, incarnation)
         self._positions = positions
         self.met_empty_position = False
 
@@ -22,16 +32,8 @@ class QueueLane:
         """Describe the first positions. Raises `ServiceError`."""
         if not (positions := self._positions[:rows]):
             return Prefix()
-        time = self._first_time(positions[-1], positions.stop)
+        time = self._first_time(positions[-1:])
         if time is None:
             self.met_empty_position = True
-            time = self._first_time(positions.stop, self._positions.stop)
+            time = self._first_time(self._positions[rows:])
         return Prefix(len(positions), positions.stop, _AFTER_ALL if time is None else time)
-
-    def _first_time(self, start: int, end: int) -> int | None:
-        while start < end:
-            page = self._connection.call(partial(self._read, start=start, end=end))
-            if page.messages:
-                return page.messages[0].taken_ms * 1000
-            start = page.next
-        return None

@@ -24,6 +24,11 @@ class QueueRanges:
     """Empty if the batch was planned by a release, or with a Store, that predates incarnations."""
     period: int = field(default=0, compare=False)
     """The Store's period in which the positions were reserved; 0 if it is not known."""
+    last_times: tuple[int, ...] = field(default=(), compare=False)
+    """For each level, the time of receipt of the message before its end; 0 if it is not known.
+
+    Another time at that position shows that the Store has returned to a snapshot, and has used the position again.
+    """
 
     @classmethod
     def at_head(cls, positions: pb.GetPositionsResponse) -> Self:
@@ -109,6 +114,7 @@ class QueueRanges:
         """Return the form that is stored in checkpoints and archives."""
         value = {"id": self.queue_id, "levels": _to_pairs(self.levels), "gaps": _to_pairs(self.gaps)}
         identity = {"incarnation": self.incarnation, "period": self.period}
+        value |= {"lastTimes": list(self.last_times)} if any(self.last_times) else {}
         return value | {key: known for key, known in identity.items() if known}
 
     @classmethod
@@ -118,7 +124,8 @@ class QueueRanges:
             levels, gaps = _from_pairs(value["levels"]), _from_pairs(value.get("gaps", ()))
             if not 0 <= (period := index(value.get("period", 0))) < 1 << 63:
                 raise ValueError
-            return cls(str(value.get("id", "")), levels, gaps, str(value.get("incarnation", "")), period)
+            last_times = tuple(map(index, value.get("lastTimes", ())))
+            return cls(str(value.get("id", "")), levels, gaps, str(value.get("incarnation", "")), period, last_times)
         except (AttributeError, KeyError, TypeError, ValueError):
             raise ValueError('describe each queue as {"levels": [[START, END], ...]}') from None
 

@@ -146,7 +146,9 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
             self._lags[queue] = batch[queue].lag(positions)
             self._expired[queue] += expired_between(previous, batch[queue].ends, positions)
             changed |= previous is not last.get(queue) or batch[queue].ends != previous.ends
-        return batch if changed else None
+        if not changed:
+            return None
+        return {queue: self._cursors[queue].with_last_times(states[queue][0], each) for queue, each in batch.items()}
 
     def _ends_by_time(self, backlog: Batch, max_rows: int) -> dict[str, list[int]]:
         """Return the ends of the earliest messages of a backlog."""

@@ -22,7 +22,7 @@ class TableLane:
     def __init__(
         self, reader: PieceReader, pieces: Sequence[Piece], positions: range, since: int | None, tail: Lane | None
     ) -> None:
-        self._chunks = _in_order(reader, pieces, positions, since)
+        self._chunks = stored_rows(reader, pieces, positions, since)
         self._rows: Rows = np.empty((2, 0), np.int64)
         self._tail = tail
 
@@ -43,7 +43,7 @@ class TableLane:
         return Prefix(count, position + 1, time)
 
 
-def _in_order(reader: PieceReader, pieces: Sequence[Piece], positions: range, since: int | None) -> Iterator[Rows]:
+def stored_rows(reader: PieceReader, pieces: Sequence[Piece], positions: range, since: int | None) -> Iterator[Rows]:
     """Yield rows by position. Files of different event dates interleave, and another engine may have sorted them."""
     unread = [(piece.positions.start, index, _UNOPENED) for index, piece in enumerate(pieces)]
     heapq.heapify(unread)

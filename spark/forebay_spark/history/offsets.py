@@ -42,6 +42,8 @@ class Offset:
     """The time at which the query began to read. A repeated batch must select the same rows."""
     cuts: Mapping[Series, Sequence[int]] = field(default_factory=dict, compare=False)
     """The positions between the batch's tasks. A sink recognizes a repeated task only if it has the same rows."""
+    last_times: Mapping[Series, int] = field(default_factory=dict, compare=False)
+    """The time of receipt of the message before each end that was ahead of the archive. A restore can replace it."""
 
     def end_of(self, series: Series) -> int:
         """Return the position at which a series continues."""
@@ -60,8 +62,9 @@ class Offset:
     def to_json(self) -> dict[str, Any]:
         """Return the form that is stored in checkpoints."""
         ends = _nested({series: [end] for series, end in self.ends.items()})
-        cuts = _nested(self.cuts)
-        return {"tableOffset": VERSION, "since": self.since, "ends": ends, **({"cuts": cuts} if cuts else {})}
+        last_times = [[*series, time] for series, time in sorted(self.last_times.items())]
+        optional = {name: each for name, each in (("cuts", _nested(self.cuts)), ("lastTimes", last_times)) if each}
+        return {"tableOffset": VERSION, "since": self.since, "ends": ends, **optional}
 
     @classmethod
     def from_json(cls, value: Mapping[str, Any]) -> Self:
@@ -73,7 +76,8 @@ class Offset:
         cuts: dict[Series, list[int]] = {}
         for series, cut in _flattened(value.get("cuts", {})):
             cuts.setdefault(series, []).append(cut)
-        return cls(dict(_flattened(value["ends"])), value["since"], cuts)
+        last_times = {Series(*series): time for *series, time in value.get("lastTimes", ())}
+        return cls(dict(_flattened(value["ends"])), value["since"], cuts, last_times)
 
 
 def _nested(ends: Mapping[Series, Sequence[int]]) -> _Ends:

@@ -17,6 +17,7 @@ from forebay_spark.connector.task_sizes import rows_per_task
 from forebay_spark.connector.time_order import cut_by_time
 from forebay_spark.errors import OptionError
 from forebay_spark.history.lanes import TableLane
+from forebay_spark.history.last_messages import LastMessages
 from forebay_spark.history.offsets import Offset, Series
 from forebay_spark.history.pieces import Piece
 from forebay_spark.history.settings import Settings
@@ -71,6 +72,7 @@ class Planner:
         self._tails = tails
         self._snapshot = Snapshot(TableAccess.of(settings.root))
         self._known_queues = self._snapshot.archived_queues()
+        self._last_messages = LastMessages(self._snapshot, tails, self._refresh)
         self.lag = 0
         """About how many messages follow the last batch."""
         check_queues(settings.root, settings.queues, self._known_queues)
@@ -92,7 +94,8 @@ class Planner:
                 ends = self._bounded_ends(unread, start.since, max_rows)
             end = Offset({**start.ends, **ends}, start.since)
             self.lag = sum(each.rows_from(end.end_of(series)) for series, each in unread.items())
-            return replace(end, cuts=self._cuts(self._locate(start, end)))
+            last_times = self._last_messages.advance(start, end)
+            return replace(end, cuts=self._cuts(self._locate(start, end)), last_times=last_times)
 
         return self._latest(plan)
 

@@ -10,7 +10,7 @@ from forebay_spark.archive.columns import LEVEL_BITS
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
 from forebay_spark.connector.cursor import REPLACED
-from forebay_spark.connector.queue_lane import QueueLane
+from forebay_spark.connector.queue_lane import QueueLane, first_time
 from forebay_spark.errors import OptionError
 from forebay_spark.history.offsets import Offset, Series
 from forebay_spark.history.snapshot import Snapshot
@@ -95,6 +95,12 @@ class Tails:
         """Return the means to look up the times of a tail."""
         return QueueLane(self._connection(tail.store), series.queue, series.origin, tail.positions)
 
+    def time_at(self, series: Series, store: str, position: int) -> int | None:
+        """Return the time of receipt of a queued message, or None if there is none, or the Store is not followed."""
+        if store not in self._endpoints or (store, series.queue) in self._missing:
+            return None
+        return first_time(self._connection(store), series.queue, series.origin, range(position, position + 1))
+
     def close(self) -> None:
         """Disconnect."""
         while self._connections:
@@ -123,7 +129,8 @@ class Tails:
                 raise
             raise ArchiveError(
                 f"queue {queue} at {self._endpoints[store].address} is not the one that the table continues: check "
-                "the option store; after a restore, restart the query once the archive has accepted the new queue"
+                "the option store. After a restore, restart the query once the archive has accepted the new queue; "
+                "if the archive has lost nothing, start a new checkpoint with the option startingTimestamp"
             ) from None
 
     def _connection(self, store: str) -> StoreConnection:

@@ -385,6 +385,24 @@ def test_a_restore_under_running_queries_is_reported_and_nothing_is_removed_unre
     assert resumed.offset["queues"][queue]["incarnation"] != old["queues"][queue]["incarnation"]
 
 
+def test_read_only_query_notices_a_snapshot_after_another_has_passed_its_position(store, start):
+    queue = store.new_queue()
+    query = start(queue, readOnly="true")
+    query.plan()
+    backup = store.back_up()
+    store.publish(queue, [b"read before the restore"])
+    query.batch()
+    store.restore(backup, as_snapshot=True)
+    store.publish(queue, numbered(3))
+    start(queue, readOnly="true").batch()
+
+    for each in (query, start(queue, query.offset, readOnly="true")):
+        with pytest.raises(DataLossError, match="was restored to an older state"):
+            each.plan()
+    tolerant = start(queue, query.offset, readOnly="true", failOnDataLoss="false")
+    assert tolerant.batch() + tolerant.batch() == numbered(3)
+
+
 def test_a_restore_ends_the_incarnation_and_token_once_even_for_a_detached_queue(store):
     queue = store.new_queue()
     store.publish(queue, numbered(2))

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 import shutil
 import threading
 import time
@@ -13,7 +14,7 @@ import pyarrow as pa
 import pytest
 from deltalake import DeltaTable, write_deltalake
 
-from forebay.client import make_message
+from forebay.client import Store, make_message
 from forebay_spark.archive.conversion import convert_archive
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.progress import ArchiveError
@@ -296,6 +297,50 @@ def test_recreated_queue_stops_the_query_until_the_archive_has_accepted_it(table
     table.archive("--allow-data-loss")
     publish(table.store, table.queue, 3)
     assert query.batches() == [[2, 3]]
+
+
+@pytest.mark.parametrize("hidden_by", ["another query", "the archive"])
+def test_snapshot_that_replaces_messages_read_ahead_of_the_archive_stops_the_query(table, start, hidden_by):
+    add(table, 0)
+    query = start(table.path, **table.store.options)
+    snapshot = table.store.back_up()
+    publish(table.store, table.queue, 1)
+    assert query.batch() == [0, 1]
+    table.store.restore(snapshot, as_snapshot=True)
+    publish(table.store, table.queue, 2, 3)
+    if hidden_by == "the archive":
+        table.archive()
+    else:
+        start(table.path, **table.store.options).batch()
+
+    with pytest.raises(ArchiveError, match="would skip messages") as refusal:
+        query.batch()
+    since = re.search(r"startingTimestamp=(\S+)", str(refusal.value))[1]
+    assert start(table.path, startingTimestamp=since, **table.store.options).batches() == [[2, 3]]
+
+
+def test_archive_notices_a_snapshot_that_the_store_has_forgotten(table, start):
+    """Only the last message shows it, once another reader has reserved its position, and the period is unknown."""
+    table.archive(*SCHEMA)
+    snapshot = table.store.back_up()
+    add(table, 0)
+    table.store.restore(snapshot, as_snapshot=True)
+    publish(table.store, table.queue, 1, 2)
+    owner = table.store.call(lambda store: store.positions(table.queue)).claimed_by
+    token = table.store.call(lambda store: store.claim(table.queue, owner))
+    table.store.call(lambda store: store.positions(table.queue, token))
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Store, "positions", without_period(Store.positions))
+        (failure,) = run_archive(*table.source, "--output", table.path).failures
+        assert "was restored to an older state" in failure
+        table.archive("--allow-data-loss")
+    assert sorted(each for ids in start(table.path).batches() for each in ids) == [0, 1, 2]
+    assert len(set(table.rows("incarnation", "position"))) == 3
+
+
+def without_period(positions):
+    return lambda *arguments, **options: positions(*arguments, **options | {"period": 0})
 
 
 def test_deleted_queue_keeps_its_history_and_stops_no_other(table, start, caplog):
