@@ -10,6 +10,7 @@ from forebay_spark.connector.ranges import QueueRanges
 from forebay_spark.connector.schema import SCHEMA
 from forebay_spark.connector.stream_reader import StreamReader
 from forebay_spark.errors import OptionError
+from forebay_spark.archive.frontiers import Frontier
 from forebay_spark.history.offsets import Offset, Series
 
 STORED = json.loads((Path(__file__).parents[1] / "data" / "stream-offsets-v1.json").read_text())
@@ -55,3 +56,9 @@ def test_offsets_have_the_times_of_their_last_messages():
     assert (offset.last_times, ranges.last_times) == ({Series("orders", "a1b2", 0): time}, (time,))
     assert offset.to_json() == STORED["forebay.table with last times"]
     assert ranges.to_json() == STORED["ranges with last times"]
+
+
+def test_frontier_names_its_source_and_times():
+    stored = json.dumps(STORED["frontier"]).encode() + b"\n"
+    frontier = Frontier("eu", "orders", 1_772_323_200.5, 1_772_323_230.5)
+    assert (Frontier.decode(stored), frontier.encode()) == (frontier, stored)

@@ -6,10 +6,11 @@ Messages that are missing become a gap in the same commit. Stopping for them wou
 """
 
 import logging
+import time
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
 from forebay.api.table_schema import HIGH_MISFIT_PERCENT
@@ -18,6 +19,7 @@ from forebay.runtime import ForebayError, ServiceError
 from forebay_spark.archive.cleared_gaps import ClearedGaps
 from forebay_spark.archive.destination import Archive, Count, Destination, Ledger, RulesChangedError
 from forebay_spark.archive.files import DataFile, verify_files
+from forebay_spark.archive.frontiers import FrontierWriter
 from forebay_spark.archive.gaps import Gap, append_gap
 from forebay_spark.archive.misfits import MisfitShare
 from forebay_spark.archive.progress import Progress, QueueLayout
@@ -53,6 +55,8 @@ class ArchiveRun:
     """Whether a Store must answer within seconds before one of its queues is opened."""
     include_replays: bool = False
     clear_gaps_until: datetime | None = None
+    frontiers: Mapping[Source, FrontierWriter] = field(default_factory=dict)
+    """Empty in the format `parquet`, which has no streams."""
 
 
 @dataclass(frozen=True)
@@ -138,6 +142,7 @@ class QueueArchiver:
 
     def _write_batches(self, session: _Session, stopping: Callable[[], bool]) -> None:
         cursor, ends = session.cursor, None
+        frontier, began = self._run.frontiers.get(self.source), time.time()
         while True:
             last = session.ledger.progress.ranges
             self._count({"messagesFreed": cursor.commit(last)})
@@ -150,7 +155,11 @@ class QueueArchiver:
                 ends = ends_of(positions)
             batch = previous.following(positions, ends, self._run.max_rows)
             if previous is last and (batch.ends, batch.incarnation) == (last.ends, last.incarnation):
+                if frontier:
+                    frontier.complete(began)
                 return
+            if frontier:
+                frontier.keep_alive()
             batch = cursor.with_last_times(previous, batch)
             results, files = self._write_files(session, batch)
             figures = sum((result.figures for result in results), Counter[str]())

@@ -1,5 +1,6 @@
 """Decides where a batch ends, and divides it among tasks."""
 
+from bisect import bisect_left
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import NamedTuple, TypeVar
@@ -7,6 +8,7 @@ from typing import NamedTuple, TypeVar
 import pyarrow as pa  # type: ignore[import-untyped]
 
 from forebay_spark.archive.delta_settings import TableOptions
+from forebay_spark.archive.frontiers import Frontier
 from forebay_spark.archive.reading import check_queues
 from forebay_spark.archive.rows import TableRows
 from forebay_spark.archive.sources import Source
@@ -16,7 +18,8 @@ from forebay_spark.connector.replay_marks import ReplayMarks
 from forebay_spark.connector.task_sizes import rows_per_task
 from forebay_spark.connector.time_order import cut_by_time
 from forebay_spark.errors import OptionError
-from forebay_spark.history.lanes import TableLane
+from forebay_spark.history.horizon import Horizons
+from forebay_spark.history.lanes import TableLane, stored_rows
 from forebay_spark.history.last_messages import LastMessages
 from forebay_spark.history.offsets import Offset, Series
 from forebay_spark.history.pieces import Piece
@@ -49,6 +52,13 @@ class _Unread(NamedTuple):
         """A number of rows that is not exceeded."""
         return (len(self.tail.positions) if self.tail else 0) + sum(piece.rows for piece in self.pieces)
 
+    def before(self, end: int) -> "_Unread":
+        """Return the part that precedes a position."""
+        stored = overlap(self.stored, range(end))
+        queued = overlap(self.tail.positions, range(end)) if self.tail else None
+        tail = self.tail._replace(positions=queued) if self.tail and queued else None
+        return _Unread(stored, select_pieces(self.pieces, stored, None), tail, min(end, self.end))
+
 
 class _Span(NamedTuple):
     """Where a batch's positions in one series are now."""
@@ -72,9 +82,12 @@ class Planner:
         self._tails = tails
         self._snapshot = Snapshot(TableAccess.of(settings.root))
         self._known_queues = self._snapshot.archived_queues()
+        self._horizons = Horizons(settings.max_archive_delay.total_seconds())
         self._last_messages = LastMessages(self._snapshot, tails, self._refresh)
         self.lag = 0
         """About how many messages follow the last batch."""
+        self.awaited: Frontier | None = None
+        """The source whose archive some of them wait for."""
         check_queues(settings.root, settings.queues, self._known_queues)
         self._check_table()
         if settings.stores:
@@ -89,9 +102,13 @@ class Planner:
 
         def plan() -> Offset:
             unread = self._unread(start, limits)
-            ends = {series: each.end for series, each in unread.items()}
-            if max_rows and sum(each.most_rows for each in unread.values()) > max_rows:
-                ends = self._bounded_ends(unread, start.since, max_rows)
+            frontiers = self._frontiers() if unread else []
+            if frontiers and self._refresh():
+                unread = self._unread(start, limits)
+            ready = self._ready(unread, frontiers, start.since)
+            ends = {series: each.end for series, each in ready.items()}
+            if max_rows and sum(each.most_rows for each in ready.values()) > max_rows:
+                ends = self._bounded_ends(ready, start.since, max_rows)
             end = Offset({**start.ends, **ends}, start.since)
             self.lag = sum(each.rows_from(end.end_of(series)) for series, each in unread.items())
             last_times = self._last_messages.advance(start, end)
@@ -161,6 +178,50 @@ class Planner:
                 if stops:
                     unread[series] = _Unread(range(allowed.start, committed), pieces, tail, max(stops))
         return unread
+
+    def _frontiers(self) -> list[Frontier]:
+        """Return the frontiers of the sources that are read only from the table, unless there is a single series."""
+        wanted = self._settings.queues
+        frontiers = [each for each in self._snapshot.frontiers() if not wanted or each.queue in wanted]
+        # A Store that was archived, and is missing from the record, has another name now.
+        frontiers = [
+            each for each in frontiers if not each.complete_until or each.store in self._snapshot.record(each.queue)
+        ]
+        if len(frontiers) == 1 and len(archived_series(self._snapshot, frontiers[0].queue)) == 1:
+            return []
+        return [each for each in frontiers if each.store not in self._settings.stores]
+
+    def _ready(
+        self, unread: Mapping[Series, _Unread], frontiers: list[Frontier], since: int | None
+    ) -> dict[Series, _Unread]:
+        """Return the messages that no earlier message can still follow."""
+        self.awaited = None
+        if not (horizon := self._horizons.find(frontiers)):
+            return dict(unread)
+        ready = {}
+        for series, each in unread.items():
+            held = self._first_within(series, each, horizon.times, since)
+            part = each if held is None else each.before(held)
+            if part.pieces or part.tail:
+                ready[series] = part
+            if held is not None:
+                self.awaited = horizon.frontier
+        if self.awaited:
+            self._horizons.note_wait(self.awaited)
+        return ready
+
+    def _first_within(self, series: Series, unread: _Unread, times: range, since: int | None) -> int | None:
+        """Return the first unread position whose message was received at one of these times."""
+        first = max(times.start, since or 0)
+        pieces = select_pieces(unread.pieces, unread.stored, first)
+        for positions, received in stored_rows(self._snapshot.reader, pieces, unread.stored, first):
+            if len(found := positions[received < times.stop]):
+                return int(found[0])
+        if not unread.tail:
+            return None
+        lane, queued = self._tails.lane(series, unread.tail), unread.tail.positions
+        count = bisect_left(range(1, len(queued) + 1), times.start, key=lambda rows: lane.prefix(rows).time)
+        return queued[count] if count < len(queued) and lane.prefix(count + 1).time in times else None
 
     def _bounded_ends(self, unread: Mapping[Series, _Unread], since: int | None, max_rows: int) -> dict[Series, int]:
         tails = {series: self._tails.lane(series, each.tail) for series, each in unread.items() if each.tail}

@@ -64,8 +64,11 @@ class TableReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         return end.to_json()
 
     def reportLatestOffset(self) -> Json | None:
-        """Return the figure that the query's progress shows as the source's `latestOffset`."""
-        return {"lag": self._opened.lag} if self._opened else None
+        """Return the figures that the query's progress shows as the source's `latestOffset`."""
+        if not self._opened:
+            return None
+        awaited = self._opened.awaited
+        return {"lag": self._opened.lag, **({"waitingFor": f"{awaited.store}/{awaited.queue}"} if awaited else {})}
 
     def partitions(self, start: Json, end: Json) -> Sequence[InputPartition]:
         """Plan the tasks of a batch. Spark also runs batches without data, for its state."""

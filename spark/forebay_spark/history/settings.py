@@ -2,9 +2,10 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Self
 
+from forebay.api.quantities import parse_duration
 from forebay_spark.archive.reading import microseconds
 from forebay_spark.archive.sources import resolve_stores
 from forebay_spark.connector.connection import StoreEndpoint
@@ -14,8 +15,10 @@ from forebay_spark.errors import OptionError
 from forebay_spark.runtime.locations import Location
 
 DEFAULT_PARTITION_ROWS = 2_000_000
+DEFAULT_ARCHIVE_DELAY = timedelta(minutes=15)
 _NAMES = (
     *("path", "queues", "columns", "startingTimestamp", "maxRowsPerTrigger", "maxRowsPerPartition", "cores"),
+    "maxArchiveDelay",
     *OPTIONAL_FIELDS,
 )
 
@@ -37,6 +40,8 @@ class Settings:
     max_rows: int | None
     partition_rows: int
     cores: int
+    max_archive_delay: timedelta
+    """How long newer rows wait for a queue whose archive is overdue."""
 
     @classmethod
     def parse(cls, values: Mapping[str, str], cores: int = 1) -> Self:
@@ -52,6 +57,7 @@ class Settings:
             options.get("maxRowsPerTrigger", parse_count, None),
             options.get("maxRowsPerPartition", parse_count, DEFAULT_PARTITION_ROWS),
             options.get("cores", parse_count, cores),
+            options.get("maxArchiveDelay", parse_duration, DEFAULT_ARCHIVE_DELAY),
         )
 
 

@@ -9,6 +9,7 @@ import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable
 
 from forebay_spark.archive.delta_records import Record, read_record, record_number
+from forebay_spark.archive.frontiers import Frontier, read_frontiers
 from forebay_spark.archive.progress import WORK, QueueLayout
 from forebay_spark.archive.replay_key import read_marks
 from forebay_spark.archive.table import LOG, TableFile, check_table, delta_errors, table_files, table_schema
@@ -114,6 +115,10 @@ class Snapshot:
                 number = record_number(self.table, queue)
             self._records[queue] = read_record(open_storage(None, root), QueueLayout(root, queue), number)
         return self._records[queue]
+
+    def frontiers(self) -> list[Frontier]:
+        """Return the present frontiers, which hold for the versions that are loaded later. This needs the driver."""
+        return list(read_frontiers(open_storage(None, self.access.root), self.access.root))
 
     def replay_marks(self) -> ReplayMarks:
         """Return the marks of the table's own replays. This needs the driver."""

@@ -18,6 +18,7 @@ from forebay.api.table_schema import check_event_time
 from forebay_spark.archive.archiver import ArchiveRun
 from forebay_spark.archive.arguments import add_schema_arguments, body_schema, duration_between, row_count
 from forebay_spark.archive.destination import Archive, Destination
+from forebay_spark.archive.frontiers import FrontierWriter
 from forebay_spark.archive.parquet_archive import ParquetArchive
 from forebay_spark.archive.reporting import add_status_argument, status_reporter
 from forebay_spark.archive.rounds import Rounds
@@ -155,6 +156,7 @@ def archive(
         several_stores,
         options.include_replays,
         options.clear_gaps_until,
+        {} if isinstance(opened, ParquetArchive) else _announce(destination, sources, interval or 0),
     )
     status = Rounds(shared, sources, report, stop).run(interval)
     errors = [*zip(sources, (queue.error for queue in status.queues), strict=True), ("maintenance", status.error)]
@@ -162,6 +164,13 @@ def archive(
         errors += zip(sources, map(_describe_new_gaps, status.queues), strict=True)
     # A continuous job has logged its errors, and was asked to end.
     return JobResult(status.totals, [] if interval else [f"{name}: {error}" for name, error in errors if error])
+
+
+def _announce(destination: Destination, sources: Sequence[Source], interval: float) -> dict[Source, FrontierWriter]:
+    frontiers = {each: FrontierWriter(destination.storage, destination.root, each, interval) for each in sources}
+    for frontier in frontiers.values():
+        frontier.announce()
+    return frontiers
 
 
 def _describe_new_gaps(queue: QueueStatus) -> str:

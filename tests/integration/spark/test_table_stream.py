@@ -190,10 +190,54 @@ def test_bounded_batches_advance_by_time_through_stores_priorities_and_queued_me
             if number == 7:
                 job = "--store", stores[0], "--store", stores[1], "--queue", queue, "--format", "delta"
                 assert not run_archive(*job, "--output", lake, *SCHEMA).failures
+        assert start(lake, store=stores[0]).batches() == [list(range(8))]  # the others wait for the archive of us
         query = start(lake, store=",".join(stores), maxRowsPerTrigger=3)
         query.batch()
         assert query.reader.reportLatestOffset() == {"lag": 11}
         assert query.batches() == [[3, 4, 5], [6, 7, 8], [9, 10, 11], [12, 13]]
+
+
+def test_archived_rows_wait_for_the_earlier_ones_of_another_queue(table, start):
+    other = QueueTable(table.store, table.path)
+    publish(table.store, other.queue, 0)
+    add(table, 1)
+    other.archive()
+    query = start(table.path)
+    assert query.batches() == [[0, 1]]
+
+    publish(table.store, other.queue, 2)
+    add(table, 3)
+    assert query.batches() == []
+    assert query.reader.reportLatestOffset() == {"lag": 1, "waitingFor": f"default/{other.queue}"}
+    assert start(table.path, queues=table.queue).batches() == [[1, 3]]
+    other.archive()
+    assert query.batches() == [[2, 3]]
+
+    add(table, 4)
+    version = table.delta.version()
+    other.archive()  # an idle queue
+    assert (query.batches(), table.delta.version()) == ([[4]], version)
+    add(table, 5)
+    query.restart(maxArchiveDelay="1ms")
+    time.sleep(0.002)
+    assert query.batches() == [[5]]
+
+
+def test_archived_rows_wait_for_the_earlier_ones_of_a_lower_priority(store, tmp_path, start):
+    def run_and_stop(tasks):
+        stop.set()
+        return run_here(tasks)
+
+    queue, stop = store.new_queue(maxPriority=1), threading.Event()
+    job = "--store", store.server.address, "--queue", queue, "--format", "delta", "--output", tmp_path, *SCHEMA
+    assert not run_archive(*job).failures
+    publish(store, queue, 0)
+    publish(store, queue, 1, priority=1)
+    run_archive(*job, "--max-rows-per-batch", 1, run_tasks=run_and_stop, stop=stop)
+    query = start(tmp_path)
+    assert (len(committed_files(tmp_path)), query.batches()) == (1, [])
+    assert not run_archive(*job).failures
+    assert query.batches() == [[0, 1]]
 
 
 def test_batch_is_planned_again_if_the_archive_commits_during_the_lookup_of_times(store, tmp_path, start, monkeypatch):
