@@ -14,6 +14,7 @@ from forebay_spark.archive.delta_records import record_number
 from forebay_spark.archive.destination import Count, Destination
 from forebay_spark.archive.parts import PART_NAME
 from forebay_spark.archive.progress import DATE_PREFIX, QUEUE_PREFIX, WORK, QueueLayout, read_progress
+from forebay_spark.archive.rejected_rows import RejectedRows
 from forebay_spark.archive.table import LOG, delta_errors, logged_location, open_table, retention, table_files
 from forebay_spark.runtime.locations import Location
 
@@ -35,6 +36,7 @@ class Vacuum:
         self._storage = destination.storage
         self._root = destination.root
         self._log = log
+        self._rejected = RejectedRows(destination.storage, destination.root)
         self._removals: dict[Location, set[Location]] = {}
 
     def run(self, count: Count, stopping: Callable[[], bool]) -> None:
@@ -57,6 +59,7 @@ class Vacuum:
                 return
             self._storage.delete(file)
             count({"filesVacuumed": int(file in files)})
+        self._rejected.follow(table)  # before the log forgets a DELETE
         # The statistics in old versions quote deleted values. They go last, because they name the files to delete.
         self._log.checkpoint()
         with delta_errors(f"vacuum the table {self._root}"):

@@ -1,0 +1,122 @@
+"""Deletes rows from the files that hold what a table's constraints did not admit."""
+
+import json
+import logging
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from tempfile import TemporaryDirectory
+from typing import Any, NamedTuple
+
+import numpy as np
+import pyarrow as pa  # type: ignore[import-untyped]
+import pyarrow.compute as pc  # type: ignore[import-untyped]
+import pyarrow.parquet as pq  # type: ignore[import-untyped]
+from deltalake import DeltaTable, write_deltalake
+
+from forebay_spark.archive.columns import conform, utc_dates, with_columns
+from forebay_spark.archive.files import UNIQUE_NAME
+from forebay_spark.archive.progress import WORK, ArchiveError, QueueLayout
+from forebay_spark.archive.table import delta_errors, table_schema
+from forebay_spark.errors import StorageError
+from forebay_spark.runtime.locations import Location
+from forebay_spark.storage import Storage
+from forebay_spark.storage.base import ConflictError
+
+log = logging.getLogger(__name__)
+
+_INDEX = "forebay_row_index"
+_SPARK_COLUMN_ID = re.compile(r"""('[^']*')|#\d+L?""")
+
+
+class Deletion(NamedTuple):
+    """A DELETE statement."""
+
+    condition: str
+    until_ms: int | None = None
+    """The time of its commit. It does not apply to the messages that were received later."""
+
+
+class RejectedRows:
+    """The rejected rows of all queues of a table. Methods raise `ForebayError` and `OSError`."""
+
+    def __init__(self, storage: Storage, root: Location) -> None:
+        self._storage = storage
+        self._root = root
+        self._followed = -1
+
+    def follow(self, table: DeltaTable) -> None:
+        """Apply the DELETE statements that the table has committed since the last call, or that its log still has."""
+        version = table.version()
+        if version > self._followed and next(self._files(), None):
+            with delta_errors(f"read the table {self._root}"):
+                commits = table.history(version - self._followed)
+            for commit in (each for each in commits if each.get("operation") == "DELETE"):
+                try:
+                    self.delete(table, _deletion(commit))
+                except _ConditionError:  # its text is personal data, and stays out of the log
+                    log.warning(
+                        "the DELETE of version %s cannot be applied to the rejected rows: repeat it with delete_rows",
+                        commit.get("version"),
+                    )
+        self._followed = version
+
+    def delete(self, table: DeltaTable, deletion: Deletion) -> int:
+        """Rewrite the files that have matching rows, and return the number of those rows."""
+        schema = table_schema(table)
+        return sum(self._delete_from(file, queue, schema, deletion) for queue, file in self._files())
+
+    def _files(self) -> Iterator[tuple[str, Location]]:
+        for queue in self._storage.directories(self._root / WORK):
+            listed = self._storage.files(QueueLayout(self._root, queue).rejected)
+            yield from ((queue, file.location) for file in listed if UNIQUE_NAME.fullmatch(file.location.name))
+
+    def _delete_from(self, file: Location, queue: str, schema: pa.Schema, deletion: Deletion) -> int:
+        while True:
+            with suppress(ConflictError):  # another job has deleted other rows, which must not return
+                try:
+                    data, version = self._storage.read_versioned(file)
+                    rows = pq.read_table(pa.BufferReader(data))
+                except (FileNotFoundError, pa.ArrowInvalid):  # a task is still writing it, or was killed
+                    return 0
+                kept = rows.filter(_remaining(rows, queue, schema, deletion)) if len(rows) else rows
+                if not len(kept):
+                    self._storage.delete(file)
+                elif len(kept) < len(rows):
+                    output = pa.BufferOutputStream()
+                    pq.write_table(kept, output, store_schema=False)
+                    self._storage.replace(file, output.getvalue().to_pybytes(), version)
+                return len(rows) - len(kept)
+
+
+class _ConditionError(ArchiveError):
+    """deltalake cannot evaluate a condition."""
+
+
+def _deletion(commit: Mapping[str, Any]) -> Deletion:
+    """Read a commit of deltalake, or of delta-spark, which logs a JSON list, and numbers the columns."""
+    condition = commit.get("operationParameters", {}).get("predicate") or "true"
+    with suppress(ValueError):
+        if isinstance(parts := json.loads(condition), list):
+            condition = _SPARK_COLUMN_ID.sub(r"\1", " AND ".join(f"({part})" for part in parts)) or "true"
+    return Deletion(condition, commit["timestamp"])
+
+
+def _remaining(rows: pa.Table, queue: str, schema: pa.Schema, deletion: Deletion) -> pa.Array:
+    """Return whether each row stays. A scratch table gives the condition the meaning that it has in Delta."""
+    (batch,) = rows.combine_chunks().to_batches()
+    partition = {"queue": pa.repeat(queue, len(batch)), "date": utc_dates(batch["timestamp"])}
+    numbered = conform(with_columns(batch, partition), schema).append_column(_INDEX, pa.array(np.arange(len(batch))))
+    with TemporaryDirectory(prefix="forebay-") as directory:
+        with delta_errors("examine rejected rows"):
+            write_deltalake(directory, pa.table(numbered))
+            scratch = DeltaTable(directory)
+        try:
+            with delta_errors("apply the condition to rejected rows"):
+                scratch.delete(deletion.condition)
+        except (StorageError, ValueError) as error:
+            raise _ConditionError(str(error)) from None
+        stays = pc.is_in(numbered[_INDEX], scratch.to_pyarrow_table(columns=[_INDEX])[_INDEX].combine_chunks())
+    if deletion.until_ms is not None:
+        stays = pc.or_(stays, pc.greater(batch["timestamp"].cast(pa.int64()), deletion.until_ms * 1000))
+    return stays
