@@ -5,12 +5,12 @@ from pathlib import Path
 
 import pytest
 
+from forebay_spark.archive.frontiers import Frontier
 from forebay_spark.archive.progress import Progress
 from forebay_spark.connector.ranges import QueueRanges
 from forebay_spark.connector.schema import SCHEMA
 from forebay_spark.connector.stream_reader import StreamReader
 from forebay_spark.errors import OptionError
-from forebay_spark.archive.frontiers import Frontier
 from forebay_spark.history.offsets import Offset, Series
 
 STORED = json.loads((Path(__file__).parents[1] / "data" / "stream-offsets-v1.json").read_text())

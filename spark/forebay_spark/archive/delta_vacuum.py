@@ -1,6 +1,5 @@
 """Deletes the files and versions that have left a Delta table, whichever engine wrote them."""
 
-import json
 import math
 import re
 import time
@@ -15,12 +14,20 @@ from forebay_spark.archive.destination import Count, Destination
 from forebay_spark.archive.parts import PART_NAME
 from forebay_spark.archive.progress import DATE_PREFIX, QUEUE_PREFIX, WORK, QueueLayout, read_progress
 from forebay_spark.archive.rejected_rows import RejectedRows
-from forebay_spark.archive.table import LOG, delta_errors, logged_location, open_table, retention, table_files
+from forebay_spark.archive.table import (
+    COMMIT_NAME,
+    LOG,
+    delta_errors,
+    logged_location,
+    open_table,
+    read_entries,
+    retention,
+    table_files,
+)
 from forebay_spark.runtime.locations import Location
 
 _TABLE_FILE = re.compile(rf"{QUEUE_PREFIX}[^/]+/{DATE_PREFIX}[^/]+/part-[^/]+\.parquet|_change_data/.+\.parquet")
 """Matches the files that are the table's even if the log does not name them, such as those of a failed commit."""
-_COMMIT = re.compile(r"\d{20}\.json")
 
 
 class Vacuum:
@@ -90,16 +97,13 @@ class Vacuum:
 
     def _removed_earlier(self, kept: timedelta) -> set[Location]:
         """Return the files that expired versions have removed. A checkpoint forgets them, vacuumed or not."""
-        commits = [file for file in self._older_files(self._root / LOG, kept) if _COMMIT.fullmatch(file.name)]
+        commits = [file for file in self._older_files(self._root / LOG, kept) if COMMIT_NAME.fullmatch(file.name)]
         known = self._removals
         self._removals = {file: known[file] if file in known else self._removed_by(file) for file in commits}
         return set[Location]().union(*self._removals.values())
 
     def _removed_by(self, commit: Location) -> set[Location]:
-        try:
-            entries = [json.loads(line) for line in self._storage.read(commit).splitlines() if b'"remove"' in line]
-        except (FileNotFoundError, ValueError):  # no reader needs this version any more
-            return set()
+        entries = read_entries(self._storage, commit, b'"remove"')
         return {logged_location(self._root, entry["remove"]["path"]) for entry in entries if entry.get("remove")}
 
     def _old_records(self, table: DeltaTable, kept: timedelta) -> Iterator[Location]:

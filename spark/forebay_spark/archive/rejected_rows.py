@@ -17,7 +17,7 @@ from deltalake import DeltaTable, write_deltalake
 from forebay_spark.archive.columns import conform, utc_dates, with_columns
 from forebay_spark.archive.files import UNIQUE_NAME
 from forebay_spark.archive.progress import WORK, ArchiveError, QueueLayout
-from forebay_spark.archive.table import delta_errors, table_schema
+from forebay_spark.archive.table import COMMIT_NAME, LOG, delta_errors, read_entries, table_schema
 from forebay_spark.errors import StorageError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import Storage
@@ -47,24 +47,29 @@ class RejectedRows:
 
     def follow(self, table: DeltaTable) -> None:
         """Apply the DELETE statements that the table has committed since the last call, or that its log still has."""
-        version = table.version()
-        if version > self._followed and next(self._files(), None):
-            with delta_errors(f"read the table {self._root}"):
-                commits = table.history(version - self._followed)
-            for commit in (each for each in commits if each.get("operation") == "DELETE"):
-                try:
-                    self.delete(table, _deletion(commit))
-                except _ConditionError:  # its text is personal data, and stays out of the log
-                    log.warning(
-                        "the DELETE of version %s cannot be applied to the rejected rows: repeat it with delete_rows",
-                        commit.get("version"),
-                    )
-        self._followed = version
+        versions = range(self._followed + 1, table.version() + 1)
+        for version, deletion in self._deletions(versions) if next(self._files(), None) else ():
+            try:
+                self.delete(table, deletion)
+            except _ConditionError:  # its text is personal data, and stays out of the log
+                log.warning(
+                    "the DELETE of version %d cannot be applied to the rejected rows: repeat it with delete_rows",
+                    version,
+                )
+        self._followed = table.version()
 
     def delete(self, table: DeltaTable, deletion: Deletion) -> int:
         """Rewrite the files that have matching rows, and return the number of those rows."""
         schema = table_schema(table)
         return sum(self._delete_from(file, queue, schema, deletion) for queue, file in self._files())
+
+    def _deletions(self, versions: range) -> Iterator[tuple[int, Deletion]]:
+        """Read the log itself, because deltalake's history is counted back from an end that other writers move."""
+        for file in self._storage.files(self._root / LOG):
+            if COMMIT_NAME.fullmatch(file.location.name) and (version := int(file.location.path.stem)) in versions:
+                for entry in read_entries(self._storage, file.location, b'"DELETE"'):
+                    if (commit := entry.get("commitInfo") or {}).get("operation") == "DELETE":
+                        yield version, _deletion(commit, file.modified)
 
     def _files(self) -> Iterator[tuple[str, Location]]:
         for queue in self._storage.directories(self._root / WORK):
@@ -93,13 +98,13 @@ class _ConditionError(ArchiveError):
     """deltalake cannot evaluate a condition."""
 
 
-def _deletion(commit: Mapping[str, Any]) -> Deletion:
+def _deletion(commit: Mapping[str, Any], modified: float) -> Deletion:
     """Read a commit of deltalake, or of delta-spark, which logs a JSON list, and numbers the columns."""
     condition = commit.get("operationParameters", {}).get("predicate") or "true"
     with suppress(ValueError):
         if isinstance(parts := json.loads(condition), list):
             condition = _SPARK_COLUMN_ID.sub(r"\1", " AND ".join(f"({part})" for part in parts)) or "true"
-    return Deletion(condition, commit["timestamp"])
+    return Deletion(condition, commit.get("timestamp") or int(modified * 1000))
 
 
 def _remaining(rows: pa.Table, queue: str, schema: pa.Schema, deletion: Deletion) -> pa.Array:
@@ -116,7 +121,8 @@ def _remaining(rows: pa.Table, queue: str, schema: pa.Schema, deletion: Deletion
                 scratch.delete(deletion.condition)
         except (StorageError, ValueError) as error:
             raise _ConditionError(str(error)) from None
-        stays = pc.is_in(numbered[_INDEX], scratch.to_pyarrow_table(columns=[_INDEX])[_INDEX].combine_chunks())
+        remaining = [pq.ParquetFile(uri).read([_INDEX])[_INDEX].combine_chunks() for uri in scratch.file_uris()]
+    stays = pc.is_in(numbered[_INDEX], pa.chunked_array(remaining, pa.int64()).combine_chunks())
     if deletion.until_ms is not None:
         stays = pc.or_(stays, pc.greater(batch["timestamp"].cast(pa.int64()), deletion.until_ms * 1000))
     return stays

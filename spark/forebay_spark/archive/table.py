@@ -1,5 +1,6 @@
 """Opens an archive's Delta table, and describes its settings and files."""
 
+import json
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
 LOG = "_delta_log"
+COMMIT_NAME = re.compile(r"\d{20}\.json")
 SCHEMA_PROPERTY = "forebay.schema"
 EVENT_TIME_PROPERTY = "forebay.eventTime"
 RETENTION_PROPERTY = "delta.deletedFileRetentionDuration"
@@ -126,6 +128,14 @@ def table_files(table: "DeltaTable", root: Location) -> list[TableFile]:
     wanted = [name for name in actions.column_names if name.partition(".")[2] in ("", *PARTITION_COLUMNS, *_DESCRIBED)]
     batches = actions.select(wanted).append_column("lacks_bounds", lacks_bounds).to_batches(1024)
     return [_describe(action, root) for batch in batches for action in batch.to_pylist()]
+
+
+def read_entries(storage: Storage, commit: Location, containing: bytes) -> list[dict[str, Any]]:
+    """Return the entries of a commit's file that contain some text. Raises `OSError`."""
+    try:
+        return [json.loads(line) for line in storage.read(commit).splitlines() if containing in line]
+    except (FileNotFoundError, ValueError):  # no reader needs this version any more
+        return []
 
 
 def logged_location(root: Location, logged_path: str) -> Location:

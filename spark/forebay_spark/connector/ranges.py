@@ -114,8 +114,8 @@ class QueueRanges:
         """Return the form that is stored in checkpoints and archives."""
         value = {"id": self.queue_id, "levels": _to_pairs(self.levels), "gaps": _to_pairs(self.gaps)}
         identity = {"incarnation": self.incarnation, "period": self.period}
-        value |= {"lastTimes": list(self.last_times)} if any(self.last_times) else {}
-        return value | {key: known for key, known in identity.items() if known}
+        times = {"lastTimes": list(self.last_times)} if any(self.last_times) else {}
+        return {**value, **{key: known for key, known in identity.items() if known}, **times}
 
     @classmethod
     def from_json(cls, value: Any) -> Self:

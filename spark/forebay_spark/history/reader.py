@@ -22,6 +22,8 @@ Json = dict[str, Any]
 
 IDLE_SECONDS = 0.2
 """Time between two looks that find nothing. By default, Spark would list the table's log every 10 ms."""
+WAITING_FACTOR = 5
+"""A look at rows that must wait also reads their files, so it is repeated less often."""
 
 
 class TableReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
@@ -59,7 +61,7 @@ class TableReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         max_rows = limit.max_rows if isinstance(limit, ReadMaxRows) else None
         end = self._planner().next_offset(last, max_rows, self._limits)
         if end == last:
-            self._next_look = time.monotonic() + IDLE_SECONDS
+            self._next_look = time.monotonic() + IDLE_SECONDS * (WAITING_FACTOR if self._planner().awaited else 1)
             return start
         return end.to_json()
 

@@ -161,7 +161,9 @@ def _check_selection(rules: Iterable[TableRows], selected: Sequence[str]) -> Non
         raise OptionError(f"--column {unknown[0]!r} is not in the schema: use one of {', '.join(names.values())}")
 
 
-def _filling(rules: TableRows, options: argparse.Namespace, may_be_shared: bool, replaced_inputs: Mapping[str, frozenset[str]]) -> TableRows:
+def _filling(
+    rules: TableRows, options: argparse.Namespace, may_be_shared: bool, replaced_inputs: Mapping[str, frozenset[str]]
+) -> TableRows:
     """Limit the rules to the columns that were asked for, and to what their expressions need."""
     given = {column.name.lower() for column in options.schema or ()}
     hidden = {column.name.lower() for column in rules.columns if column.hidden}

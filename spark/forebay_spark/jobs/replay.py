@@ -17,6 +17,7 @@ from pyspark.errors import AnalysisException
 from pyspark.sql import DataFrame, SparkSession
 
 from forebay.client.store.target import PublishTarget
+from forebay.runtime import ForebayError
 from forebay_spark.archive.arguments import add_store_arguments
 from forebay_spark.archive.files import FOOTER_READERS, has_all_bodies
 from forebay_spark.archive.reading import Selection, TimeRange, select_files
@@ -86,7 +87,7 @@ def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
     selection = select_files(spark, options.input, options.queue, TimeRange.between(options.since, options.until))
     try:
         replay = replace(replay, marks=ensure_marks(storage, options.input))
-    except OSError as error:  # a read-only archive of an earlier release
+    except (ForebayError, OSError) as error:  # a read-only archive of an earlier release
         log.warning("the copies are not signed, so this archive would store them again: %s", error)
     # One task needs no coordination to keep a limit for all queues.
     tasks = 1 if options.rate else min(len({file.queue for file in selection.files}) or 1, MAX_TASKS)

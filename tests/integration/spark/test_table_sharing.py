@@ -18,8 +18,8 @@ from forebay_spark.archive.delta_log import create_table
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.progress import QueueLayout
 from forebay_spark.runtime.locations import Location
-from support.spark.archive_files import row, write_rows
 from support.common.environment import CHECKOUT
+from support.spark.archive_files import row, write_rows
 from support.spark.archives import committed_files
 from support.spark.tables import before_first_commit
 
@@ -124,8 +124,12 @@ def test_rows_that_the_owner_inserts_are_kept(spark, table):
     table.archive("--schema", "n INT")
     [(day,)] = table.rows("date")
     schema = table.delta.to_pyarrow_dataset().schema
-    for row in ({"n": 1, "queue": table.queue, "date": day}, {"n": 2, "queue": table.queue, "date": day}, {"n": 3}):
-        write_deltalake(table.delta, pa.Table.from_pylist([row], schema), mode="append")
+    for inserted in (
+        {"n": 1, "queue": table.queue, "date": day},
+        {"n": 2, "queue": table.queue, "date": day},
+        {"n": 3},
+    ):
+        write_deltalake(table.delta, pa.Table.from_pylist([inserted], schema), mode="append")
     assert table.archive()["filesCompacted"] == 2
     found = read_archive(spark, str(table.path)).select("n", "date").collect()
     assert sorted(map(tuple, found)) == [(0, day), (1, day), (2, day), (3, None)]

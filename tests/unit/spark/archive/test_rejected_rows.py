@@ -29,7 +29,10 @@ def table(tmp_path):
     table = Destination.open(Location.of(tmp_path), None)
     create_with_rows(table, [row(0, address="ann"), row(1, address="bob")])
     target = Target(table.arrow_files(), QueueLayout(table.root, "orders").rejected, by_date=False)
-    files = [row(2, address="ann"), row(3, address="eve"), row(4, address="ann", timestamp=LATER)], [row(5, address="ann")]
+    files = (
+        [row(2, address="ann"), row(3, address="eve"), row(4, address="ann", timestamp=LATER)],
+        [row(5, address="ann")],
+    )
     for rows in files:
         with FileWriter(target) as writer:
             writer.write(date.min, pa.Table.from_pylist(rows, file_schema(TABLE_SCHEMA)))

@@ -20,6 +20,8 @@ FIRST = "n BIGINT FROM id HIDDEN, twice BIGINT AS 2 * n"
     ids=["expression", "path", "column", "number"],
 )
 def test_input_is_replaced_if_it_may_be_another_field(second, source, expected):
-    schemas = (BodySchema(parse_schema(text), "", order_type(each)) for text, each in [(FIRST, ORDER), (second, source)])
+    schemas = (
+        BodySchema(parse_schema(text), "", order_type(each)) for text, each in [(FIRST, ORDER), (second, source)]
+    )
     history = SchemaHistory(tuple(Version(schema, frozenset({"orders"})) for schema in schemas))
     assert history.replaced_inputs("orders") == expected
