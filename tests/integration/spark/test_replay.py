@@ -2,6 +2,7 @@
 
 import json
 import re
+import shutil
 from datetime import date
 from operator import methodcaller
 
@@ -31,8 +32,9 @@ ORDERS = [b"early", b"noon", b"abroad", b"dusk", b"dawn", b"late"]
 
 
 @pytest.fixture
-def replay(spark, store):
-    return lambda *options: run_job(spark, "replay", "--store", store.server.address, "--input", FIXTURE, *options)
+def replay(spark, store, tmp_path_factory):
+    archive = shutil.copytree(FIXTURE, tmp_path_factory.mktemp("replay") / "archive")  # a replay adds its key
+    return lambda *options: run_job(spark, "replay", "--store", store.server.address, "--input", archive, *options)
 
 
 def contents(store, queue):
