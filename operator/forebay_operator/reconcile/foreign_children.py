@@ -22,6 +22,8 @@ class ForeignChildren:
     manifests: Mapping[Identity, Body] = field(default_factory=dict)
     """The whole stored configuration."""
     current: list[Body] = field(default_factory=list)
+    namespaces: set[str] = field(default_factory=set)
+    """All that may have resources in the stored configuration, or in the next one."""
     listed: set[str] = field(default_factory=set)
     """The namespaces in which an absent resource is known to be deleted."""
 
@@ -32,14 +34,17 @@ class ForeignChildren:
 
 
 async def list_foreign_children(
-    context: ReconcileContext, key: Key, store: Body | None, stored: Manifests
+    context: ReconcileContext, key: Key, store: Body | None, stored: Manifests, earlier: ForeignChildren | None = None
 ) -> ForeignChildren:
-    """List the namespaces that have a grant, had one, or want one. An inaccessible one blocks no other."""
+    """List the namespaces that have a grant, had one, or want one. An inaccessible one blocks no other.
+
+    `earlier` is the result of the previous reconcile, which saves a search of the stored configuration.
+    """
     manifests = stored()
     found = ForeignChildren(manifests)
     granted = (grant["namespace"] for grant in (store["spec"].get("grants", ()) if store else ()))
-    homes = {team_of(name) for _, _, name in manifests} - {""}
-    namespaces = {*granted, *homes, *context.dependents.referring_namespaces(key)}
+    homes = earlier.namespaces if earlier else {team_of(name) for _, _, name in manifests} - {""}
+    found.namespaces = {*granted, *homes, *context.dependents.referring_namespaces(key)}
 
     async def read(namespace: str) -> None:
         with suppress(ForbiddenError):
@@ -52,5 +57,5 @@ async def list_foreign_children(
             )
             found.listed.add(namespace)
 
-    await asyncio.gather(*(read(each) for each in sorted(namespaces - {key.namespace}) if context.watches(each)))
+    await asyncio.gather(*map(read, filter(context.watches, sorted(found.namespaces - {key.namespace}))))
     return found

@@ -93,7 +93,8 @@ class ServiceReconciler(Generic[S]):
             children += await list_children(self._context, key, child.kind, parent_field(key.kind))
         foreign = ForeignChildren()
         if self._kind.kind is STORE:
-            foreign = await list_foreign_children(self._context, key, body, stored.manifests)
+            earlier = self.states[key].foreign if key in self.states and depth < Depth.VERIFY else None
+            foreign = await list_foreign_children(self._context, key, body, stored.manifests, earlier)
             children += foreign.current
         if body is None:
             return await self._orphaned(key, children)
