@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from datetime import datetime, timedelta
 from typing import Generic
 
 from forebay.api import Violation
@@ -40,6 +41,9 @@ from forebay_operator.resources.lease import with_running_accounts
 from forebay_operator.teams.admission import Admission, admit
 from forebay_operator.workers import Outcome
 
+SECRETS_INTERVAL = timedelta(seconds=3)
+"""A reconcile polls the Secrets if that has not happened for this long."""
+
 
 @dataclass
 class ObservedService:
@@ -61,6 +65,7 @@ class ObservedService:
     """Whether a change of the spec is held back until it is safe."""
     foreign: ForeignChildren = field(default_factory=ForeignChildren)
     user_secrets: dict[str, WrittenSecret] = field(default_factory=dict)
+    secrets_polled: datetime | None = None
     admission: Admission | None = None
     grace: Grace = field(default_factory=Grace)
     stated: Composition | None = None
@@ -100,6 +105,11 @@ class ServiceReconciler(Generic[S]):
             return await self._orphaned(key, children)
         self._context.known.add(key)
         observed = replace(self._continued(key, body, children), foreign=foreign)
+        # A stream of changes displaces the status polls from the work queue, and must not delay a revocation.
+        polled = observed.secrets_polled
+        if depth is Depth.RECONCILE and (polled is None or abs(self._context.now() - polled) >= SECRETS_INTERVAL):
+            with suppress(*REPORTED_ERRORS):  # the verification reports it
+                await self._poll_secrets(key, observed)
         if not (is_terminating(body) or is_paused(body)):
             return await self._present(key, observed, stored, depth)
         self.states.pop(key, None)
@@ -290,6 +300,11 @@ class ServiceReconciler(Generic[S]):
         await self._context.pods.retain(service_key(names), observed.workload.pods)
         observed.clients = self._publisher.clients(service, observed.workload.pods)
 
+    async def _poll_secrets(self, key: Key, observed: ObservedService) -> bool:
+        """Read Secrets again if the kind asks for that, and return whether any has changed."""
+        observed.secrets_polled = self._context.now()
+        return self._kind.polls_secrets and await self._context.secrets.refresh(key)
+
     async def _observe(self, key: Key) -> Outcome:
         """Poll the pods and update the statuses."""
         observed = self.states.get(key)
@@ -298,7 +313,7 @@ class ServiceReconciler(Generic[S]):
             self._context.put(key)
         if observed is None or not observed.clients:
             return Outcome.OK
-        if self._kind.polls_secrets and await self._context.secrets.refresh(key):
+        if await self._poll_secrets(key, observed):
             self._context.put(key)
         observed.views = await poll_pods(observed.clients)
         is_behind = any(view.reachable and view.revision != observed.revision for view in observed.views)
