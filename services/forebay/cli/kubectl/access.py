@@ -23,7 +23,7 @@ from forebay.pb.router.v1 import router_pb2
 from forebay.pb.shovel.v1 import shovel_pb2
 from forebay.pb.store.v1 import store_pb2
 from forebay.runtime import PermissionDeniedError
-from forebay.runtime.security.access import Authorizer, Caller
+from forebay.runtime.security.access import Authorizer, Caller, is_unlisted_client
 
 FILES = {
     "Outfeed": outfeed_pb2.DESCRIPTOR,
@@ -81,7 +81,8 @@ def check_access(kubectl: Kubectl, reference: str, caller: str, method: str, out
     service = resolve_service(kubectl, reference)
     principal = client_principal(caller, service.metadata.namespace) if caller in client_names(service) else caller
     full = full_method(service.kind, method)
-    denial = denial_reason(service.spec.access, principal, full)
+    is_unlisted = is_unlisted_client(principal, service.metadata.namespace, service.spec.clients)
+    denial = denial_reason(service.spec.access, principal, full, is_unlisted=is_unlisted)
     if output is Output.JSON:
         print_json({"principal": principal, "method": full, "allowed": not denial, "reason": denial})
     elif not denial:
@@ -92,10 +93,12 @@ def check_access(kubectl: Kubectl, reference: str, caller: str, method: str, out
         raise IncompleteError(denial)
 
 
-def denial_reason(rules: Sequence[AccessRule], principal: str, method: str) -> str:
+def denial_reason(rules: Sequence[AccessRule], principal: str, method: str, *, is_unlisted: bool = False) -> str:
     """Return why a principal may not call `package.Service/Method`, or an empty string if it may."""
+    authorizer = Authorizer(lambda: rules, OPERATOR)
+    authorizer.is_unlisted = lambda _: is_unlisted
     try:
-        Authorizer(lambda: rules, OPERATOR).check(Caller((principal,), secure=True, loopback=False), method)
+        authorizer.check(Caller((principal,), secure=True, loopback=False), method)
     except PermissionDeniedError as error:
         return error.message
     return ""

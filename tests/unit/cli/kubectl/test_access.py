@@ -60,3 +60,7 @@ def test_unknown_method_error_suggests_a_similar_name():
     with pytest.raises(InputError, match="no method Ofer") as caught:
         full_method("Outfeed", "Ofer")
     assert caught.value.remedy == "Did you mean Offer?"
+
+
+def test_unlisted_client_is_denied_whatever_the_rules():
+    assert "add inn to its spec.clients" in denial_reason((), "inn.news.client.forebay", OFFER, is_unlisted=True)
