@@ -111,7 +111,8 @@ class FeedRecords:
             self._checked_removals = self._log.removals
             self._unchecked = self.spans[::-1]
         for _ in range(min(CHECKS_PER_SAVE, len(self._unchecked))):
-            self._shrink(self._unchecked.pop())
+            if (span := self._unchecked.pop()) in self._spans:
+                self._shrink(span)
 
     def _record_new(self, unrecorded: Unrecorded) -> None:
         rows = set[Row]()
@@ -158,13 +159,17 @@ class FeedRecords:
             if position in positions
         ]
         if not _is_worth_a_record(rows):
-            self._log.record_bytes -= self._memory(span)
-            self._table.delete(_key(span))
-            del self._spans[span]
+            self.delete(span)
             return
         if 2 * len(rows) * _ROW.size <= len(record.packed_rows):
             self._put(span, rows)
         self._spans[span] = count - (len({row[0] for row in rows}) + 1) // 2
+
+    def delete(self, span: range) -> None:
+        """Remove a record."""
+        self._log.record_bytes -= self._memory(span)
+        self._table.delete(_key(span))
+        del self._spans[span]
 
     def _put(self, span: range, rows: Sequence[Row]) -> None:
         if span in self._spans:

@@ -5,8 +5,8 @@ from random import Random
 import pytest
 
 from forebay.store.backing.positions import get_levels
+from forebay.store.backing.protocol import get_damage
 from forebay.store.mqtt import feed_records, message_log, recovery
-from forebay.store.mqtt.feed_records import PREFIX
 from forebay.store.mqtt.fields import string
 from forebay.store.mqtt.messages import Publication
 from forebay.store.mqtt.packets import DISCONNECT, RETAIN, SUBACK, SUBSCRIBE
@@ -51,12 +51,12 @@ async def restart(core, *, clean=False):
 
 
 def records(core):
-    return [key for key in core.broker.mqtt_state.values if key.startswith(PREFIX)]
+    return feed_records.recorded_spans(core.mqtt.context)
 
 
-async def forget_records(core, keys):
-    for key in keys:
-        core.broker.mqtt_state.delete(key)
+async def forget_records(core, spans):
+    for span in spans:
+        core.mqtt.sessions.dispatcher._records.delete(span)
     await core.broker.mqtt_state.flush()
 
 
@@ -186,6 +186,26 @@ async def test_dropping_messages_that_were_never_read_frees_their_bodies(core, m
     assert sorted(released) == sorted(stored)
 
 
+@pytest.mark.parametrize("has_records", [True, False])
+async def test_unreadable_body_is_reported_and_costs_no_other_message(core, monkeypatch, has_records):
+    (await subscriber(core, pattern="a")).send(DISCONNECT)
+    await core.publish("a", b"before", b"damaged" * 1000, b"after")
+    await save(core)
+    if not has_records:
+        await forget_records(core, records(core))
+
+    async def fetch_nothing(_, ids):
+        return [None] * len(ids)
+
+    [backing] = get_levels(core.broker.mqtt_log.process.live.core.backing)
+    monkeypatch.setattr(type(backing._bodies), "fetch", fetch_nothing)
+    await restart(core)
+    await assert_receives(core, "device", [b"before", b"after"])
+    await assert_nothing_is_left(core)
+    queue = core.broker.mqtt_log.process.live.core
+    assert queue.counters.lost + get_damage(queue.backing).messages == 1
+
+
 async def test_record_shrinks_with_its_backlog(core):
     (await subscriber(core, pattern="a")).send(DISCONNECT)
     await core.publish("a", *BODIES[:4])
@@ -193,8 +213,8 @@ async def test_record_shrinks_with_its_backlog(core):
     configure(core, max_session_messages=1)
     await core.mqtt.sessions.dispatcher.trimmer.run(everywhere=True)
     await save(core)
-    [key] = records(core)
-    assert len([*feed_records.FeedRecord.parse(core.broker.mqtt_state.values[key]).rows()]) == 1
+    [span] = records(core)
+    assert len([*core.mqtt.sessions.dispatcher._records.read(span).rows()]) == 1
     assert await restart(core) == []
     await assert_receives(core, "device", [BODIES[3]])
 
@@ -239,7 +259,7 @@ async def test_sessions_get_what_they_are_owed_whichever_records_exist(core, see
             await save(core)
         if random.random() < 0.1:
             await core.broker.mqtt_state.flush()
-            await forget_records(core, [key for key in records(core) if random.random() < 0.2])
+            await forget_records(core, [span for span in records(core) if random.random() < 0.2])
             await restart(core)
             for key, session in core.mqtt.sessions.by_key.items():
                 assert session.outbox.unsent == len(owed[key.client_id])
