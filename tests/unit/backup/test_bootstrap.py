@@ -25,7 +25,21 @@ async def decide(name, **answers):
 
 async def test_only_the_first_pod_of_an_empty_store_restores():
     assert await decide("p0", p1=[EMPTY], p2=[EMPTY]) == ""
-    assert "from the primary" in await decide("p1", p0=[EMPTY], p2=[EMPTY])
+    assert "from the primary" in await decide("p1", p0=[None], p2=[EMPTY])
+    assert "from the primary" in await decide("p2", p0=[None], p1=[None])
+
+
+async def test_last_pod_to_lose_its_volume_restores():
+    used = ReplicaStatus(name="p2", has_data=True)
+    assert await decide("p0", p1=[used], p2=[used])
+    assert await decide("p1", p0=[EMPTY], p2=[used])
+    assert await decide("p2", p0=[EMPTY], p1=[EMPTY]) == ""
+
+
+async def test_of_two_pods_that_join_an_empty_one_only_the_first_restores(monkeypatch):
+    monkeypatch.setattr(bootstrap, "POLL_SECONDS", 0)
+    assert "from the primary" in await decide("p2", p0=[EMPTY], p1=[None])
+    assert await decide("p1", p0=[EMPTY, EMPTY], p2=[None, EMPTY]) == ""
 
 
 @pytest.mark.parametrize("sign", [{"has_data": True}, {"state": ReplicaState(cluster="c")}, {"primary": True}])

@@ -115,13 +115,12 @@ async def clear_blank(directory: Path) -> None:
 async def replica_to_copy(
     name: str, peers: Sequence[str], ask: Callable[[str], Awaitable[ReplicaStatus | None]]
 ) -> str:
-    """Say which replica supplies this pod's data. It is empty only for the first pod, once all others prove empty.
+    """Say which replica supplies this pod's data. It is empty once all others prove empty.
 
-    Empty replicas elect no primary without the first pod, so their answers stay true during the restore.
+    Empty replicas elect no primary without this pod, so their answers stay true during the restore. Any pod can be
+    the last to lose its volume. A pod does not answer during this check, so of several only the first waits.
     """
     polls = 0
-    if min(peers) < name:
-        return "this pod copies its data from the primary"
     while True:
         replicas = await asyncio.gather(*map(ask, peers))
         for replica in filter(None, replicas):
@@ -129,6 +128,8 @@ async def replica_to_copy(
                 return f"{replica.name} has the Store's data"
         if not (absent := [peer for peer, replica in zip(peers, replicas, strict=True) if replica is None]):
             return ""
+        if min(absent) < name:
+            return "this pod copies its data from the primary"
         if polls % POLLS_PER_LINE == 0:
             echo(f"Waiting for {', '.join(absent)}, which may have newer data than the backup", err=True)
         polls += 1
