@@ -2,6 +2,7 @@
 
 NAME.tar     the archive
 NAME.json    its backup.json, written once the archive has been read back; without it, the archive does not count
+writer       the identity of the only installation that may add backups, if the location is exclusive
 """
 
 import re
@@ -9,9 +10,9 @@ from collections.abc import Mapping
 from contextlib import suppress
 from datetime import timedelta
 from functools import partial
-from typing import BinaryIO
+from typing import BinaryIO, NamedTuple
 
-from forebay.api.v1alpha1.scheduledbackup import BACKUP_NAME, LOCATION
+from forebay.api.v1alpha1.scheduledbackup import BACKUP_NAME, LOCATION, WRITER
 from forebay.backup.archive import BackupInfo
 from forebay.backup.errors import ArchiveError, BackupError, LocationError
 from forebay.backup.reader import ArchiveReader
@@ -23,6 +24,15 @@ from forebay.runtime.s3.transfer import Upload, open_object, part_size
 
 RETRIES = 5
 """Their delays stay well below the time for which a service waits for a stalled backup."""
+MAX_WRITER_BYTES = 128
+
+
+class Reservation(NamedTuple):
+    """Reserves a location for one installation. A restored copy has the same name and data, but not this identity."""
+
+    writer: str
+    previous: str = ""
+    """The writer that it may replace."""
 
 
 class BackupRepository:
@@ -68,8 +78,8 @@ class BackupRepository:
         """Return an archive as a file."""
         return open_object(self._store, f"{self._prefix}{backup.name}.tar", backup.size)
 
-    def begin(self, info: BackupInfo) -> Upload:
-        """Start to upload an archive. Raises `LocationError` if the location has the backups of other data."""
+    def begin(self, info: BackupInfo, reservation: Reservation | None = None) -> Upload:
+        """Start to upload an archive. Raises `LocationError` if the location is for other data, or another writer."""
         service, name = f"{info.kind} {info.namespace}/{info.name}", backup_name(info)
         if not info.origin:
             raise LocationError(f"{service} does not identify its data: upgrade it, or check its catalog.json")
@@ -81,8 +91,30 @@ class BackupRepository:
                 )
             if other.name >= name:
                 raise BackupError(f"{other.name} is not older than {name}: run it again, or correct the clock")
+        if reservation:
+            self._reserve(reservation)
         part_bytes = part_size(info.storage_size)
         return Upload(self._open_bucket(part_bytes), f"{self._prefix}{name}.tar", part_bytes)
+
+    def _reserve(self, reservation: Reservation) -> None:
+        if not _is_writer(reservation.writer):
+            raise LocationError(f"invalid writer {reservation.writer!r:.80}: expected {WRITER.expected}, up to 64")
+        key = f"{self._prefix}writer"
+        current = None
+        with suppress(FileNotFoundError), converted(f"read {key}"):
+            current = bytes(self._store.get_range(key, start=0, length=MAX_WRITER_BYTES)).decode("latin-1").strip()
+        if current == reservation.writer:
+            return
+        if current is not None and not _is_writer(current):
+            raise LocationError(f"{self.location}/writer does not name a writer: delete it, or use another location")
+        if current not in (None, reservation.previous):
+            raise LocationError(
+                f"{self.location} is reserved for another installation: in a drill, use another location; "
+                f"if that installation is gone, set spec.takeOverFrom (--take-over-from) to {current}"
+            )
+        # Not every server has conditional writes. Of two first writers, one is refused from its next backup on.
+        with converted(f"write {key}"):
+            self._store.put(key, reservation.writer.encode())
 
     def commit(self, info: BackupInfo, upload: Upload) -> StoredBackup:
         """Complete an upload, read it back with all checksums, and only then mark it as verified."""
@@ -112,3 +144,7 @@ class BackupRepository:
         for key in (f"{self._prefix}{backup.name}.{suffix}" for suffix in ("json", "tar")):
             with suppress(FileNotFoundError), converted(f"delete {key}"):
                 self._store.delete(key)
+
+
+def _is_writer(text: str) -> bool:
+    return len(text) <= WRITER.max_length and bool(re.fullmatch(WRITER.pattern, text))

@@ -10,7 +10,7 @@ import pytest
 
 from forebay.backup.errors import ArchiveError, BackupError, LocationError
 from forebay.backup.reader import ArchiveReader
-from forebay.backup.repository import BackupRepository
+from forebay.backup.repository import BackupRepository, Reservation
 from forebay.cli.backup.bootstrap import restore_stored
 from forebay.runtime.config.document import ConfigDocument, encode
 from forebay.runtime.s3.errors import StorageError
@@ -49,9 +49,9 @@ def of_day(day, content=b"message", origin="first"):
     return archive([("file", content)], created=INFO.created + timedelta(day), origin=origin)
 
 
-def upload(repository, data):
+def upload(repository, data, reservation=None):
     info = ArchiveReader(BytesIO(data)).info
-    transfer = repository.begin(info)
+    transfer = repository.begin(info, reservation)
     transfer.write(data)
     return repository.commit(info, transfer)
 
@@ -104,6 +104,31 @@ def test_failed_backup_leaves_the_location_unchanged(repository, data, error, me
     with pytest.raises(error, match=message):
         upload(repository, data)
     assert repository.backups() == [good]
+
+
+def test_reserved_location_refuses_a_copy_until_it_takes_over(repository):
+    good = upload(repository, of_day(1), Reservation("production"))
+    with pytest.raises(LocationError, match=r"set spec\.takeOverFrom .* to production"):
+        upload(repository, of_day(2), Reservation("drill"))
+    assert repository.backups() == [good]
+    upload(repository, of_day(2), Reservation("production"))
+    upload(repository, of_day(3), Reservation("recovered", "production"))
+    for refused in (Reservation("production"), Reservation("drill", "production")):
+        with pytest.raises(LocationError, match="to recovered"):
+            upload(repository, of_day(4), refused)
+
+
+def test_service_with_other_data_reserves_nothing(repository):
+    upload(repository, of_day(1))
+    with pytest.raises(LocationError, match="not known to be of the data"):
+        upload(repository, of_day(2, origin="empty"), Reservation("empty"))
+    upload(repository, of_day(2), Reservation("production"))
+
+
+def test_foreign_object_is_not_taken_for_a_reservation(s3, repository):
+    put(s3, repository, "writer", b"\xff" * 1000)
+    with pytest.raises(LocationError, match="does not name a writer"):
+        upload(repository, of_day(1), Reservation("production"))
 
 
 def test_unverified_archive_is_never_the_latest(s3, repository):

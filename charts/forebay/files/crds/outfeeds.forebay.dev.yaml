@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:eaa5b9bc7b59896ed0df195cc71791a0f3da9bfecf860d72f10e9d96546a7bce
+    forebay.dev/checksum: sha256:a26403c4212af9aa2f9a3b0d7f1ba242ab8c2a427ef72c4d549f44579a5038fc
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1685,7 +1685,8 @@ spec:
                       message: expected the name of a backup, e.g. 20261128T030000Z-3f2a9c1e77b0
                   allowEmpty:
                     description: Whether to start without data if there is no latest backup, so that one manifest both installs
-                      and recovers. An unreachable server or a missing bucket is always an error.
+                      and recovers. A mistyped path has no backups either, so remove it once the first backup exists. An unreachable
+                      server or a missing bucket is always an error.
                     type: boolean
                     default: false
                 required:

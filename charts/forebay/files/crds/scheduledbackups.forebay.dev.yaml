@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:000e230a286a86bf3df6b2de6484fc142a4f2fc6c9d76da1d9f2f1a97499bda1
+    forebay.dev/checksum: sha256:15596ef7cef84c49e1d3048f84fd931b33e2a704c146252071870d8717cf65b6
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -143,6 +143,19 @@ spec:
                     - name
                 required:
                 - secretRef
+              exclusive:
+                description: Whether the location is reserved for the target, by its UID. A copy with the same name, as in
+                  a recovery drill, is then refused, and so is a target that was created again, until it has `takeOverFrom`.
+                type: boolean
+                default: false
+              takeOverFrom:
+                description: The previous writer of an exclusive location, as the refusal names it. It implies `exclusive`,
+                  and can stay in the manifest, because it applies to that writer only.
+                type: string
+                maxLength: 64
+                x-kubernetes-validations:
+                - rule: self.matches("^[0-9A-Za-z][0-9A-Za-z-]*$")
+                  message: expected letters, digits and '-', such as a UID
               retention:
                 description: The backups to keep. Deleting the resource deletes none.
                 type: object

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:4dd00355ac3900c3cdf34d364c208ca15ea30abbab0e93159fa8578cb3bea55f
+    forebay.dev/checksum: sha256:10f94429b39341683e357f67400f8650743f6dd0bc834203a3bb40d5c4533de1
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2219,7 +2219,8 @@ spec:
                       message: expected the name of a backup, e.g. 20261128T030000Z-3f2a9c1e77b0
                   allowEmpty:
                     description: Whether to start without data if there is no latest backup, so that one manifest both installs
-                      and recovers. An unreachable server or a missing bucket is always an error.
+                      and recovers. A mistyped path has no backups either, so remove it once the first backup exists. An unreachable
+                      server or a missing bucket is always an error.
                     type: boolean
                     default: false
                 required:

@@ -20,6 +20,8 @@ LOCATION = Text(
 )
 BACKUP_NAME = "[0-9]{8}T[0-9]{6}Z-[0-9a-f]{12}"
 BackupLocation = Annotated[str, LOCATION]
+WRITER = Text("^[0-9A-Za-z][0-9A-Za-z-]*$", "letters, digits and '-', such as a UID", max_length=64)
+Writer = Annotated[str, WRITER]
 BackupName = Annotated[
     str, Text(f"^{BACKUP_NAME}$", "the name of a backup, e.g. 20261128T030000Z-3f2a9c1e77b0", max_length=29)
 ]
@@ -46,7 +48,8 @@ class RestoreSource(Model):
     allow_empty: Flag = False
     """Whether to start without data if there is no latest backup, so that one manifest both installs and recovers.
 
-    An unreachable server or a missing bucket is always an error.
+    A mistyped path has no backups either, so remove it once the first backup exists. An unreachable server or a missing
+    bucket is always an error.
     """
 
 
@@ -87,6 +90,12 @@ class ScheduledBackupSpec(Model):
     """Directory in an existing bucket, for the backups of this service only."""
     object_storage: BackupStorage
     """Endpoint and credentials. They need to list, read, write and delete objects."""
+    exclusive: Flag = False
+    """Whether the location is reserved for the target, by its UID. A copy with the same name, as in a recovery drill,
+    is then refused, and so is a target that was created again, until it has `takeOverFrom`."""
+    take_over_from: Writer | None = None
+    """The previous writer of an exclusive location, as the refusal names it. It implies `exclusive`, and can stay in
+    the manifest, because it applies to that writer only."""
     retention: BackupRetention = BackupRetention()
     """The backups to keep. Deleting the resource deletes none."""
     retries: Annotated[int, Integer(0, 20, "retries")] = 20
@@ -95,6 +104,11 @@ class ScheduledBackupSpec(Model):
     """Maximum duration of a backup, including its retries. A backup is overdue this long after its scheduled time."""
     pod: PodOptions | None = None
     """Settings of the pod that copies the backup."""
+
+    @property
+    def is_exclusive(self) -> bool:
+        """Whether `exclusive` is set or implied."""
+        return self.exclusive or self.take_over_from is not None
 
 
 class ScheduledBackup(Resource):

@@ -7,6 +7,7 @@ from typing import Annotated
 import typer
 
 from forebay.cli.durations import duration_option
+from forebay.cli.errors import InputError
 from forebay.cli.options import (
     DEFAULT_ADDRESS,
     DEFAULT_STORE,
@@ -80,6 +81,10 @@ def upload(
         duration_option("--keep-for", "Keep the backups of this period.", low=1, high=MAX_RETENTION.total_seconds()),
     ] = None,
     keep: Annotated[str, typer.Option(metavar="NAME", help="Never delete this backup.")] = "",
+    writer: Annotated[
+        str, typer.Option(metavar="ID", help="Reserve the location for this identity. Fails if it has another.")
+    ] = "",
+    take_over_from: Annotated[str, typer.Option(metavar="ID", help="With --writer: the identity to replace.")] = "",
     report: ReportOption = None,
     optional_ca: OptionalCaOption = None,
     output: OutputOption = Output.TABLE,
@@ -88,12 +93,16 @@ def upload(
 
     With --keep-last or --keep-for, the backups that neither keeps are then deleted.
     """
+    from forebay.backup.repository import Reservation
     from forebay.cli.async_runner import run_call
     from forebay.cli.backup.object_storage import open_repository, upload_backup
 
+    if take_over_from and not writer:
+        raise InputError("--take-over-from requires --writer", "Specify the identity of this installation.")
+    reservation = Reservation(writer, take_over_from) if writer else None
     retention = (keep_last or 1, timedelta(seconds=keep_for or 0), keep) if keep_last or keep_for else None
     with exit_on_sigterm(), open_repository(location, optional_ca) as repository:
-        run_call(upload_backup(repository, address, tls, retention, report, output))
+        run_call(upload_backup(repository, address, tls, retention, report, output, reservation))
 
 
 @group.command("list", epilog="Example: `forebay backup list s3://backups/shop/main`")

@@ -17,7 +17,7 @@ from forebay.api.pods.trust_store import trusted_certificates
 from forebay.backup.archive import CHUNK_BYTES, BackupInfo
 from forebay.backup.errors import BackupError, LocationError
 from forebay.backup.reader import ArchiveReader
-from forebay.backup.repository import BackupRepository
+from forebay.backup.repository import BackupRepository, Reservation
 from forebay.cli.backup.progress import TransferProgress
 from forebay.cli.backup.save import save_archive, stream_backup
 from forebay.cli.errors import InputError
@@ -59,6 +59,7 @@ async def upload_backup(
     retention: tuple[int, timedelta, str] | None,
     report: Path | None,
     output: Output,
+    reservation: Reservation | None = None,
 ) -> None:
     """Stream a service's backup into a location, verify it, and call `prune` with `retention`."""
     started: tuple[BackupInfo, Upload] | None = None
@@ -67,7 +68,7 @@ async def upload_backup(
         nonlocal started
         if started is None:
             info = ArchiveReader(BytesIO(data)).info  # the first response has all of backup.json
-            started = info, repository.begin(info)
+            started = info, repository.begin(info, reservation)
         started[1].write(data)
 
     try:

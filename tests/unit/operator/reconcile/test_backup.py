@@ -187,6 +187,23 @@ async def test_only_scheduled_runs_prune_and_they_keep_the_pinned_backup(env):
 
 
 @pytest.mark.parametrize(
+    ("spec", "expected"),
+    [
+        ({}, []),
+        ({"exclusive": True}, ["--writer={uid}"]),
+        ({"takeOverFrom": "lost"}, ["--writer={uid}", "--take-over-from=lost"]),
+    ],
+)
+async def test_exclusive_backup_names_the_uid_of_its_target(env, spec, expected):
+    await env.schedule(**spec)
+    uid = env.kube.get(STORE, "shop")["metadata"]["uid"]
+    [job] = env.jobs
+    command = job["spec"]["template"]["spec"]["containers"][0]["command"]
+    options = [word for word in command if word.startswith(("--writer", "--take-over-from"))]
+    assert options == [word.format(uid=uid) for word in expected]
+
+
+@pytest.mark.parametrize(
     ("state", "reason"), [({"running": {}}, "Restoring"), ({"terminated": {"exitCode": 1}}, "RestoreFailed")]
 )
 async def test_restore_of_a_mirrored_store_suggests_no_promotion(env, state, reason):
