@@ -21,6 +21,7 @@ metadata:
 spec:
   storeRef:
     name: main
+  alwaysPersistent: true
   bindings: ["orders.#"]
 ---
 apiVersion: forebay.dev/v1alpha1
@@ -30,6 +31,7 @@ metadata:
 spec:
   storeRef:
     name: main
+  alwaysPersistent: true
   bindings: [orders.express]
 ---
 apiVersion: forebay.dev/v1alpha1

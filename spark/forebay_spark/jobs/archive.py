@@ -204,6 +204,12 @@ def _open_archive(
         )
         return destination, DeltaArchive(destination, table, sources)
     _check_parquet_options(options, sources)
+    if options.format is None:
+        log.warning(
+            "--format is not set, so %s is plain Parquet, whose queries can fail or see rows twice during a run; "
+            "set it to delta for a new archive, or to parquet",
+            root,
+        )
     fenced = True
     try:
         storage.check_fencing(root)

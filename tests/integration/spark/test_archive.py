@@ -170,6 +170,7 @@ def test_storage_without_conditional_writes_warns_for_parquet_and_refuses_delta(
         assert not archive(queue).failures
     assert plain_bodies(tmp_path) == numbered(2)
     assert "no conditional writes" in caplog.text
+    assert "--format is not set" in caplog.text
 
 
 def test_the_driver_writes_parquet_itself_where_arrow_has_no_client(store, archive, tmp_path):

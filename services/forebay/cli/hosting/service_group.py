@@ -21,6 +21,7 @@ from forebay.cli.hosting.managed_spills import EmbeddedValkeys
 from forebay.cli.hosting.revocations import read_stated
 from forebay.cli.hosting.service_kind import service_kind, service_resources
 from forebay.cli.hosting.summary import print_summary, warn_if_refused
+from forebay.cli.manifests.defaults import Risk, summarize, unchosen_defaults
 from forebay.cli.manifests.documents import build_document, next_revision
 from forebay.cli.options import Output
 from forebay.cli.status.local_services import recorded
@@ -98,6 +99,7 @@ class ServiceGroup:
         self.started = asyncio.Event()
         """Set once every service that is not delayed has started."""
         self.manifests = manifests = read_manifests(config)
+        self._risks = unchosen_defaults(manifests)
         self.resources = {resource.identity: resource for resource in select(manifests)}
         warn_of_unused([config.hosting.directory(service) for service in service_resources(manifests)])
         document = build_document(manifests, next_revision(config.hosting.data))
@@ -136,6 +138,10 @@ class ServiceGroup:
         if output is Output.TABLE:
             for identity, host in self.hosts.items():
                 warn_if_refused(identity, host.configuration.revisions.results)
+            for warning in summarize(self._risks):
+                echo(f"Warning: {warning}", err=True)
+        elif output:
+            _log_risks(self._risks)
 
     def hold_delayed(self, exempt: Identity) -> None:
         """Hold all delayed services except `exempt` until `release` is called. Call this before `run`."""
@@ -163,6 +169,9 @@ class ServiceGroup:
             return
         for problem in restart_warnings(self.resources, chosen):
             log.warning(problem)
+        known = set(map(str, self._risks))
+        self._risks = await asyncio.to_thread(unchosen_defaults, manifests)
+        _log_risks([risk for risk in self._risks if str(risk) not in known])
         for host in self.hosts.values():
             await host.reconfigure(document)
 
@@ -224,6 +233,11 @@ async def open_service_group(config: ServiceGroupConfig, select: ServiceSelector
     finally:
         await valkeys.stop()
         await lock.release("")
+
+
+def _log_risks(risks: Sequence[Risk]) -> None:
+    for warning in summarize(risks):
+        log.warning(warning)
 
 
 def read_manifests(config: ServiceGroupConfig) -> Manifests:

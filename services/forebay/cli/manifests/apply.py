@@ -12,6 +12,7 @@ from forebay.api.uids import UIDS_FILE, read_uids, resource_key, with_uid
 from forebay.cli.errors import CliError, IncompleteError, InputError
 from forebay.cli.hosting.addresses import grpc_address
 from forebay.cli.hosting.service_kind import service_resources
+from forebay.cli.manifests.defaults import summarize, unchosen_defaults
 from forebay.cli.manifests.documents import build_document, next_revision
 from forebay.cli.options import Output
 from forebay.cli.output import message_to_dict, print_json, print_table
@@ -63,6 +64,8 @@ async def apply_files(
     if not mode.dry_run:
         responses = [reply._replace(response=await send(reply.address, tls, document, mode)) for reply in responses]
     print_responses(responses, output, dry_run=mode.dry_run)
+    for warning in summarize(unchosen_defaults(manifests)):
+        echo(f"Warning: {warning}", err=True)
     results = [result for reply in responses for result in reply.response.results]
     if refused := {result_identity(result) for result in results if not result.applied}:
         total = len(set(map(result_identity, results)))

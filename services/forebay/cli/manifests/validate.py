@@ -31,8 +31,9 @@ def validate_files(files: Sequence[Path], output: Output) -> None:
     warnings = [
         f"{service.kind}/{service.metadata.name}: {warning}"
         for service in service_resources(manifests)
-        for warning in (*loopback_listeners(service), *unchosen_defaults(service))
+        for warning in loopback_listeners(service)
     ]
+    warnings += map(str, unchosen_defaults(manifests))
     if output is Output.JSON:
         resources = [{"kind": kind, "namespace": namespace, "name": name} for kind, namespace, name in identities]
         print_json({"valid": True, "problems": [], "warnings": warnings, "resources": resources})

@@ -53,7 +53,9 @@ def peer_manifests(drafts: Iterable[PeerDraft], outfeed: str) -> Iterator[PeerMa
 def outfeed_manifests(name: str) -> list[Manifest]:
     """Return the manifests of an Outfeed with an NNTP listener, and of its Spill."""
     spill = _manifest("Spill", "main", {"managed": {}})
-    return [spill, _manifest("Outfeed", name, {"spillRef": {"name": "main"}, "listeners": {"nntp": {}}})]
+    # In INN, a dead peer's articles expire from the spool, and the other peers go on.
+    spec = {"spillRef": {"name": "main"}, "listeners": {"nntp": {}}, "storage": {"whenFull": "drop-oldest"}}
+    return [spill, _manifest("Outfeed", name, spec)]
 
 
 def _login(draft: PeerDraft, name: str) -> Manifest | None:

@@ -1,6 +1,9 @@
 """Converts a whole export to a Store and its resources."""
 
+from forebay.api import Manifests
+from forebay.api.manifests import read_object
 from forebay.cli.errors import InputError
+from forebay.cli.manifests.defaults import IGNORE_WARNINGS, unchosen_defaults
 from forebay.cli.manifests.rabbitmq.definitions import Definitions, read_definitions
 from forebay.cli.manifests.rabbitmq.policies import convert_policies
 from forebay.cli.manifests.rabbitmq.resources import Manifest, Resources, Subject, make_manifest
@@ -27,7 +30,7 @@ def convert_definitions(text: str, store: str, *, protect: bool = False) -> Reso
         f"store {store}", "queueDefaults.ackTimeout", "30m by default: copy any consumer_timeout of rabbitmq.conf"
     )
     if any("quorum" in (each.type, each.arguments.get("x-queue-type")) for each in definitions.queues):
-        resources.note(f"store {store}", "mirrors", "set it to replicate the quorum queues")
+        resources.note(f"store {store}", "mirrors", "set it and minInSyncReplicas to 2 to replicate the quorum queues")
     resources.manifests[Subject("store", store)] = make_manifest("Store", store, spec)
     convert_users(definitions, resources)
     convert_policies(definitions, resources)
@@ -38,7 +41,17 @@ def convert_definitions(text: str, store: str, *, protect: bool = False) -> Reso
     for section, content in (definitions.model_extra or {}).items():
         if content and isinstance(content, list | dict):
             resources.skip(f"section {section}", "the Store has no equivalent")
+    for manifest in resources.manifests.values():
+        if manifest["kind"] in ("StoreQueue", "StorePolicy"):
+            _keep_defaults(manifest)
     return resources
+
+
+def _keep_defaults(manifest: Manifest) -> None:
+    """Mark as chosen the defaults that are RabbitMQ's too. Stating them would change the precedence of policies."""
+    resource = read_object(manifest).resource
+    if resource and (risks := unchosen_defaults(Manifests((resource,)))):
+        manifest["metadata"]["annotations"] = {IGNORE_WARNINGS: ",".join(risk.violation.field for risk in risks)}
 
 
 def _virtual_hosts(definitions: Definitions, resources: Resources) -> list[Manifest]:
