@@ -7,12 +7,12 @@ from struct import Struct
 from typing import Any
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.protocols.copy_keys import MAX_COPIES, record_copies
 from forebay.runtime.errors import PermissionDeniedError
 from forebay.runtime.grpc.proto_wire import field_header
 from forebay.store.amqp.link import Link
 from forebay.store.amqp.routes import Route, Routes
 from forebay.store.amqp_codec import frames
-from forebay.store.amqp_codec.copy_keys import MAX_COPIES, record_copies
 from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.fields import short_string
 from forebay.store.amqp_codec.frames import BASIC, BODY, BODY_START, CONTENT, END, FRAME, HEADER, HEADER_START, Method

@@ -7,9 +7,9 @@ from google.protobuf.message import DecodeError
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.octets_pb2 import AmqpOctets
+from forebay.protocols.copy_keys import MAX_COPIES, record_copies
 from forebay.runtime.errors import InvalidArgumentError
 from forebay.runtime.grpc.proto_wire import VARINT, field_header, tag
-from forebay.store.amqp_codec.copy_keys import MAX_COPIES, record_copies
 from forebay.store.amqp_codec.death_history import DEATH_HEADER, HISTORY_HEADERS, read_deaths
 from forebay.store.amqp_codec.errors import AmqpError
 from forebay.store.amqp_codec.frames import CONTENT, FRAME_MAX

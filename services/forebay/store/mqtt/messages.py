@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.protocols.copy_keys import COPIES_HEADER
 from forebay.runtime.grpc.proto_wire import varint
-from forebay.store.amqp_codec.copy_keys import COPIES_HEADER
 from forebay.store.budgets.memory_budget import Owner
 from forebay.store.mqtt.fields import (
     MAX_STRING_BYTES,

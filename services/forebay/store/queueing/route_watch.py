@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.amqp_codec.copy_keys import copies_of
+from forebay.protocols.copy_keys import copies_of
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Topology
 
 MAX_PROBES = 64

@@ -4,7 +4,7 @@ from collections.abc import Container, Iterable, Sequence
 from typing import NamedTuple
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.amqp_codec.copy_keys import copies_of, record_copies
+from forebay.protocols.copy_keys import copies_of, record_copies
 from forebay.store.queueing.limits import has_limit
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.spec import QueueSpec

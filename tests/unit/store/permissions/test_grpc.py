@@ -7,8 +7,8 @@ from grpc import StatusCode
 from pika.spec import BasicProperties, Queue
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.protocols.copy_keys import record_copies
 from forebay.runtime.errors import InvalidArgumentError, NotFoundError, PermissionDeniedError
-from forebay.store.amqp_codec.copy_keys import record_copies
 from forebay.store.queueing.set_aside import SET_ASIDE
 from support.common.eventually import eventually
 from support.store.socketless import EVERYTHING

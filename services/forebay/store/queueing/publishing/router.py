@@ -11,7 +11,7 @@ from forebay.msgstore import Put
 from forebay.msgstore.queue_index.marks import MAX_MARKS
 from forebay.msgstore.queue_index.records import embeds
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.amqp_codec.copy_keys import copies_of
+from forebay.protocols.copy_keys import copies_of
 from forebay.store.queueing import dead_letters, set_aside
 from forebay.store.queueing.commit.group_committer import GroupCommitter
 from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded, LetterKind
