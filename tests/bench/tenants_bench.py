@@ -47,7 +47,7 @@ def with_timers(factory, path):
     with path.open("r+b") as file:
         total = memoryview(mmap.mmap(file.fileno(), 8)).cast("Q")
     DiskShares.check = timed(DiskShares.check)
-    DiskShares._screen = timed(DiskShares._screen)
+    DiskShares.review = timed(DiskShares.review)
     return factory()
 
 

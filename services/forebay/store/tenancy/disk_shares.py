@@ -103,7 +103,9 @@ class DiskShares:
         """Measure, and stop or release publishers."""
         self._measure()
         reserves = self._quota.reserves()
-        self.on_measured(partial(self._space_of, reserves))
+        # If other files have taken so much that even an empty Store would be blocked, dropping letters frees nobody.
+        if self._free + self._hub.storage.size_bytes >= self.free_limit:
+            self.on_measured(partial(self._space_of, reserves))
         hosts = [host for host, size in self._quota.counts.items() if size]
         is_shared = reserves.holders > 1 or any(map(reserves.is_shared_by, hosts))
         self._reserved = reserves.total_unused if is_shared else 0
