@@ -130,6 +130,9 @@ def _certificate(remote: RemoteStore, namespace: str, document: ConfigDocument, 
 def _check_targets(shovel: Shovel) -> None:
     """Raise `FieldError` for a name that its service refuses, which would make every message seem undeliverable."""
     source, destination = shovel.spec.source, shovel.spec.destination
+    for path, store in (("spec.destination.store", destination.store), ("spec.deadLetter", shovel.spec.dead_letter)):
+        if store and store.queue and not split(store.queue)[1]:
+            raise FieldError(f"{path}.queue", f"{store.queue!r} names no queue: specify NAME or HOST::NAME")
     if source.router:
         _check_recipient("spec.source.router.thread", source.router.thread)
     if source.conduit and source.conduit.create:

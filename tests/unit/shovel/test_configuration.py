@@ -42,6 +42,7 @@ def test_a_subscription_is_read_at_one_pod_and_a_store_at_its_service():
         ({"destination": {"conduit": {"name": "main", "uri": "/a/*"}}}, "spec.destination.conduit.uri", "wildcards"),
         ({"destination": TO_STORE, "deadLetter": {"name": "main"}}, "spec.deadLetter.address", "required"),
         ({"destination": {"store": {"name": "main"}}}, "spec.destination", "leads back to the source"),
+        ({"destination": {"store": {"name": "main", "queue": "shop::"}}}, "spec.destination.store.queue", "no queue"),
         ({"destination": to_router(thread="skal-x")}, "spec.destination.router.thread", "reserved"),
         ({"destination": to_router(group="x" * 300)}, "spec.destination.router.group", "300 characters"),
         ({"destination": to_router(group="g", messageName="x" * 300)}, "spec.destination.router.messageName", "300"),
