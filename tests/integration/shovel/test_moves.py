@@ -6,8 +6,10 @@ import pika
 import pytest
 
 from forebay.cli.errors import IncompleteError
-from forebay.cli.store.replay import Replay
-from forebay.client import InvalidArgumentError, Message
+from forebay.cli.options import Output
+from forebay.cli.store.login import logged_in
+from forebay.cli.store.replay import Replay, replay_messages
+from forebay.client import InvalidArgumentError, Message, Store
 from forebay.client.store.target import PublishTarget
 from integration.shovel.conftest import bodies, depth, messages, numbered, publish, until_depth
 from support.common.eventually import eventually
@@ -156,3 +158,53 @@ async def test_replay_to_an_address_stays_in_the_virtual_host(deployment):
     await replay(server, "shop::dead", PublishTarget(address="again"))
     await eventually(lambda: depth(server, "shop::jobs"))
     assert await depth(server, "again") == 0
+
+
+@pytest.mark.parametrize(("header", "letter_key"), [("CC", None), ("CC", "dead"), ("BCC", None)])
+async def test_dead_letter_returns_to_a_queue_that_got_it_as_a_copy(deployment, header, letter_key):
+    def send():
+        with pika.BlockingConnection(pika.URLParameters(server.amqp_url)) as connection:
+            channel = connection.channel()
+            channel.confirm_delivery()
+            channel.basic_publish("", "billing", b"order", pika.BasicProperties(headers={header: ["mail"]}))
+
+    server = await deployment.store("source", {"billing": {}, "dead": {}})
+    server.enable_amqp()
+    await server.applied()
+    key = {"x-dead-letter-routing-key": letter_key} if letter_key else {}
+    async with server.client() as store:
+        await store.declare_queue("mail", arguments={"x-dead-letter-exchange": "amq.fanout", **key})
+        await store.bind("amq.fanout", "dead", "")
+        await asyncio.to_thread(send)
+        await reject_all(store, "mail", 1)
+    await until_depth(server, "dead", 1)
+    await replay(server, "dead")
+    [returned] = await messages(server, "mail", 1)
+    assert (returned.address, await depth(server, "billing")) == ("billing", 1)
+
+
+@pytest.mark.parametrize(
+    ("host", "target", "expected"),
+    [
+        ("shop", PublishTarget(), "shop::jobs"),
+        ("shop", PublishTarget(queue="jobs"), "shop::jobs"),
+        ("shop", PublishTarget(queue="/::jobs"), "jobs"),
+        ("shop", PublishTarget(exchange="/::amq.topic"), "jobs"),
+        ("/", PublishTarget(), "jobs"),
+        ("/", PublishTarget(queue="jobs"), "jobs"),
+    ],
+)
+async def test_replay_with_a_chosen_virtual_host_tells_it_from_the_default_one(deployment, host, target, expected):
+    server = await deployment.store("source", {}, **SHOP)
+    for each in ("/", "shop"):
+        async with Store.connect(server.address, virtual_host=each) as store:
+            await store.declare_queue("dead")
+            await store.bind("amq.fanout", "dead", "")
+            await store.declare_queue("jobs", arguments={"x-dead-letter-exchange": "amq.fanout"})
+            await store.bind("amq.topic", "jobs", "job")
+            await store.publish_message(Message(address="job", only_queue="jobs"))
+            await reject_all(store, "jobs", 1)
+    await until_depth(server, f"{host}::dead".removeprefix("/::"), 1)
+    with logged_in("", "shop"):
+        await replay_messages(f"{host}::dead", target, False, None, server.address, None, Output.JSON)
+    assert [name for name in ("jobs", "shop::jobs") if await depth(server, name)] == [expected]

@@ -9,7 +9,7 @@ from pathlib import Path
 from forebay.cli.errors import IncompleteError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json
-from forebay.cli.store.login import connect
+from forebay.cli.store.login import chosen_host, connect
 from forebay.cli.store.progress import showing_progress
 from forebay.cli.terminal import echo
 from forebay.client import Consumer, Delivery, Message, NotStoredError, Publisher, Store
@@ -17,6 +17,7 @@ from forebay.client.store.messages import exchange_of
 from forebay.client.store.replays import is_dead_letter, replayed_message
 from forebay.client.store.target import PublishTarget
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.util.qualified_names import DEFAULT_HOST
 
 BATCH_MESSAGES = 256
 IDLE_SECONDS = 1.0
@@ -29,12 +30,16 @@ INTERRUPT_SECONDS = 1.0
 class Replay:
     """Moves the messages of one queue."""
 
-    def __init__(self, store: Store, queue: str, target: PublishTarget, *, all_queues: bool = False) -> None:
+    def __init__(
+        self, store: Store, queue: str, target: PublishTarget, *, all_queues: bool = False, host: str = DEFAULT_HOST
+    ) -> None:
+        """`host` is the virtual host that `store` has chosen."""
         self.replayed = 0
         self._store = store
         self._queue = queue
         self._target = target
         self._all_queues = all_queues
+        self._host = host
         self._routed: set[tuple[str, str, str]] = set()
         """Each exchange, address and only queue to which a message has been published."""
 
@@ -79,7 +84,9 @@ class Replay:
         known = list(takewhile(lambda each: has_target or is_dead_letter(each.message), letters))
         batch: list[tuple[Delivery, Message]] = []
         for letter in known:
-            message = replayed_message(letter.message, source, self._target, all_queues=self._all_queues)
+            message = replayed_message(
+                letter.message, source, self._target, all_queues=self._all_queues, chosen_host=self._host
+            )
             batch.append((letter, message))
             # Nothing may overtake an unrouted message, which could then be requeued only at the cost of a delivery.
             route = exchange_of(message), message.address, message.only_queue
@@ -133,7 +140,7 @@ async def replay_messages(
 ) -> None:
     """Replay dead letters, and print their number, also after an error."""
     async with connect(address, tls, retry_timeout=RETRY_SECONDS) as store:
-        replay = Replay(store, queue, target, all_queues=all_queues)
+        replay = Replay(store, queue, target, all_queues=all_queues, host=chosen_host())
         try:
             async with showing_progress(lambda: f"{replay.replayed} replayed"):
                 await replay.run(limit)

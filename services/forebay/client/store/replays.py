@@ -1,10 +1,11 @@
 """Turns a dead letter into the message that a replay publishes. No I/O."""
 
 from forebay.client.shovel import ADDRESS_HEADER, HOPS_HEADER, REASON_HEADER, SHOVEL_HEADER
-from forebay.client.store.messages import TOPIC_EXCHANGE, original_message
+from forebay.client.store.messages import TOPIC_EXCHANGE, exchange_of, original_message
 from forebay.client.store.target import PublishTarget
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.util.qualified_names import split
+from forebay.protocols.copy_keys import copies_of, record_copies
+from forebay.util.qualified_names import DEFAULT_HOST, SEPARATOR, split
 
 _SHOVEL_HEADERS = frozenset({ADDRESS_HEADER, HOPS_HEADER, REASON_HEADER, SHOVEL_HEADER})
 
@@ -15,12 +16,17 @@ def is_dead_letter(message: pb.Message) -> bool:
 
 
 def replayed_message(
-    letter: pb.Message, source: pb.QueueStatus, target: PublishTarget, *, all_queues: bool = False
+    letter: pb.Message,
+    source: pb.QueueStatus,
+    target: PublishTarget,
+    *,
+    all_queues: bool = False,
+    chosen_host: str = DEFAULT_HOST,
 ) -> pb.Message:
     """Return the copy of a message from the queue `source`, with its durability, properties and virtual host.
 
-    Without a target, it has its former exchange and address. It then goes only to the queue where it died, unless
-    `all_queues` is set.
+    Without a target, it has its former exchange and routing keys. It then goes only to the queue where it died, unless
+    `all_queues` is set. `chosen_host` is the `virtual_host` of the client that has read it and will publish it.
     """
     message = original_message(letter, "")
     message.ClearField("only_queue")
@@ -32,9 +38,23 @@ def replayed_message(
         for name in _SHOVEL_HEADERS.intersection(message.headers):
             del message.headers[name]
         target = target if target.route() else PublishTarget(exchange=TOPIC_EXCHANGE)
-    if route := target.route(split(source.name)[0]):
+    source_host = split(source.name)[0] if SEPARATOR in source.name else chosen_host
+    if route := target.route(source_host):
         message.ClearField("exchange")
         message.MergeFrom(route.fields)
-    elif letter.deaths and not all_queues:
-        message.only_queue = letter.deaths[0].queue
+    elif letter.deaths:
+        death = letter.deaths[0]
+        # The history omits the keys from `BCC`, which a letter keeps only together with its address.
+        record_copies(message, copies_of(letter) or death.copies)
+        message.only_queue = "" if all_queues else death.queue
+    if chosen_host != DEFAULT_HOST:
+        _state_default_host(message)
     return message
+
+
+def _state_default_host(message: pb.Message) -> None:
+    """Name the default virtual host explicitly, or the Store would put the names into the chosen one."""
+    if SEPARATOR not in exchange_of(message):
+        message.exchange = f"{DEFAULT_HOST}{SEPARATOR}{exchange_of(message)}"
+    if message.only_queue and SEPARATOR not in message.only_queue:
+        message.only_queue = f"{DEFAULT_HOST}{SEPARATOR}{message.only_queue}"

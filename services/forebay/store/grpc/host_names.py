@@ -63,6 +63,8 @@ def qualify_request(host: str, request: Any) -> None:
             request.exchange = _full_name(host, request.exchange)
         elif host != DEFAULT_HOST:
             request.exchange = qualify(host, TOPIC_EXCHANGE)
+        if request.only_queue:
+            request.only_queue = _full_name(host, request.only_queue)
         return
     if isinstance(request, pb.DeleteRetainedRequest | pb.LoadMqttStateRequest):
         request.virtual_host = request.virtual_host or host
