@@ -1,6 +1,5 @@
 """The batch writer and the streaming writer, which publish rows as messages."""
 
-import logging
 from collections.abc import Iterator, Mapping
 from tempfile import TemporaryFile
 from uuid import uuid4
@@ -19,8 +18,6 @@ from forebay_spark.connector.spool import MessageSpool
 from forebay_spark.connector.versions import DataSourceStreamArrowWriter
 from forebay_spark.errors import OptionError
 
-log = logging.getLogger(__name__)
-
 WRITE_OPTIONS = ("address", "exchange", "queue", "preserveOrder")
 
 
@@ -29,10 +26,7 @@ class _Publisher:
 
     def __init__(self, options: SourceOptions, schema: StructType) -> None:
         self._endpoint = options.endpoint()
-        self._preserve_order = options.get("preserveOrder", parse_flag, default=False)
-        self._warns_of_order = not options.get("preserveOrder", str, "") and "position" not in map(
-            str.lower, schema.fieldNames()
-        )
+        self._preserve_order = options.get("preserveOrder", parse_flag, default=True)
         address, exchange, queue = (options.get(name, str, "") for name in ("address", "exchange", "queue"))
         try:
             self._route = PublishTarget(address, exchange, queue).route()
@@ -40,14 +34,9 @@ class _Publisher:
             raise OptionError(f"invalid option queue: {error}") from None
         check_columns(schema, has_address=bool(address or queue))
 
-    def _begin(self) -> None:
+    def _check_store(self) -> None:
         with StoreConnection(self._endpoint) as connection:
             connection.check()
-        if self._warns_of_order:
-            log.warning(
-                "these rows are published in no particular order: to order them, add an integer column position, or "
-                "set the option preserveOrder to true; to silence this warning, set it to false"
-            )
 
     def _publish_partition(self, write_id: str, batches: Iterator[pa.RecordBatch]) -> WriterCommitMessage:
         identity = f"{write_id}/{_task().partitionId()}/".encode()
@@ -68,7 +57,7 @@ class BatchWriter(_Publisher, DataSourceArrowWriter):
         if overwrite:
             raise OptionError('a queue cannot be overwritten: use mode("append")')
         self._write_id = parsed.get("writeId", str, str(uuid4()))
-        self._begin()
+        self._check_store()
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> WriterCommitMessage:
         """Publish one partition, and wait until the Store has confirmed it."""
@@ -85,7 +74,7 @@ class StreamWriter(_Publisher, DataSourceStreamArrowWriter):
         """Publish one partition. The query's ID comes from its checkpoint, so it is the same after a restart."""
         query, batch = map(_task().getLocalProperty, ("sql.streaming.queryId", "streaming.sql.batchId"))
         if batch == "0":  # Spark creates a writer for each batch, and later ones must outlast a failover
-            self._begin()
+            self._check_store()
         return self._publish_partition(f"{query}/{batch}" if query and batch else str(uuid4()), iterator)
 
 

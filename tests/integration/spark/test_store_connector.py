@@ -62,8 +62,7 @@ def test_a_repeated_write_is_deduplicated_and_other_rows_are_never_dropped(spark
 
     def write(start, stop):
         rows = spark.range(start, stop, numPartitions=1).select(sql.format_string("%06d", "id").alias("body"))
-        writer = rows.withColumn("position", sql.col("body").cast("bigint")).write.format(FORMAT)
-        writer.options(**store.options, address=queue, writeId="one").mode("append").save()
+        rows.write.format(FORMAT).options(**store.options, address=queue, writeId="one").mode("append").save()
 
     write(0, 12_000)
     write(0, 12_000)

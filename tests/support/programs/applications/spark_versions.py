@@ -44,7 +44,7 @@ def has_server_dependencies(_):
 
 with spark_session("versions", 1) as spark:
     register(spark)
-    orders = spark.range(3, numPartitions=1).selectExpr("cast(to_json(struct(id)) AS binary) AS body", "id AS position")
+    orders = spark.range(3, numPartitions=1).selectExpr("cast(to_json(struct(id)) AS binary) AS body")
     orders.write.format("forebay.store").options(store=STORE, address="orders").mode("append").save()
     table = DIRECTORY / "table"
     seen = {

@@ -72,12 +72,12 @@ def run_task(writer, bodies, partition, properties):
         writer.write(pa.RecordBatch.from_pylist([row]) for row in rows)
 
 
-def write(bodies=BODIES, partition=0, write_id="first", preserve_order="true"):
-    options = OPTIONS | {"preserveOrder": preserve_order} | ({"writeId": write_id} if write_id else {})
+def write(bodies=BODIES, partition=0, write_id="first"):
+    options = OPTIONS | ({"writeId": write_id} if write_id else {})
     run_task(BatchWriter(options, SCHEMA, overwrite=False), bodies, partition, {})
 
 
-def stream(bodies=BODIES, partition=0, query="first", batch="1", preserve_order="true"):
+def stream(bodies=BODIES, partition=0, query="first", batch="1", preserve_order=None):
     options = {"preserveOrder": preserve_order} if preserve_order else {}
     properties = {"sql.streaming.queryId": query, "streaming.sql.batchId": batch}
     run_task(StreamWriter(OPTIONS | options, SCHEMA), bodies, partition, properties)
@@ -146,14 +146,14 @@ def test_retry_with_the_same_rows_in_another_order_is_deduplicated(store, task):
 
 @pytest.mark.parametrize("refused", BODIES)
 @pytest.mark.parametrize("retried", [BODIES, BODIES[::-1]])
-@pytest.mark.parametrize("preserve_order", ["true", "false", None])
+@pytest.mark.parametrize("preserve_order", ["false", None])
 def test_retry_of_an_interrupted_task_loses_no_row(store, refused, retried, preserve_order):
     store.refused = refused
     with pytest.raises(ResourceExhaustedError):
         stream(preserve_order=preserve_order)
     store.refused = None
     stream(retried, preserve_order=preserve_order)
-    may_repeat = preserve_order == "true" and retried != BODIES
+    may_repeat = preserve_order != "false" and retried != BODIES
     assert sorted(set(store.bodies) if may_repeat else store.bodies) == BODIES
 
 
@@ -161,21 +161,22 @@ def test_rows_are_published_by_position_also_in_the_retry_of_an_interrupted_task
     rows = [{"body": b"%d" % number, "Position": number} for number in range(8)]
     store.refused = b"5"
     with pytest.raises(ResourceExhaustedError):
-        stream(rows[::-1], preserve_order=None)
+        stream(rows[::-1], preserve_order="false")
     store.refused = None
-    stream(rows[1::2] + rows[::2], preserve_order=None)
+    stream(rows[1::2] + rows[::2], preserve_order="false")
     assert store.bodies == [row["body"] for row in rows]
 
 
-@pytest.mark.parametrize(("preserve_order", "warns"), [(None, True), ("false", False)])
-def test_write_without_an_order_warns_unless_that_was_chosen(store, caplog, preserve_order, warns):
-    stream(batch="0", preserve_order=preserve_order)
-    assert ("in no particular order" in caplog.text) == warns
+@pytest.mark.parametrize("task", [write, stream])
+def test_task_keeps_its_order_by_default_whatever_its_positions(store, task):
+    rows = [{"body": b"%d" % number, "position": -number} for number in range(8)]
+    task(rows)
+    assert store.bodies == [row["body"] for row in rows]
 
 
-def test_default_write_asks_no_question_that_another_queue_could_delay(store):
+def test_write_in_canonical_order_asks_no_question_that_another_queue_could_delay(store):
     store.last_number = None
-    stream(preserve_order=None)
+    stream(preserve_order="false")
     assert sorted(store.bodies) == BODIES
 
 
