@@ -48,7 +48,7 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
             raise OptionError(f"option claim is {self._claim!r}, but a query with readOnly takes no claim: omit one")
         self._by_time = parsed.get("advanceByTime", parse_flag, default=False)
         # A query that sets these options has made its choice.
-        self._warns_of_order = not parsed.get("advanceByTime", str, "")
+        self._warns_of_order = bool(self._max_rows) and not parsed.get("advanceByTime", str, "")
         self._warns_of_removal = not (self._claim or parsed.get("readOnly", str, ""))
         self._has_claims = False
         self._connection: StoreConnection | None = None
@@ -135,11 +135,11 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
 
         batch = plan(self._ends, {})
         backlogs = {queue: sum(map(len, ranges.levels)) for queue, ranges in batch.items()}
+        self._warn_of_order(batch)
         if max_rows and sum(backlogs.values()) > max_rows:
             if self._by_time:
                 batch = plan(self._ends_by_time(batch, max_rows), {})
             else:
-                self._warn_of_order(batch)
                 batch = plan(self._ends, share_rows(backlogs, max_rows))
         changed = bool(stale)
         for queue, (previous, positions) in states.items():
@@ -175,10 +175,11 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
         )
 
     def _warn_of_order(self, backlog: Batch) -> None:
-        if self._warns_of_order and sum(bool(level) for ranges in backlog.values() for level in ranges.levels) > 1:
+        """Warn once, and before the first large backlog, at which rows would already be dropped."""
+        if self._warns_of_order and sum(len(ranges.levels) for ranges in backlog.values()) > 1:
             self._warns_of_order = False
             log.warning(
-                "maxRowsPerTrigger divides this backlog by queue and priority, so a watermark can drop rows as late: "
+                "maxRowsPerTrigger divides a backlog by queue and priority, so a watermark can drop rows as late: "
                 "set the option advanceByTime to true, or to false to silence this warning"
             )
 

@@ -30,10 +30,10 @@ async def store(tmp_path, monkeypatch):
 
 
 @asynccontextmanager
-async def query(*, read_only=False):
+async def query(*, read_only=False, **changes):
     """Yield a function that plans the batch after an offset, as Spark does, and returns its end."""
     options = {"store": "127.0.0.1:1", "queues": "orders", "maxRowsPerTrigger": "2", "readOnly": str(read_only).lower()}
-    reader = StreamReader(options, SCHEMA)
+    reader = StreamReader(options | changes, SCHEMA)
 
     def plan(start):
         start = start or reader.initialOffset()
@@ -71,3 +71,21 @@ async def test_checkpoint_of_a_read_only_query_cannot_remove_messages(store):
         with pytest.raises(OptionError, match="written with readOnly=true"):
             await plan(checkpoint)
     assert await store.bodies("orders") == BODIES
+
+
+@pytest.mark.parametrize(
+    ("options", "warnings"),
+    [
+        ({"queues": "orders"}, 0),
+        ({"queues": "orders,returns"}, 1),
+        ({"queues": "ranked"}, 1),
+        ({"queues": "ranked", "advanceByTime": "false"}, 0),
+    ],
+)
+async def test_row_limit_on_several_queues_or_priorities_warns_before_a_backlog(store, caplog, options, warnings):
+    store.add("StoreQueue", "returns")
+    store.add("StoreQueue", "ranked", maxPriority=1)
+    await store.apply()
+    async with query(read_only=True, maxRowsPerTrigger="100", **options) as plan:
+        await plan(await plan(None))
+    assert caplog.text.count("set the option advanceByTime") == warnings
