@@ -58,7 +58,8 @@ def test_offsets_have_the_times_of_their_last_messages():
     assert ranges.to_json() == STORED["ranges with last times"]
 
 
-def test_frontier_names_its_source_and_times():
-    stored = json.dumps(STORED["frontier"]).encode() + b"\n"
-    frontier = Frontier("eu", "orders", 1_772_323_200.5, 1_772_323_230.5)
+@pytest.mark.parametrize(("name", "attempts"), [("frontier", 0), ("frontier with attempts", 2)])
+def test_frontier_names_its_source_and_times(name, attempts):
+    stored = json.dumps(STORED[name]).encode() + b"\n"
+    frontier = Frontier("eu", "orders", 1_772_323_200.5, 1_772_323_230.5, attempts)
     assert (Frontier.decode(stored), frontier.encode()) == (frontier, stored)

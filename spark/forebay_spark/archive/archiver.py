@@ -159,7 +159,7 @@ class QueueArchiver:
                     frontier.complete(began)
                 return
             if frontier:
-                frontier.keep_alive()
+                frontier.note_attempt()
             batch = cursor.with_last_times(previous, batch)
             results, files = self._write_files(session, batch)
             figures = sum((result.figures for result in results), Counter[str]())
@@ -177,6 +177,8 @@ class QueueArchiver:
             self._note_replays(figures)
             figures.update(batches=int(not batch.is_empty), filesWritten=len(files))
             self._count({**figures, "messagesLost": missing.lost, "messagesExpired": missing.expired})
+            if frontier:
+                frontier.note_commit()
 
     def _write_files(self, session: _Session, batch: QueueRanges) -> tuple[list[Written], list[DataFile]]:
         if batch.is_empty:

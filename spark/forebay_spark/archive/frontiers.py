@@ -15,6 +15,8 @@ from forebay_spark.storage import Storage
 
 DIRECTORY = "_forebay_frontiers"
 HEARTBEAT_SECONDS = 60.0
+MAX_ATTEMPTS = 2
+"""Attempts in a row for which streams wait anew. Otherwise a source that keeps failing would hold them for ever."""
 
 
 class Frontier(NamedTuple):
@@ -26,10 +28,13 @@ class Frontier(NamedTuple):
     """The table has all messages that were received before this time."""
     due: float
     """The time by which a working archive writes this file again."""
+    attempts: int = 0
+    """How often `due` was put off since the source last made progress."""
 
     def encode(self) -> bytes:
         """Return the file's contents."""
         fields = {"store": self.store, "queue": self.queue, "completeUntil": self.complete_until, "due": self.due}
+        fields |= {"attempts": self.attempts} if self.attempts else {}
         return json.dumps(fields).encode() + b"\n"
 
     @classmethod
@@ -37,9 +42,8 @@ class Frontier(NamedTuple):
         """Parse a file's contents. A damaged one is None, and the archive's next round replaces it."""
         try:
             fields = json.loads(data)
-            frontier = cls(
-                str(fields["store"]), str(fields["queue"]), float(fields["completeUntil"]), float(fields["due"])
-            )
+            times = float(fields["completeUntil"]), float(fields["due"])
+            frontier = cls(str(fields["store"]), str(fields["queue"]), *times, int(fields.get("attempts", 0)))
         except (ValueError, KeyError, TypeError, OverflowError, RecursionError):
             return None
         return frontier if 0 <= frontier.complete_until <= frontier.due < 1 << 40 else None
@@ -62,24 +66,37 @@ class FrontierWriter:
         self._source = source
         self._interval = interval
         self._complete_until = 0.0
+        self._attempts = 0
         self._written = 0.0
 
     def announce(self) -> None:
         """Make streams wait for this source. A job does so for all of its sources before it commits any."""
-        stored = _read(self._storage, self._file)
-        self.complete(stored.complete_until if stored else 0)
+        if stored := _read(self._storage, self._file):
+            self._complete_until, self._attempts = stored.complete_until, stored.attempts
+        self.note_attempt()
 
-    def keep_alive(self) -> None:
+    def note_attempt(self) -> None:
+        """Make streams wait for a batch that begins, also after an outage."""
+        if self._attempts < MAX_ATTEMPTS and self._needs_heartbeat():
+            self._write(self._complete_until, self._attempts + 1)
+
+    def note_commit(self) -> None:
         """Keep streams waiting during a long backlog."""
-        if time.time() - self._written >= HEARTBEAT_SECONDS:
-            self.complete(self._complete_until)
+        if self._attempts or self._needs_heartbeat():
+            self._write(self._complete_until, 0)
 
     def complete(self, until: float) -> None:
         """Record that everything before a time is committed."""
-        self._complete_until = until
+        self._write(until, 0)
+
+    def _needs_heartbeat(self) -> bool:
+        return time.time() - self._written >= HEARTBEAT_SECONDS
+
+    def _write(self, until: float, attempts: int) -> None:
+        self._complete_until, self._attempts = until, attempts
         self._written = time.time()
         due = max(self._written, until) + self._interval
-        self._storage.write(self._file, Frontier(self._source.store, self._source.queue, until, due).encode())
+        self._storage.write(self._file, Frontier(self._source.store, self._source.queue, until, due, attempts).encode())
 
 
 def _read(storage: Storage, file: Location) -> Frontier | None:

@@ -1,6 +1,7 @@
 """The streaming reader of a table, which needs Spark 4.2."""
 # ruff: noqa: N802 - Spark names the methods
 
+import logging
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -17,6 +18,8 @@ from forebay_spark.history.planner import Planner
 from forebay_spark.history.settings import Settings
 from forebay_spark.history.tails import Tails
 from forebay_spark.history.tasks import Task
+
+log = logging.getLogger(__name__)
 
 Json = dict[str, Any]
 
@@ -61,7 +64,16 @@ class TableReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         max_rows = limit.max_rows if isinstance(limit, ReadMaxRows) else None
         end = self._planner().next_offset(last, max_rows, self._limits)
         if end == last:
-            self._next_look = time.monotonic() + IDLE_SECONDS * (WAITING_FACTOR if self._planner().awaited else 1)
+            awaited = self._planner().awaited
+            if awaited and self._available_now:
+                log.warning(
+                    "this run ends without about %d rows, which wait for the archive of queue %s of Store %s: run it "
+                    "again after that archive, or set the option store, or lower the option maxArchiveDelay",
+                    self._planner().lag,
+                    awaited.queue,
+                    awaited.store,
+                )
+            self._next_look = time.monotonic() + IDLE_SECONDS * (WAITING_FACTOR if awaited else 1)
             return start
         return end.to_json()
 

@@ -197,7 +197,7 @@ def test_bounded_batches_advance_by_time_through_stores_priorities_and_queued_me
         assert query.batches() == [[3, 4, 5], [6, 7, 8], [9, 10, 11], [12, 13]]
 
 
-def test_archived_rows_wait_for_the_earlier_ones_of_another_queue(table, start):
+def test_archived_rows_wait_for_the_earlier_ones_of_another_queue(table, start, caplog):
     other = QueueTable(table.store, table.path)
     publish(table.store, other.queue, 0)
     add(table, 1)
@@ -209,6 +209,10 @@ def test_archived_rows_wait_for_the_earlier_ones_of_another_queue(table, start):
     add(table, 3)
     assert query.batches() == []
     assert query.reader.reportLatestOffset() == {"lag": 1, "waitingFor": f"default/{other.queue}"}
+    single_run = start(table.path)
+    single_run.reader.prepareForTriggerAvailableNow()
+    assert single_run.batches() == [[0, 1]]
+    assert caplog.text.count(f"ends without about 1 rows, which wait for the archive of queue {other.queue}") == 1
     assert start(table.path, queues=table.queue).batches() == [[1, 3]]
     other.archive()
     assert query.batches() == [[2, 3]]

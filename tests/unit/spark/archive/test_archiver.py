@@ -6,11 +6,12 @@ import pytest
 
 from forebay.client import Store
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay_spark.archive import rounds
+from forebay_spark.archive import frontiers, rounds
 from forebay_spark.archive.delta_archive import DeltaLedger
 from forebay_spark.archive.delta_rewrites import Replacement
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.parquet_archive import ParquetLedger
+from forebay_spark.runtime.locations import Location
 from support.spark.archives import committed_bodies, run_archive
 from support.spark.fake_route import FakeRoute
 from support.spark.jobs import run_job
@@ -118,3 +119,20 @@ async def test_merge_that_fails_to_commit_leaves_its_inputs(store, tmp_path, mon
     (failure,) = (await archive(tmp_path, kind, "--max-rows-per-batch", 2)).failures
     assert "injected failure" in failure
     assert committed_bodies(tmp_path) == BODIES
+
+
+@pytest.mark.slow
+async def test_queue_that_keeps_failing_stops_holding_the_streams_until_it_recovers(store, tmp_path, monkeypatch):
+    async def frontier_after_run():
+        await archive(tmp_path, "delta")
+        table = Destination.open(Location.of(tmp_path), None)
+        (frontier,) = frontiers.read_frontiers(table.storage, table.root)
+        return frontier
+
+    monkeypatch.setattr(frontiers, "HEARTBEAT_SECONDS", 0)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Destination, "run_rows", fail)
+        failed = await frontier_after_run()
+        assert await frontier_after_run() == failed
+    recovered = await frontier_after_run()
+    assert (recovered.complete_until > failed.due, recovered.attempts) == (True, 0)
