@@ -105,7 +105,7 @@ class TableRows:
             part = self._fill(rows.slice(start, len(errors)), {"body_error": errors, **columns})
             start += len(errors)
             has_event_time = self.event_time in columns and self.event_time not in self.preserved
-            yield with_columns(part, {"date": self._dates(part)}) if has_event_time else part
+            yield with_columns(part, {"date": self.dates(part)}) if has_event_time else part
 
     def _fill(self, rows: pa.RecordBatch, parsed: Mapping[str, pa.Array]) -> pa.RecordBatch:
         columns = {name: values for name, values in parsed.items() if name not in self.preserved}
@@ -166,7 +166,8 @@ class TableRows:
             errors[row] = ERROR_SEPARATOR.join(parts) or None
         return pa.array(errors, pa.string())
 
-    def _dates(self, rows: pa.RecordBatch) -> pa.Array:
+    def dates(self, rows: pa.RecordBatch) -> pa.Array:
+        """Return the date of each row's event if that is in range, or else its `date`."""
         events = utc_dates(rows[self.event_time])
         days = pc.days_between(utc_dates(rows["timestamp"]), events)
         first, last = self.event_days

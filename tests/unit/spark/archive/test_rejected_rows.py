@@ -9,11 +9,13 @@ import pyarrow.parquet as pq
 import pytest
 from deltalake import DeltaTable
 
+from forebay.api.table_schema import parse_schema
 from forebay_spark.archive import delete_rows
-from forebay_spark.archive.columns import TABLE_SCHEMA, file_schema
+from forebay_spark.archive.columns import TABLE_SCHEMA, file_schema, full_schema
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import FileWriter, Target
 from forebay_spark.archive.progress import QueueLayout
+from forebay_spark.archive.table import EVENT_TIME_PROPERTY, SCHEMA_PROPERTY
 from forebay_spark.errors import OptionError, StorageError
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import create_with_rows, row
@@ -43,8 +45,9 @@ def rejected(tmp_path):
     return sorted(pq.read_table(tmp_path / "_forebay/orders/rejected")["position"].to_pylist())
 
 
-def commit_as_spark(tmp_path, predicate):
-    parameters = {"predicate": json.dumps([predicate])}
+def log_delete(tmp_path, predicate):
+    """Log a DELETE as delta-spark does, or without a condition, as Trino does."""
+    parameters = {"predicate": json.dumps([predicate])} if predicate else {"queryId": "1"}
     commit = {"timestamp": int(time.time() * 1000), "operation": "DELETE", "operationParameters": parameters}
     (tmp_path / "_delta_log" / f"{1:020}.json").write_text(json.dumps({"commitInfo": commit}))
 
@@ -52,15 +55,16 @@ def commit_as_spark(tmp_path, predicate):
 @pytest.mark.parametrize("engine", ["deltalake", "spark"])
 def test_job_applies_a_delete_to_the_rows_that_were_rejected_before_it(table, tmp_path, engine):
     if engine == "spark":
-        commit_as_spark(tmp_path, "((address#12 = 'ann') AND (position#7L < 9))")
+        log_delete(tmp_path, "((date#12 > 2026-02-01) AND position#7L IN (2,4,5))")
     else:
         DeltaTable(tmp_path).delete("address = 'ann' AND queue = 'orders'")
     maintain(table)
     assert rejected(tmp_path) == [3, 4]
 
 
-def test_condition_that_cannot_be_applied_is_reported_without_its_text(table, tmp_path, caplog):
-    commit_as_spark(tmp_path, "(address#12 = secret)")
+@pytest.mark.parametrize("condition", ["(address#12 = secret)", "(address#12 = address)", "(secret#1 = 1)", None])
+def test_condition_that_cannot_be_applied_is_reported_without_its_text(table, tmp_path, caplog, condition):
+    log_delete(tmp_path, condition)
     maintain(table)
     assert ("version 1 cannot be applied" in caplog.text, "secret" in caplog.text) == (True, False)
     assert rejected(tmp_path) == [2, 3, 4, 5]
@@ -73,3 +77,21 @@ def test_delete_rows_also_finds_what_only_rejected_rows_have(table, tmp_path):
         delete_rows(str(tmp_path), " ")
     with pytest.raises(StorageError, match="nobody"):
         delete_rows(str(tmp_path), "nobody = 1")
+
+
+def test_date_that_spark_logs_without_quotes_is_no_subtraction(table, tmp_path, caplog):
+    log_delete(tmp_path, "(date#2 > 2026-06-01)")
+    maintain(table)
+    assert (rejected(tmp_path), caplog.text) == ([2, 3, 4, 5], "")
+
+
+def test_rejected_row_has_the_date_of_its_event(tmp_path):
+    table, columns = Destination.open(Location.of(tmp_path), None), parse_schema("at TIMESTAMP")
+    create_with_rows(table, [row(0)], columns=columns)
+    properties = {SCHEMA_PROPERTY: "at TIMESTAMP", EVENT_TIME_PROPERTY: "at"}
+    DeltaTable(tmp_path).alter.set_table_properties(properties, raise_if_not_exists=False)
+    rows = [row(1, at=datetime(2026, 2, 1, tzinfo=UTC)), row(2)]
+    with FileWriter(Target(table.arrow_files(), QueueLayout(table.root, "orders").rejected, by_date=False)) as writer:
+        writer.write(date.min, pa.Table.from_pylist(rows, file_schema(full_schema(columns))))
+    delete_rows(str(tmp_path), "date = '2026-03-01'")
+    assert rejected(tmp_path) == [1]
