@@ -7,6 +7,7 @@ import shutil
 import threading
 import time
 from contextlib import ExitStack
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -16,15 +17,18 @@ from deltalake import DeltaTable, write_deltalake
 
 from forebay.client import Store, make_message
 from forebay_spark.archive.conversion import convert_archive
+from forebay_spark.archive.delta_log import DeltaLog
+from forebay_spark.archive.delta_maintenance import Maintenance
 from forebay_spark.archive.destination import Destination
-from forebay_spark.archive.progress import ArchiveError
+from forebay_spark.archive.progress import ArchiveError, QueueLayout
 from forebay_spark.archive.tasks import run_here
 from forebay_spark.connector import register
 from forebay_spark.connector.queue_lane import QueueLane
 from forebay_spark.errors import OptionError, StorageError
 from forebay_spark.history import reader
 from forebay_spark.runtime.locations import Location
-from support.spark.archives import committed_files, replay_marks, run_archive
+from support.spark.archive_files import DAY, create_with_rows, row
+from support.spark.archives import committed_files, delta_table, replay_marks, run_archive
 from support.spark.jobs import run_job
 from support.spark.queues import blocking_store
 from support.spark.table_streams import TableQuery
@@ -449,6 +453,25 @@ def test_table_on_s3_is_read_without_hadoop(store, bucket, start):
     assert not run_archive(*job, *SCHEMA).failures
     publish(store, queue, 2)
     assert start(bucket, maxRowsPerTrigger=2, **store.options).batches() == [[0, 1], [2]]
+
+
+def test_files_of_a_virtual_host_are_moved_on_s3_beside_a_delete(bucket, start, monkeypatch):
+    def run_and_delete(tasks):
+        results = run_here(tasks)
+        delta_table(bucket).delete("position = 0")
+        return results
+
+    queue, table = "shop::history", Destination.open(Location.parse(bucket), None)
+    with monkeypatch.context() as earlier_release:
+        earlier_release.setattr(QueueLayout, "table_data", QueueLayout.data)
+        create_with_rows(table, [row(0, queue=queue), row(1, queue=queue)], [row(2, DAY, queue=queue)])
+    for each in (replace(table, run_tasks=run_and_delete), table):
+        Maintenance(each, DeltaLog(each), [queue]).run(lambda _: None, lambda: False)
+    delta_table(bucket).delete("position = 1")
+
+    assert {file.parent.parent.name for file in committed_files(bucket)} == {"queue=shop%3A%3Ahistory"}
+    query = start(bucket)
+    assert [each["position"] for each in query.rows(query.plan())] == [2]
 
 
 async def test_query_continues_across_a_failover(pods, tmp_path, start):
