@@ -132,10 +132,8 @@ def part_support(
         return PartSupport.NONE
     images = {name_of(pod): _image(pod) for pod in pods}
     answers = {images.get(view.name, ""): view.parts is not None for view in views if view.reachable}
-    capable = {default_image: True}
-    if stored.encoding.parts and (running := stored.manifests().get(service.identity)):
-        capable[running["spec"].get("image", default_image)] = True
-    can_read = {**capable, **answers}
+    # Stored parts prove nothing about an image: its pods may be failing to start from them.
+    can_read = {default_image: True, **answers}
     if not all(_mounts_parts(pod) and can_read.get(_image(pod)) for pod in pods):
         return PartSupport.UNCERTAIN if stored.encoding.parts else PartSupport.NONE
     return PartSupport.FULL if can_read.get(service.spec.image or default_image) else PartSupport.UNCERTAIN
