@@ -75,6 +75,7 @@ class Application:
             tasks.spawn("index", self._reconciler.check_index, RESTART)
             tasks.spawn("watches", self._watch, RESTART)
             tasks.spawn("observe", self._reconciler.observe, RESTART)
+            tasks.spawn("poll Secrets", self._reconciler.secret_polls.run, RESTART)
             tasks.spawn("verify", self._reconciler.verify, RESTART)
             tasks.spawn("namespaces", self._reconciler.namespaces.monitor, RESTART)
             raise await tasks.crashed()

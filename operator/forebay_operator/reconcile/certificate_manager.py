@@ -7,13 +7,14 @@ from forebay.api.v1alpha1 import ServerTls, Service
 from forebay.api.v1alpha1.workload import CaReference
 from forebay.runtime.security.access import KUBECTL
 from forebay.runtime.security.certificates import AUTHORITIES, Certificates
-from forebay_operator.body import Body
+from forebay_operator.body import Body, identity_of
 from forebay_operator.certificates import Authority, certificates_in, renewed, secret_problem, with_operator_ca
 from forebay_operator.errors import MissingError
 from forebay_operator.kube.kinds import SECRET
 from forebay_operator.principals import OPERATOR, client_names, server_name, server_names
-from forebay_operator.queue import Depth
+from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.context import ReconcileContext
+from forebay_operator.reconcile.listed_clients import stated_clients
 from forebay_operator.reconcile.secret_store import secret_bytes
 from forebay_operator.resources import ServiceNames, recorded_clients, server_secret
 from forebay_operator.resources.connection import client_secret
@@ -40,13 +41,24 @@ class CertificateManager:
         # Record the clients before issuing, so that a crash cannot leave an untracked Secret.
         await self._put_server(service, served, found, recorded.union(service.spec.clients))
         await self._issue(service, names, authority, served.authorities)
+        key = Key(*service.identity)
+        await self._context.listed_clients.accept(key, service.spec.clients)
         if removed := recorded.difference(service.spec.clients):
             await self._delete_client_secrets(service, names, removed)
             found = await self._context.secrets.find(names.namespace, names.tls)
-            await self._put_server(service, served, found, service.spec.clients)
+            # These stay recorded, or `other_clients` would admit them again.
+            still_valid = removed & await self._context.listed_clients.of_others(key)
+            await self._put_server(service, served, found, still_valid.union(service.spec.clients))
         own = self._own_certificate(names.namespace, authority)
         await self._context.pods.trust(service_key(names), own._replace(authorities=served.authorities))
         return served.authorities
+
+    async def other_clients(self, service: Body) -> frozenset[str]:
+        """Return the clients of the namespace's other services, except those that this one lists or has removed."""
+        key = Key(*identity_of(service))
+        others = await self._context.listed_clients.of_others(key) - stated_clients(service)
+        found = await self._context.secrets.find(key.namespace, ServiceNames(*key).tls) if others else None
+        return others - recorded_clients(found) if found else others
 
     async def trust_stored(self, service: Service) -> bool:
         """Trust the certificate that the pods already have, whatever `spec.tls` says. Return whether there is one."""

@@ -14,6 +14,7 @@ from forebay_operator.reconcile.authority_store import AuthorityStore
 from forebay_operator.reconcile.child_statuses import ChildStatuses
 from forebay_operator.reconcile.config_store import ConfigStore
 from forebay_operator.reconcile.dependents import Dependents
+from forebay_operator.reconcile.listed_clients import ListedClients
 from forebay_operator.reconcile.objects import OwnedObjects
 from forebay_operator.reconcile.readers import Readers
 from forebay_operator.reconcile.referenced_secrets import ReferencedSecrets
@@ -48,6 +49,7 @@ class ReconcileContext:
     index: ChildIndex
     dependents: Dependents
     readers: Readers
+    listed_clients: ListedClients
     known: set[Key] = field(default_factory=set)
     """Existing resources, and missing ones that others refer to. All are verified periodically."""
     monitoring: bool = False
@@ -94,4 +96,5 @@ def make_context(
         index=ChildIndex(kube, cluster_wide=settings.watches_cluster),
         dependents=Dependents(),
         readers=Readers(kube),
+        listed_clients=ListedClients(kube, put),
     )

@@ -31,6 +31,7 @@ from forebay_operator.reconcile.certificate_manager import service_key
 from forebay_operator.reconcile.compaction import CompactionReconciler
 from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.optional_kinds import OptionalKinds
+from forebay_operator.reconcile.secret_polls import SecretPolls
 from forebay_operator.reconcile.service import ServiceReconciler
 from forebay_operator.reconcile.service_kinds import ANNOUNCERS, CONDUIT_NODES, OUTFEEDS, ROUTERS, SHOVELS, STORES
 from forebay_operator.reconcile.spill import SpillReconciler
@@ -61,6 +62,10 @@ class Reconciler:
         self.spills = SpillReconciler(context, self._views)
         self.compactions = CompactionReconciler(context, self._largest_backlog, self._store_queues)
         self.backups = BackupReconciler(context)
+        self.secret_polls = SecretPolls(
+            context.secrets, lambda: [*self.stores.states, *self.stores.paused], context.put
+        )
+        """Of Stores, so that a password is revoked within seconds."""
         self.optional_kinds = OptionalKinds(context)
         self.watches_changed = self.optional_kinds.changed
         """Set when the watches have to restart, with other kinds or other namespaces."""
@@ -101,6 +106,7 @@ class Reconciler:
     async def _forget(self, key: Key) -> None:
         """Drop the state, metrics and connections of a resource; nothing changes in the cluster."""
         self._by_kind[key.kind].states.pop(key, None)
+        self.stores.paused.pop(key, None)
         self.compactions.counts.pop(key, None)
         self._context.forget(key)
         await self._context.pods.retain(service_key(ServiceNames(*key)), [])
@@ -108,6 +114,7 @@ class Reconciler:
     def _access_changed(self, namespace: str) -> None:
         self._event_mapper.forget(namespace)
         self._context.index.forget(namespace)
+        self._context.listed_clients.forget(namespace)
         self.watches_changed.set()
 
     def handle_event(self, kind: Kind, body: WatchedObject, *, deleted: bool) -> None:

@@ -2,7 +2,7 @@
 
 import asyncio
 from base64 import b64decode
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 
 from forebay.api.v1alpha1 import Resource
 from forebay_operator.body import Body, Identity
@@ -14,8 +14,8 @@ from forebay_operator.queue import Depth
 from forebay_operator.reconcile.checks import check_ours, controller_of
 
 Texts = Mapping[str, str]
-REFRESH_LIMIT = 50
-"""Number of password files, and of other Secrets, that one refresh reads, which bounds the load on the API server."""
+CHECK_BATCH = 50
+"""Number of Secrets that a check reads at a time, so that other requests do not queue behind a thousand."""
 
 
 class SecretStore:
@@ -28,6 +28,8 @@ class SecretStore:
 
         Cached, because Secrets are not watched and each peer may have its own.
         """
+        self._outdated: dict[Identity, set[str]] = {}
+        """Those that `check` has found to differ."""
 
     async def find(self, namespace: str, name: str) -> Body | None:
         """Return a Secret, or None."""
@@ -61,8 +63,9 @@ class SecretStore:
     async def texts(self, resource: Identity, names: Collection[str], depth: Depth) -> dict[str, Texts]:
         """Return the values of the named Secrets that exist, by `namespace/name`.
 
-        A Secret is read again only at `Depth.VERIFY`, by `refresh`, or if it was missing.
+        A Secret is read again only at `Depth.VERIFY`, if `check` has found a change, or if it was missing.
         """
+        self.expire(resource, self._outdated.pop(resource, ()))
         known = {} if depth >= Depth.VERIFY else self._texts.get(resource, {})
         wanted = [name for name in names if known.get(name) is None]
         read = zip(wanted, await asyncio.gather(*(self._read(resource, name) for name in wanted)), strict=True)
@@ -72,19 +75,20 @@ class SecretStore:
         self._texts[resource] = found
         return {name: texts for name, texts in found.items() if texts is not None}
 
-    async def refresh(self, resource: Identity) -> bool:
-        """Read a resource's least recently read Secrets again, and return whether any has changed.
+    async def check(self, resource: Identity, changed: Callable[[], None]) -> None:
+        """Compare a resource's Secrets with their cached copies, and call `changed` as soon as one differs.
 
-        Password files take turns of their own, so that they do not wait for the Secrets of a thousand users.
+        This can run during a reconcile. It therefore stores nothing that it has read, which may be outdated by then.
         """
-        known = self._texts.get(resource, {})
-        files = [name for name, texts in known.items() if texts and any(":$" in each for each in texts.values())]
-        names = [*files[:REFRESH_LIMIT], *[name for name in known if name not in files][:REFRESH_LIMIT]]
-        after = dict(zip(names, await asyncio.gather(*(self._read(resource, name) for name in names)), strict=True))
-        before = {name: known.pop(name) for name in names}
-        # The previous objects are kept where possible, because the configuration refers to them too.
-        known.update({name: before[name] if before[name] == after[name] else after[name] for name in names})
-        return before != after
+        names = list(self._texts.get(resource, {}))
+        for start in range(0, len(names), CHECK_BATCH):
+            batch = names[start : start + CHECK_BATCH]
+            read = zip(batch, await asyncio.gather(*(self._read(resource, name) for name in batch)), strict=True)
+            known = self._texts.get(resource, {})
+            different = {name for name, texts in read if texts != known.get(name, texts)}
+            if different - self._outdated.get(resource, set()):
+                self._outdated.setdefault(resource, set()).update(different)
+                changed()
 
     def expire(self, resource: Identity, names: Iterable[str]) -> None:
         """Have `texts` read these Secrets again."""
@@ -94,6 +98,7 @@ class SecretStore:
     def forget(self, resource: Identity) -> None:
         """Drop the cached Secrets of a deleted resource."""
         self._texts.pop(resource, None)
+        self._outdated.pop(resource, None)
 
     async def _read(self, resource: Identity, name: str) -> Texts | None:
         namespace, _, short = name.partition("/")

@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from datetime import datetime, timedelta
 from typing import Generic
 
 from forebay.api import Violation
@@ -30,6 +29,7 @@ from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.foreign_children import ForeignChildren, list_foreign_children
 from forebay_operator.reconcile.grace import Grace
 from forebay_operator.reconcile.holding import all_held, held_service
+from forebay_operator.reconcile.listed_clients import with_clients
 from forebay_operator.reconcile.nntp_exposure import without_early_exposure
 from forebay_operator.reconcile.rollout import clear_rolling_update, delete_pods
 from forebay_operator.reconcile.service_kinds import S, ServiceKind
@@ -40,9 +40,6 @@ from forebay_operator.resources import ServiceNames, server_digest, service_left
 from forebay_operator.resources.lease import with_running_accounts
 from forebay_operator.teams.admission import Admission, admit
 from forebay_operator.workers import Outcome
-
-SECRETS_INTERVAL = timedelta(seconds=3)
-"""A reconcile polls the Secrets if that has not happened for this long."""
 
 
 @dataclass
@@ -65,7 +62,6 @@ class ObservedService:
     """Whether a change of the spec is held back until it is safe."""
     foreign: ForeignChildren = field(default_factory=ForeignChildren)
     user_secrets: dict[str, WrittenSecret] = field(default_factory=dict)
-    secrets_polled: datetime | None = None
     admission: Admission | None = None
     grace: Grace = field(default_factory=Grace)
     stated: Composition | None = None
@@ -78,7 +74,7 @@ class ServiceReconciler(Generic[S]):
     def __init__(self, context: ReconcileContext, kind: ServiceKind[S]) -> None:
         self.states: dict[Key, ObservedService] = {}
         """The services that exist and are not paused."""
-        self._paused: dict[Key, ObservedService] = {}
+        self.paused: dict[Key, ObservedService] = {}
         self._context = context
         self._kind: ServiceKind[S] = kind
         self._certificates = CertificateManager(context)
@@ -93,6 +89,7 @@ class ServiceReconciler(Generic[S]):
         # Read this before the inputs, so that a configuration stored concurrently makes our write conflict.
         stored = await self._publisher.stored(key, depth)
         body = await self._context.kube.find(self._kind.kind, key.namespace, key.name)
+        await self._context.listed_clients.restrict(key, body)
         children: list[Body] = []
         for child in self._kind.children:
             children += await list_children(self._context, key, child.kind, parent_field(key.kind))
@@ -105,17 +102,12 @@ class ServiceReconciler(Generic[S]):
             return await self._orphaned(key, children)
         self._context.known.add(key)
         observed = replace(self._continued(key, body, children), foreign=foreign)
-        # A stream of changes displaces the status polls from the work queue, and must not delay a revocation.
-        polled = observed.secrets_polled
-        if depth is Depth.RECONCILE and (polled is None or abs(self._context.now() - polled) >= SECRETS_INTERVAL):
-            with suppress(*REPORTED_ERRORS):  # the verification reports it
-                await self._poll_secrets(key, observed)
         if not (is_terminating(body) or is_paused(body)):
             return await self._present(key, observed, stored, depth)
         self.states.pop(key, None)
         await write_paused_status(self._context, body)
         if not is_terminating(body):
-            self._paused[key] = observed
+            self.paused[key] = observed
             await self._publish_held(observed, stored, depth)
             if refused := [each for each in children if identity_of(each) in observed.child_issues]:
                 self._report_children(key, body, refused, observed.views, observed.child_issues, None)
@@ -151,6 +143,7 @@ class ServiceReconciler(Generic[S]):
         if rollout := self._kind.rollout:
             body = await rollout.admit(body, observed.workload, observed.clients, stored.manifests)
             service, observed.is_held = parse_resource(body, self._kind.model), body != observed.service
+        body = with_clients(body, await self._certificates.other_clients(body))
         sources = await self._sources(service, body, admission, observed, stored, depth, trusted)
         if connect := self._kind.connect:
             sources = replace(sources, targets=await connect(context, service, sources.secrets))
@@ -166,15 +159,16 @@ class ServiceReconciler(Generic[S]):
         running = stored.manifests().get(identity_of(observed.service))
         if not (running and stored.composition and stored.revision):
             return
+        wanted = with_clients(observed.service, await self._certificates.other_clients(observed.service))
         # The new spec may be invalid, or name a port on which the pods do not listen yet.
-        body = observed.service | {"spec": (await asyncio.to_thread(held_service, running, observed.service))["spec"]}
+        body = observed.service | {"spec": (await asyncio.to_thread(held_service, running, wanted))["spec"]}
         service: S = parse_resource(body, self._kind.model)
         admission = None
         if isinstance(service, Store):
             admission = await self._admit(await asyncio.to_thread(stated_grants, observed.service["spec"]), observed)
         sources = await self._sources(service, body, admission, observed, stored, depth, None)
         stated = await self._compose(sources, observed, stored)
-        composition = await asyncio.to_thread(all_held, stored.composition, stated, observed.service)
+        composition = await asyncio.to_thread(all_held, stored.composition, stated, wanted)
         with suppress(*REPORTED_ERRORS):  # the known pods can still be configured
             if await self._certificates.trust_stored(service):
                 await self._refresh_running_pods(service, observed)
@@ -300,11 +294,6 @@ class ServiceReconciler(Generic[S]):
         await self._context.pods.retain(service_key(names), observed.workload.pods)
         observed.clients = self._publisher.clients(service, observed.workload.pods)
 
-    async def _poll_secrets(self, key: Key, observed: ObservedService) -> bool:
-        """Read Secrets again if the kind asks for that, and return whether any has changed."""
-        observed.secrets_polled = self._context.now()
-        return self._kind.polls_secrets and await self._context.secrets.refresh(key)
-
     async def _observe(self, key: Key) -> Outcome:
         """Poll the pods and update the statuses."""
         observed = self.states.get(key)
@@ -313,8 +302,6 @@ class ServiceReconciler(Generic[S]):
             self._context.put(key)
         if observed is None or not observed.clients:
             return Outcome.OK
-        if await self._poll_secrets(key, observed):
-            self._context.put(key)
         observed.views = await poll_pods(observed.clients)
         is_behind = any(view.reachable and view.revision != observed.revision for view in observed.views)
         # No watch reports that a mirror has caught up, which rollouts and scale-downs wait for.
@@ -326,7 +313,7 @@ class ServiceReconciler(Generic[S]):
     async def _orphaned(self, key: Key, children: Sequence[Body]) -> Outcome:
         """Forget a service that does not exist, and report that on its children."""
         self.states.pop(key, None)
-        self._paused.pop(key, None)
+        self.paused.pop(key, None)
         self._context.forget(key)
         await self._context.pods.retain(service_key(ServiceNames(*key)), [])
         if not children:
@@ -338,7 +325,7 @@ class ServiceReconciler(Generic[S]):
 
     def _continued(self, key: Key, service: Body, children: Sequence[Body]) -> ObservedService:
         """Start a new observation that keeps the known pods, which run on even if this reconcile is blocked."""
-        former = self._paused.pop(key, None) or self.states.get(key, ObservedService(service))
+        former = self.paused.pop(key, None) or self.states.get(key, ObservedService(service))
         if former.service["metadata"]["uid"] != service["metadata"]["uid"]:
             return ObservedService(service, children)
         return replace(former, service=service, children=children, issue=None, child_issues={}, is_held=False)

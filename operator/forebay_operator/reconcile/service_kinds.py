@@ -110,8 +110,6 @@ class ServiceKind(Generic[S]):
     """Computes a service's status; see `service_status` for the arguments."""
     has_secrets: bool = True
     """Whether the service or its children can refer to Secrets."""
-    polls_secrets: bool = False
-    """Whether each status poll also reads those Secrets, so that a password is revoked within seconds."""
     children: tuple[ChildKind, ...] = ()
     """The kinds that are reconciled together with the service."""
     leftovers: Callable[[S], list[tuple[Kind, str]]] = no_leftovers
@@ -134,7 +132,6 @@ STORES = ServiceKind(
     model=Store,
     objects=lambda store, _, settings, *, monitoring: store_objects(store, settings, monitoring=monitoring),
     status=store_status,
-    polls_secrets=True,
     children=(
         ChildKind(STORE_QUEUE, storequeue_status),
         ChildKind(STORE_EXCHANGE, definition_status),

@@ -1,14 +1,18 @@
 """A Store and its queues, from the manifests to messages that outlive the pod."""
 
+import os
+from base64 import b64encode
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 import pytest
 import pytest_asyncio
+from grpc.aio import AioRpcError
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.config.document import decode
 from support.common.eventually import eventually
-from support.kube.operator_namespace import OperatorNamespace, store_manifest, storequeue
+from support.kube.operator_namespace import OperatorNamespace, resource, secret, store_manifest, storequeue
 from support.store.calls import numbered, publish, queues, take
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
@@ -29,6 +33,20 @@ async def undisturbed(deployed):
     pods = await deployed.pods()
     yield deployed
     assert await deployed.pods() == pods
+
+
+def random_text(size: int) -> str:
+    return b64encode(os.urandom(size)).decode()
+
+
+async def pause(cluster: OperatorNamespace, value: str | None) -> None:
+    await cluster.client.patch(
+        "Store", cluster.namespace, "shop", {"metadata": {"annotations": {"forebay.dev/paused": value}}}
+    )
+
+
+async def is_paused(cluster: OperatorNamespace) -> bool:
+    return (await cluster.condition("Store", "shop", "Paused"))["status"] == "True"
 
 
 async def taken(cluster: OperatorNamespace, queue: str) -> list[bytes]:
@@ -128,6 +146,27 @@ async def test_deleted_and_recreated_queue_starts_empty(undisturbed):
     await undisturbed.client.delete("StoreQueue", undisturbed.namespace, "passing")
 
 
+async def test_deleting_the_secret_of_a_paused_store_removes_the_password(undisturbed):
+    async def revision():
+        return (await undisturbed.secret("shop-store-config"))["revision"]
+
+    async def is_published():
+        return await revision() != before
+
+    source = {"secretRef": {"name": "login", "key": "password"}}
+    user = resource("StoreUser", "app", storeRef={"name": "shop"}, passwordFrom=source)
+    await undisturbed.apply(secret("login", password="old"), user)
+    await undisturbed.until_ready(("StoreUser", "app"))
+    await pause(undisturbed, "true")
+    await eventually(lambda: is_paused(undisturbed), within=120)
+    before = await revision()
+    await undisturbed.client.delete("Secret", undisturbed.namespace, "login")
+    await eventually(is_published, within=120)
+    assert not decode(1, (await undisturbed.secret("shop-store-config"))["document"]).secrets
+    await undisturbed.client.delete("StoreUser", undisturbed.namespace, "app")
+    await pause(undisturbed, None)
+
+
 async def test_messages_survive_pod_replacement(deployed):
     assert await published(deployed, "orders", numbered(100)) == [CONFIRMED] * 100
     async with replaced(deployed):
@@ -140,6 +179,29 @@ async def test_changing_the_index_type_restarts_the_pod_and_keeps_the_messages(d
     async with replaced(deployed):
         await deployed.edit("Store", "shop", index="disk")
     assert await taken(deployed, "orders") == numbered(10)
+
+
+async def test_client_of_another_store_is_admitted_until_it_is_removed(deployed):
+    await deployed.apply(store_manifest("other", clients=["reports"]))
+    await eventually(
+        lambda: deployed.client.find("Secret", deployed.namespace, "other-store-client-reports"), within=120
+    )
+    certificate = await deployed.client_certificate("other", "reports", "Store")
+
+    async def refusal():
+        async with deployed.channel("shop", certificate, "Store") as channel:
+            try:
+                await queues(channel.get())
+            except AioRpcError as error:
+                return error.details()
+        return ""
+
+    async def is_admitted():
+        return not await refusal()
+
+    await eventually(is_admitted, within=120, every=0.2)
+    await deployed.client.delete("Store", deployed.namespace, "other")
+    assert "add reports to its spec.clients" in await eventually(refusal, within=120, every=0.2)
 
 
 async def test_deleting_a_store_removes_its_objects_but_keeps_its_volume(deployed):
@@ -162,3 +224,19 @@ async def test_deleting_a_store_removes_its_objects_but_keeps_its_volume(deploye
     await deployed.until_ready(("Store", "leaving"), ("StoreQueue", "left"))
     async with deployed.store("leaving") as channel:
         assert await take(channel, "left") == numbered(3)
+
+
+async def test_pod_starts_from_a_configuration_of_several_secrets_without_the_operator(deployed):
+    """The last test, because it stops the operator."""
+    for name in ("ovens", "meters"):
+        lines = (f"{name}-{os.urandom(50).hex()}:$6${random_text(12)}${random_text(64)}\n" for _ in range(1000))
+        devices = {"passwordsFrom": [{"secretRef": {"name": name, "key": "passwords"}}]}
+        user = resource("StoreUser", name, storeRef={"name": "shop"}, devices=devices)
+        await deployed.apply(secret(name, passwords="".join(lines)), user)
+    await deployed.until_ready(("StoreUser", "ovens"), ("StoreUser", "meters"))
+    assert await deployed.secret("shop-store-config-0")
+    assert await published(deployed, "orders", numbered(10)) == [CONFIRMED] * 10
+    deployed.operator.kill()
+    async with replaced(deployed):
+        await deployed.client.delete("Pod", deployed.namespace, "shop-store-0", gracePeriodSeconds=0)
+    assert await taken(deployed, "orders") == numbered(10)

@@ -102,7 +102,9 @@ class Kubelet:
         await self.client.call("POST", api_path, binding | {"target": {"kind": "Node", "name": NODE}})
 
     async def _secret(self, change: Change) -> None:
-        if change.kind != "DELETED":
+        if change.kind == "DELETED":
+            self.volumes.deleted(change.body)
+        else:
             self.volumes.changed(change.body)
 
     async def _service(self, change: Change) -> None:

@@ -1,9 +1,10 @@
-"""The volumes of pods as directories of this machine: claims, Secrets, and an empty directory for all else."""
+"""The volumes of pods as directories of this machine: claims, Secrets, projected Secrets, or else empty."""
 
 import asyncio
 import base64
 import math
 import shutil
+from collections import ChainMap
 from pathlib import Path
 
 from support.common.certificate_authority import mount
@@ -24,6 +25,8 @@ class Volumes:
         """The last known content of each mounted Secret."""
         self.mounted: dict[tuple[str, str], set[Path]] = {}
         """The directories in which each Secret is mounted."""
+        self.projected: dict[Path, dict[tuple[str, str], dict[str, bytes]]] = {}
+        """The content of each Secret of each projected volume."""
 
     async def prepare(self, pod: Body, pod_directory: Path) -> list[Mount]:
         """Return the mounts of a pod's container, waiting for missing Secrets as the kubelet does."""
@@ -43,6 +46,7 @@ class Volumes:
             directories.difference_update(
                 [directory for directory in directories if directory.is_relative_to(pod_directory)]
             )
+        self.projected = {each: found for each, found in self.projected.items() if pod_directory not in each.parents}
         shutil.rmtree(pod_directory / "volumes", ignore_errors=True)
 
     def changed(self, secret: Body) -> None:
@@ -53,6 +57,29 @@ class Volumes:
             self.secrets[key] = content
             for directory in self.mounted[key]:
                 mount(directory, content)
+        self._update_projections(key, content)
+
+    def deleted(self, secret: Body) -> None:
+        """Remove the files of a deleted Secret from projected volumes, in which it is optional."""
+        self._update_projections((secret["metadata"]["namespace"], secret["metadata"]["name"]), {})
+
+    def _update_projections(self, key: tuple[str, str], content: dict[str, bytes]) -> None:
+        for directory, secrets in self.projected.items():
+            if secrets.get(key, content) != content:
+                secrets[key] = content
+                mount(directory, dict(ChainMap(*secrets.values())))
+
+    async def _project(self, namespace: str, sources: list[Body], directory: Path) -> None:
+        """Mount all keys of some optional Secrets. Other sources are left out."""
+        secrets = {(namespace, each["secret"]["name"]): {} for each in sources if "secret" in each}
+        # Registered first, so that no change during the list is missed.
+        self.projected[directory] = secrets
+        mount(directory, {})
+        for secret in await self.client.list("Secret", namespace) if secrets else ():
+            key = (namespace, secret["metadata"]["name"])
+            if secrets.get(key) == {}:
+                secrets[key] = decoded(secret)
+        mount(directory, dict(ChainMap(*secrets.values())))
 
     async def _source(self, namespace: str, volume: Body, directory: Path) -> Path:
         if claim := volume.get("persistentVolumeClaim"):
@@ -60,6 +87,9 @@ class Volumes:
         if secret := volume.get("secret"):
             await asyncio.to_thread(directory.mkdir, parents=True, exist_ok=True)
             await self._mount(namespace, secret, directory)
+        if projected := volume.get("projected"):
+            await asyncio.to_thread(directory.mkdir, parents=True, exist_ok=True)
+            await self._project(namespace, projected["sources"], directory)
         return directory
 
     async def _mount(self, namespace: str, source: Body, directory: Path) -> None:

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from forebay.api.v1alpha1 import AccessRule, Service
 from forebay.backup.archive import BACKUP_KINDS
 from forebay.cli.errors import IncompleteError, InputError
-from forebay.cli.kubectl.cluster import resolve_service, suggest
+from forebay.cli.kubectl.cluster import PLURALS, SERVICES, resolve_service, suggest
 from forebay.cli.kubectl.credentials import client_names, client_principal
 from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.options import Output
@@ -34,6 +34,7 @@ FILES = {
     "Shovel": shovel_pb2.DESCRIPTOR,
 }
 """The proto file that defines the methods of each service kind."""
+OTHER_CLIENT_NOTE = "Note: another service lists this client. If this service has removed it, it is refused here."
 OPERATOR = "operator.forebay"
 """The name in the operator's certificate."""
 NO_RULES_NOTE = "spec.access is empty: any client with a certificate from the CA may call every method except Apply."
@@ -82,6 +83,9 @@ def check_access(kubectl: Kubectl, reference: str, caller: str, method: str, out
     principal = client_principal(caller, service.metadata.namespace) if caller in client_names(service) else caller
     full = full_method(service.kind, method)
     is_unlisted = is_unlisted_client(principal, service.metadata.namespace, service.spec.clients)
+    if is_unlisted and is_listed_elsewhere(kubectl, principal.partition(".")[0]):
+        is_unlisted = False
+        echo(OTHER_CLIENT_NOTE, err=True)
     denial = denial_reason(service.spec.access, principal, full, is_unlisted=is_unlisted)
     if output is Output.JSON:
         print_json({"principal": principal, "method": full, "allowed": not denial, "reason": denial})
@@ -91,6 +95,12 @@ def check_access(kubectl: Kubectl, reference: str, caller: str, method: str, out
         if full.startswith(f"{store_pb2.DESCRIPTOR.package}.StoreService/"):
             echo(USER_NOTE, err=True)
         raise IncompleteError(denial)
+
+
+def is_listed_elsewhere(kubectl: Kubectl, client: str) -> bool:
+    """Return whether a service of the namespace lists a client. Raises `KubectlError`."""
+    services = kubectl.items(",".join(PLURALS[kind] for kind in SERVICES))
+    return any(client in each.get("spec", {}).get("clients", ()) for each in services)
 
 
 def denial_reason(rules: Sequence[AccessRule], principal: str, method: str, *, is_unlisted: bool = False) -> str:

@@ -6,7 +6,6 @@ import pytest
 
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile.grace import GRACE
-from forebay_operator.reconcile.reconciler import OBSERVE_SECONDS
 from support.kube.operator_harness import SHOP, OperatorHarness, resource, secret, store, storequeue
 
 NARROW = {"namespace": "red", "names": ["red.*"]}
@@ -111,7 +110,6 @@ async def test_device_that_moves_to_another_file_keeps_its_access():
 async def test_stream_of_changes_does_not_delay_a_changed_password():
     harness = await started(store(), with_texts("login", password="old"), user(passwordFrom=source("login")))
     harness.apply(with_texts("login", password="new"), storequeue("more"))
-    harness.queue.put(SHOP, Depth.OBSERVE)
-    harness.clock.advance(OBSERVE_SECONDS)
+    await harness.reconciler.secret_polls.poll_all()
     await harness.settle()
     assert values(harness) == {"new"}

@@ -72,7 +72,7 @@ async def test_reconciling_an_unchanged_shovel_writes_nothing(deployed):
 
 async def test_shovel_config_tracks_endpoint_ports_but_not_unrelated_edits(deployed):
     document = deployed.service("mover", "shovel").document
-    deployed.apply(store(clients=["app"]))
+    deployed.apply(store(virtualHosts=[{"name": "app"}]))
     await deployed.settle()
     assert deployed.service("mover", "shovel").document == document
     deployed.apply(store(listeners={"grpc": {"port": 7000}}))
@@ -158,8 +158,7 @@ async def test_shovel_cannot_use_another_clients_certificate_after_its_secret_is
     await harness.settle()
     harness.apply(shovel(destination={"store": {"remote": remote}}))
     await harness.settle()
-    harness.apply(store(clients=[]))
-    await harness.settle()
+    harness.kube.remove("Secret", "news", "shop-store-client-app")
     # Its spec is unchanged, so the cached copy of the Secret is used.
     await harness.reconciler.reconcile(Key(SHOVEL.kind, "news", "mover"), Depth.RECONCILE)
     assert harness.ready(SHOVEL, "mover") == ("False", "AccessDenied")

@@ -1,5 +1,6 @@
 """StoreUsers and StoreExchanges reach the pods of their Store, and so does every revocation."""
 
+import asyncio
 import random
 from base64 import b64encode
 
@@ -28,7 +29,7 @@ def passwords(harness):
 
 
 async def poll(harness):
-    await harness.reconciler.reconcile(SHOP, Depth.OBSERVE)
+    await harness.reconciler.secret_polls.poll_all()
     await harness.settle()
 
 
@@ -71,15 +72,46 @@ async def test_deleted_and_recreated_secret_each_reach_the_pod_with_the_next_pol
     assert passwords(deployed) == {"app": "two"}
 
 
-async def test_polls_read_changed_secrets_in_turn(deployed, monkeypatch):
-    monkeypatch.setattr(secret_store, "REFRESH_LIMIT", 1)
+async def test_one_poll_reads_all_secrets(deployed, monkeypatch):
+    monkeypatch.setattr(secret_store, "CHECK_BATCH", 1)
     deployed.apply(user("web"), password("web", "one"))
     await deployed.settle()
     deployed.apply(password("app", "two"), password("web", "two"))
     await poll(deployed)
-    assert sorted(passwords(deployed).values()) == ["one", "two"]
-    await poll(deployed)
     assert passwords(deployed) == {"app": "two", "web": "two"}
+
+
+async def test_slow_poll_neither_delays_nor_undoes_a_change(deployed, monkeypatch):
+    find = deployed.world.secrets.find
+    has_read = asyncio.Event()
+    may_answer = asyncio.Event()
+
+    async def slow_find(namespace, name):
+        monkeypatch.undo()
+        found = await find(namespace, name)
+        has_read.set()
+        await may_answer.wait()
+        return found
+
+    monkeypatch.setattr(deployed.world.secrets, "find", slow_find)
+    slow = asyncio.create_task(poll(deployed))
+    await has_read.wait()
+    deployed.apply(password("app", "two"))
+    await deployed.verify()
+    assert passwords(deployed) == {"app": "two"}
+    may_answer.set()
+    await slow
+    assert passwords(deployed) == {"app": "two"}
+
+
+async def test_poll_reads_the_secrets_of_a_paused_store(deployed):
+    deployed.annotate(STORE, "shop", **{"forebay.dev/paused": "true"})
+    await deployed.settle()
+    deployed.apply(password("app", "two"))
+    await poll(deployed)
+    assert [
+        each.reveal() for keys in deployed.service("shop", "store").document.secrets.values() for each in keys.values()
+    ] == ["two"]
 
 
 async def test_children_of_a_deleted_store_report_parent_missing(deployed):

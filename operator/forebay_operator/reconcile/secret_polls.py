@@ -1,0 +1,43 @@
+"""Finds edited Secrets, which the operator may not watch, without holding up a reconcile."""
+
+import asyncio
+from collections.abc import Callable, Iterable
+
+import structlog
+
+from forebay_operator.errors import OperatorError
+from forebay_operator.queue import Key
+from forebay_operator.reconcile.secret_store import SecretStore
+
+POLL_SECONDS = 5.0
+
+log = structlog.stdlib.get_logger(__name__)
+
+
+class SecretPolls:
+    """Polls the Secrets of each service on its own, so that one with thousands delays no other."""
+
+    def __init__(self, secrets: SecretStore, services: Callable[[], Iterable[Key]], put: Callable[[Key], None]) -> None:
+        self._secrets = secrets
+        self._services = services
+        self._put = put
+
+    async def run(self) -> None:
+        """Periodically start a poll for each service whose previous one has ended."""
+        running: dict[Key, asyncio.Task[None]] = {}
+        async with asyncio.TaskGroup() as tasks:
+            while True:
+                await asyncio.sleep(POLL_SECONDS)
+                running = {key: task for key, task in running.items() if not task.done()}
+                for key in set(self._services()) - running.keys():
+                    running[key] = tasks.create_task(self._poll(key), name=f"poll the Secrets of {key}")
+
+    async def poll_all(self) -> None:
+        """Poll each service once."""
+        await asyncio.gather(*map(self._poll, self._services()))
+
+    async def _poll(self, key: Key) -> None:
+        try:
+            await self._secrets.check(key, lambda: self._put(key))
+        except OperatorError as error:  # the verification reports it
+            log.debug("cannot poll Secrets", resource=str(key), problem=str(error))
