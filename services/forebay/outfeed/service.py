@@ -66,6 +66,8 @@ class OutfeedService(BaseService[Outfeed, Selection]):
     name = "outfeed"
     kind = "Outfeed"
     watched = (f"{SERVICE}/ListPeers",)
+    rule_fields: tuple[str, ...] = ()
+    """Released and now unused: `forebay.api.narrowing` decides what an invalid spec takes away."""
 
     @renamed(surroundings="environment", folder="directory")
     def __init__(
