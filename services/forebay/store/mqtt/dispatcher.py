@@ -82,6 +82,7 @@ class Dispatcher:
                     snapshot = self._snapshot(session, name, first, last)
                     snapshot.include_missed()
                     session.outbox.set_snapshot(name, snapshot)
+                    snapshot.pause()
         await self.trimmer.run()
 
     def check_retained(self, message: pb.Message, size: int) -> None:
@@ -218,5 +219,6 @@ class Dispatcher:
         for session in list(self.unsaved):
             self.save(session)
         self.log.flush()
+        self.retained_lists.give_way()
         if not self._queue.ended:
             self._records.save(self._feeds.unrecorded)

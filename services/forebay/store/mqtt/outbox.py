@@ -97,6 +97,11 @@ class Outbox:
                 snapshot.pause()
             self._snapshots[name] = snapshot
 
+    def pause(self) -> None:
+        """Free the memory that only a connected client needs."""
+        for snapshot in self._snapshots.values():
+            snapshot.pause()
+
     def resume(self) -> None:
         """Prepare for a client that has been offline."""
         for snapshot in self._snapshots.values():

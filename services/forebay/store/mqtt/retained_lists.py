@@ -84,11 +84,15 @@ class RetainedLists:
         self._discard(selection)
         if len(topics) > PAGE_MESSAGES:
             self.size_bytes += ITEM_BYTES * len(topics)
-            limit = max(self._context.shares().deliveries, self._context.quotas.memory.free * FREE_SHARE)
-            while self._lists and self.size_bytes > limit:
-                self._discard(next(iter(self._lists)))
             self._lists[selection] = found
+            self.give_way()
         return found
+
+    def give_way(self) -> None:
+        """Free the lists for which the memory is no longer unused, except the one that was used last."""
+        limit = max(self._context.shares().deliveries, self._context.quotas.memory.free * FREE_SHARE)
+        while len(self._lists) > 1 and self.size_bytes > limit:
+            self._discard(next(iter(self._lists)))
 
     def _discard(self, selection: Selection) -> None:
         if found := self._lists.pop(selection, None):

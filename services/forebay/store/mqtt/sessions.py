@@ -159,6 +159,7 @@ class Sessions:
         """Handle the end of a session's connection. With `relay_works`, a mirror may be the cause."""
         session.connection = None
         set_offline(session)
+        session.outbox.pause()
         self.dispatcher.dropped(session, "offline", session.outbox.drop_transient())
         self.dispatcher.save(session)
         if relay_works:

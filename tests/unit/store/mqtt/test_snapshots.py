@@ -72,6 +72,23 @@ async def test_subscribers_get_everything_without_memory_for_their_lists(core):
     assert not +core.mqtt.context.drops
 
 
+async def test_lists_give_way_when_their_memory_is_needed(core):
+    for number, pattern in enumerate(("state/#", "state/+", "#")):
+        await stalled_subscriber(core, str(number), pattern)
+    shares = replace(core.broker.shares, deliveries=0, clients=0)
+    core.mqtt.context.shares = lambda: shares
+    dispatcher = core.mqtt.sessions.dispatcher
+    dispatcher.save_all()
+    assert dispatcher.retained_lists.size_bytes == retained_lists.ITEM_BYTES * len(VALUES)
+
+
+async def test_offline_session_keeps_only_its_place(core):
+    (await stalled_subscriber(core)).send(DISCONNECT)
+    session = next(each for each in core.mqtt.sessions.by_key.values() if each.id)
+    await core.until(lambda: not session.connection)
+    assert session.outbox._snapshots["state/#"]._page is None
+
+
 async def test_later_subscriber_gets_the_changes_that_a_shared_list_lacks(core, sender):
     await assert_receives(await stalled_subscriber(core, "first"), VALUES)
     for topic, payload in ("state/0", b"new"), ("state/1", b""), ("state/x", b"added"):
