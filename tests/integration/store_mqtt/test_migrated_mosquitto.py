@@ -172,18 +172,44 @@ async def test_loaded_value_gives_way_only_to_a_later_one(server, paho):
 
 
 @pytest.mark.external
-async def test_messages_that_the_store_trims_during_the_load_are_reported(server, tmp_path_factory, capsys):
+async def test_messages_that_the_store_would_trim_are_left_for_a_rerun(server, migrate, tmp_path_factory):
+    images = [bytes([number]) * 300_000 for number in range(6)]
+
     def fill(port):
         with closing(Raw(port, "sleeper")) as sleeper:
             sleeper.subscribe("images").leave()
         with closing(Raw(port)) as camera:
-            camera.publish_all("images", [bytes(300_000)] * 6)
+            camera.publish_all("images", images)
 
     server.spec["mqtt"] |= {"maxBacklogBytes": "1MiB", "backlogOverflow": "TrimOffline"}
     await server.applied()
     path = await write_database(tmp_path_factory.mktemp("mosquitto"), fill)
-    await migrate_mosquitto(server.address, None, Job(path, False, False, 120, Output.TABLE))
-    assert "Warning: sessions dropped" in capsys.readouterr().out
+    counts = await migrate(path, is_complete=False)
+    assert counts["left"] == {"queued messages": 3}
+    assert "raise spec.mqtt.maxBacklogBytes" in str(counts["reasons"])
+    server.spec["mqtt"]["maxBacklogBytes"] = "4MiB"
+    await server.applied()
+    assert (await migrate(path))["moved"] == counts["left"]
+    with closing(Raw(server.mqtt_port, "sleeper")) as sleeper:
+        assert [sleeper.receive().payload for _ in images] == images
+
+
+async def test_load_is_incomplete_if_a_session_drops_messages_meanwhile(server, migrate):
+    server.spec["mqtt"]["maxSessionMessages"] = 3  # The unreleased message is the fourth of the oven.
+    await server.applied()
+    assert "left" not in await migrate(is_complete=False)
+
+
+async def test_session_in_doubt_gets_its_messages_once_if_the_store_ignores_its_name(server):
+    server.spec["mqtt"]["ignoreUnknownLogins"] = True
+    await server.applied()
+    names = [{"client_id": "oven", "user": each} for each in ("unknown", "")]
+    sessions = [pb.LoadedSession(expiry_seconds=3600, **each) for each in names]
+    message = pb.LoadedMessage(id=1, topic="a", qos=2, recipients=[pb.MqttRecipient(qos=2, **each) for each in names])
+    async with server.client() as store:
+        for fields in {"sessions": sessions}, {"messages": [message]}, {}:
+            totals = (await store.load_mqtt_state(pb.LoadMqttStateRequest(**fields))).totals
+    assert (totals.sessions, totals.queued) == (1, 1)
 
 
 async def test_mirror_has_what_the_primary_has_answered_for(tmp_path):

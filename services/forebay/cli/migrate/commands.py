@@ -156,7 +156,7 @@ def mosquitto(
     """Load the retained messages, sessions, subscriptions and queued messages of a stopped Mosquitto into a Store.
 
     First convert mosquitto.conf with `forebay import`, and start the Store. You can repeat the command: it replaces no
-    newer value, and loads nothing twice. The exit status is 1 if anything is left.
+    newer value, and loads nothing twice. The exit status is 1 if anything is left or dropped.
     """
     from forebay.cli.async_runner import run_loop
     from forebay.cli.migrate.mosquitto.run import Job, migrate_mosquitto

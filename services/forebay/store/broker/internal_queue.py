@@ -9,6 +9,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import UnavailableError
 from forebay.store.backing.positions import get_levels
 from forebay.store.backing.run import Run
+from forebay.store.backing.shelf import ID_BYTES
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
@@ -20,6 +21,9 @@ from forebay.store.queueing.spec import QueueSpec
 
 if TYPE_CHECKING:
     from forebay.store.backing.variable_queue import VariableQueue
+
+MAX_SHELVED_BYTES = ID_BYTES
+"""The most that one message adds to `shelf_memory_bytes`."""
 
 
 class RunningQueue:

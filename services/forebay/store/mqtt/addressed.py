@@ -18,16 +18,16 @@ def pass_to_recipients(
     entry: Entry,
     recipients: Iterable[pb.MqttRecipient],
     find_session: FindSession,
-    is_behind: Callable[[ClientSession], bool] = lambda _: False,
+    is_behind: Callable[[ClientSession, int], bool] = lambda *_: False,
 ) -> Iterator[ClientSession]:
     """Add a message to outboxes, and yield their sessions. A recovery repeats this for those that still lack it.
 
-    `is_behind` returns whether a session has messages that a recovery has not put in its outbox yet.
+    `is_behind` returns whether a session has messages before a position that a recovery has not put in its outbox yet.
     """
     for recipient in recipients:
         session = find_session(ClientKey(entry.host, recipient.user, recipient.device, recipient.client_id))
         if session and session.id == recipient.session and session.outbox.backlog.cursor <= entry.position:
-            if _can_keep_packet_id(session, recipient.packet_id) and not is_behind(session):
+            if _can_keep_packet_id(session, recipient.packet_id) and not is_behind(session, entry.position):
                 delivery = Delivery(log.hold(entry), recipient.qos, recipient.retain, tuple(recipient.identifiers))
                 session.outbox.start(recipient.packet_id, delivery)
                 session.outbox.backlog.cursor = entry.position + 1

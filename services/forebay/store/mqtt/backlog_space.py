@@ -68,6 +68,13 @@ class BacklogSpace:
             self._measure_disk(log, recovering)
         return self._shortages
 
+    def room(self, log: MessageLog, host: str) -> tuple[int, int]:
+        """Return the bytes of disk and of memory that the backlogs of a virtual host can add before they are full."""
+        self._count_disk(log)
+        self.count_memory(log)
+        memory = self._memory.reserves().room(host) - 2 * self._budget.margin
+        return self._disk.reserves().room(host), memory
+
     def _spare(self, host: str, used: int, recovering: Container[str]) -> float:
         return used * HYSTERESIS if host in self.full or host in recovering else 0
 
@@ -82,11 +89,14 @@ class BacklogSpace:
                 messages = pending * log.feed_bytes[host] / log.feed_bytes.total()
                 self._shortages[host] = [Shortage(True, messages, room / MESSAGE_BYTES)]
 
-    def _measure_disk(self, log: MessageLog, recovering: Container[str]) -> None:
+    def _count_disk(self, log: MessageLog) -> None:
         self._disk.clear()
         retained = self._context.quotas.retained_bytes.counts
         for host, size in log.sizes.items():
             self._disk.add(host, 0, max(0, size - retained[host]))
+
+    def _measure_disk(self, log: MessageLog, recovering: Container[str]) -> None:
+        self._count_disk(log)
         reserves = self._disk.reserves()
         earlier = self._bytes_when_full
         self._bytes_when_full = {}

@@ -49,6 +49,8 @@ class Context:
         self.clock = clock
         self.settings = MqttSettings()
         self.drops: Counter[Drop] = Counter()
+        self.limit_drops: Counter[str] = Counter()
+        """By virtual host, those that sessions have dropped for lack of room."""
         self.stopping = False
         """Set when connections end because the Store stops, so that their clients are expected back."""
         self._route = route
@@ -84,11 +86,13 @@ class Context:
         """Count messages that a client has sent or should have received."""
         self.drops[cause] += count
         if count and cause in _REMEDIES:
+            if is_limit := cause.endswith("limit"):
+                self.limit_drops[client.host] += count
             owner = f"{client.user}/{client.device}".removesuffix("/")
             problem = (
                 f"messages of the client {client.client_id!r} of {owner!r} were dropped, because {_REMEDIES[cause]}"
             )
-            self.report("BACKLOG_FULL" if cause.endswith("limit") else "MESSAGES_DROPPED", problem, client.client_id)
+            self.report("BACKLOG_FULL" if is_limit else "MESSAGES_DROPPED", problem, client.client_id)
 
     def count_group_overflow(self, queue: str, count: int) -> None:
         """See `GroupOwner`."""

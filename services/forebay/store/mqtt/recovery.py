@@ -36,6 +36,20 @@ class _Target:
     """Each with its own start."""
     messages: "array[int]" = field(default_factory=lambda: array("Q"))
     """The argument of `Feed.restore`."""
+    unsorted: int = 0
+    """The offset at which the positions start again, until `sort_from`; 0 for none."""
+
+    def add_read(self, position: int, size: int, details: int) -> None:
+        """Add a message that no record lists. Later ones that a record lists may be there already."""
+        if self.messages and position < self.messages[-3]:
+            self.unsorted = len(self.messages)
+        self.messages.fromlist([position, size, details])
+
+    def has_between(self, start: int, stop: int) -> bool:
+        """Return whether it has a message in a range of positions."""
+        key = self.messages.__getitem__
+        parts = range(0, self.unsorted, 3), range(self.unsorted, len(self.messages), 3)
+        return any(bisect_left(each, start, key=key) < bisect_left(each, stop, key=key) for each in parts)
 
     def sort_from(self, position: int) -> None:
         """Restore the order of the last messages, which lie at or after a position."""
@@ -43,6 +57,7 @@ class _Target:
         at = 3 * bisect_left(range(0, len(messages), 3), position, key=messages.__getitem__)
         rows = zip(messages[at::3], messages[at + 1 :: 3], messages[at + 2 :: 3], strict=True)
         messages[at:] = array("Q", chain.from_iterable(sorted(rows)))
+        self.unsorted = 0
 
 
 class Recovery:
@@ -112,9 +127,8 @@ class Recovery:
         target.readers[reader.session] = reader, start
         self._of_session[reader.session].append(target)
 
-    def _is_behind(self, session: ClientSession) -> bool:
-        filled = (target for target in self._of_session[session] if target.messages)
-        return any(target.messages[-3] >= target.readers[session][1] for target in filled)
+    def _is_behind(self, session: ClientSession, position: int) -> bool:
+        return any(each.has_between(each.readers[session][1], position) for each in self._of_session[session])
 
     async def _fill(self, stored: range) -> None:
         position = stored.start
@@ -203,7 +217,7 @@ class Recovery:
             if feed.key.excluded == message.sender:
                 is_own = True
             elif feed.key.acknowledged and target.start <= position < target.stop:
-                target.messages.fromlist([position, entry.size, details])
+                target.add_read(position, entry.size, details)
                 self._log.pin(position)
                 targets.append(target)
         if len(targets) > 1:

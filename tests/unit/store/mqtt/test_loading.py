@@ -2,16 +2,23 @@
 
 import pytest
 
+from forebay.api.v1alpha1 import BacklogOverflow
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.access.authenticator import Authenticator
 from forebay.store.access.principal import UNRESTRICTED
 from forebay.store.broker.session import Session
+from forebay.store.mqtt import feed_records
+from forebay.store.mqtt.fields import string
 from forebay.store.mqtt.loading.ledger import Ledger
 from forebay.store.mqtt.loading.loader import StateLoader
 from forebay.store.mqtt.loading.logins import Logins
 from forebay.store.mqtt.messages import ClientKey
-from forebay.store.mqtt.packets import DISCONNECT
-from unit.store.mqtt.peers import connect, subscriber
+from forebay.store.mqtt.packets import DISCONNECT, DUP
+from unit.store.mqtt.peers import QOS_1, configure, connect, subscriber
+from unit.store.mqtt.test_full_backlogs import bodies, leave_memory
+
+LOADED = pb.LOAD_OUTCOME_LOADED
+REFUSED = pb.LOAD_OUTCOME_REFUSED
 
 
 @pytest.fixture
@@ -21,9 +28,12 @@ async def load(core, monkeypatch):
     [key] = core.mqtt.sessions.by_key
     monkeypatch.setattr(Logins, "key_of", lambda *names: ClientKey(*key[:3], names[-1]))
 
-    async def load(*payloads, packet_id=0):
-        recipients = [pb.MqttRecipient(client_id="device", qos=1, packet_id=packet_id)]
-        messages = (pb.LoadedMessage(topic="orders", payload=each, qos=1, recipients=recipients) for each in payloads)
+    async def load(*payloads, packet_id=0, names=("device",)):
+        recipients = [pb.MqttRecipient(client_id=each, qos=1, packet_id=packet_id) for each in names]
+        messages = (
+            pb.LoadedMessage(id=number, topic="orders", payload=each, qos=1, recipients=recipients)
+            for number, each in enumerate(payloads)
+        )
         loader = StateLoader(core.broker, core.mqtt, Authenticator(core.mqtt.context.clock))
         request = pb.LoadMqttStateRequest(virtual_host="/", messages=messages)
         return (await loader.load(Session(core.broker, UNRESTRICTED), request)).outcomes
@@ -62,3 +72,71 @@ async def test_loaded_message_with_a_packet_identifier_stays_behind_older_ones_t
     await load(b"loaded", packet_id=7)
     await core.restart(clean=True)
     assert await (await connect(core)).payloads(2) == [b"older", b"loaded"]
+
+
+async def test_loaded_message_keeps_its_packet_identifier_between_recorded_ones(core, load, monkeypatch):
+    monkeypatch.setattr(feed_records, "MIN_EFFORT", 1)
+    (await subscriber(core)).send(DISCONNECT)
+    (await subscriber(core, name="other", pattern="other")).send(DISCONNECT)
+    await core.publish("other", b"before")
+    await load(b"loaded", packet_id=7)
+    await core.publish("orders", b"after")
+    await core.mqtt.sessions.dispatcher.catch_up()
+    monkeypatch.setattr(feed_records, "RECORD_EFFORT", 1)
+    await core.restart(clean=True)
+    assert feed_records.recorded_spans(core.mqtt.context)
+    peer = await connect(core)
+    assert await peer.receive() == (QOS_1 | DUP, string("orders") + b"\0\7loaded")
+    assert await peer.payloads(1) == [b"after"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("limit", ["disk", "memory", "session"])
+async def test_load_refuses_what_would_be_trimmed_and_a_rerun_adds_it(core, load, limit):
+    names = ["device", *"abcde"]
+    for name in names[1:]:
+        (await connect(core, name)).send(DISCONNECT)
+    configure(core, backlog_overflow=BacklogOverflow.TRIM_OFFLINE)
+    settings, shares = core.mqtt.context.settings, core.mqtt.context.shares
+    if limit == "memory":
+        leave_memory(core, 20_000)
+    else:
+        configure(core, **{"max_backlog_bytes" if limit == "disk" else "max_session_bytes": 8000})
+    outcomes = await load(*bodies(80), names=names)
+    await core.mqtt.sessions.dispatcher.trimmer.run(everywhere=True)
+    assert not +core.mqtt.context.drops
+    assert set(outcomes) == {LOADED, REFUSED}
+    core.mqtt.reconfigure(settings)
+    core.mqtt.context.shares = shares
+    assert REFUSED not in await load(*bodies(80), names=names)
+    peer = await connect(core)
+    assert await peer.payloads(80) == bodies(80)
+    await peer.assert_idle()
+
+
+async def test_small_message_does_not_overtake_a_refused_one(core, load):
+    configure(core, max_session_bytes=1024)
+    assert await load(b"small", bytes(2000), b"later") == [LOADED, REFUSED, REFUSED]
+
+
+async def test_messages_that_were_stored_before_a_crash_do_not_count_against_themselves(core, load, monkeypatch):
+    configure(core, max_session_messages=2)
+    with monkeypatch.context() as patch:
+        patch.setattr(Ledger, "add", lambda *_: 1 / 0)
+        with pytest.raises(ZeroDivisionError):
+            await load(b"1", b"2", b"3")
+    await core.restart(clean=False)
+    configure(core, max_session_messages=2)
+    assert await load(b"1", b"2", b"3") == [LOADED, LOADED, REFUSED]
+    configure(core, max_session_messages=3)
+    await load(b"1", b"2", b"3")
+    peer = await connect(core)
+    assert await peer.payloads(3) == [b"1", b"2", b"3"]
+    await peer.assert_idle()
+
+
+async def test_records_of_a_load_count_against_the_memory_budget(core, load):
+    uses = core.broker.quotas.memory_uses
+    known = len(uses)
+    await load(*bodies(100))
+    assert sum(use() for use in uses[known:]) > 800

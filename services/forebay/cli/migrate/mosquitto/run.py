@@ -32,7 +32,7 @@ class Job:
 
 
 async def migrate_mosquitto(address: str, tls: Path | None, job: Job) -> None:
-    """Run the command. Raises `CliError`, `OSError` or `ServiceError`, and `IncompleteError` if anything is left."""
+    """Run the command. Raises `CliError`, `OSError` or `ServiceError`, and `IncompleteError` after any loss."""
     configure_logs("error")
     database = read_database(job.path)
     account = Account.of(database)
@@ -51,6 +51,9 @@ async def migrate_mosquitto(address: str, tls: Path | None, job: Job) -> None:
             await migration.reconcile()
         finally:
             _show(database, account, job)
+    if lost := account.queued.discarded:
+        remedy = "Raise the limit that the Store's log names, and load the file into a new Store."
+        raise IncompleteError(f"{lost:,} messages were dropped during the load, and no rerun restores them", remedy)
     if left := sum(each.left for each in account):
         raise IncompleteError(f"{left:,} items were not loaded", "Remove the causes, and run the command again.")
 
@@ -88,8 +91,7 @@ def _show(database: Database, account: Account, job: Job) -> None:
 
 def _warnings(database: Database, account: Account) -> Iterator[str]:
     if count := account.queued.discarded:
-        remedy = "raise spec.mqtt.maxBacklogBytes or spec.memory.limit, and load the file into a new Store"
-        yield f"sessions dropped {count:,} messages meanwhile; if the backlogs were full, {remedy}"
+        yield f"sessions dropped {count:,} messages for lack of room meanwhile, which may be among the moved ones"
     if not database.is_final:
         yield f"the file {SNAPSHOT}"
     if database.unused:

@@ -20,7 +20,10 @@ from forebay.store.mqtt.context import Context
 PREFIX = "loaded/"
 """A key continues with the fields of a `_Record`. Its value is the digests, of 8 bytes each."""
 PENDING = "loading/"
-"""A key continues with the digest of an unfinished request. Its value is the publisher and the first number."""
+"""A key continues with the digest of an unfinished request. Its value is the publisher, the first number and
+the indexes of the refused items."""
+RECORD_BYTES = 600
+"""Estimated memory of a record, without its value."""
 _NUMBERS_PER_REQUEST = 1 << 20
 
 
@@ -59,6 +62,11 @@ class Ledger:
     def _records(self) -> list[_Record]:
         return sorted(_Record(*map(int, key.split("/"))) for key, _ in self._context.records(PREFIX))
 
+    @cached_property
+    def memory_bytes(self) -> int:
+        """The memory of the records. The table must be loaded."""
+        return sum(RECORD_BYTES + len(self._table.values[each.key]) for each in self._records)
+
     def known(self, digests: Collection[int], ids: Collection[int] = (0,)) -> set[int]:
         """Return those of the digests that are recorded. `ids` are those of their messages."""
         wanted = set(digests)
@@ -75,25 +83,32 @@ class Ledger:
         if digests:
             start, end = (positions.start, positions.stop) if positions else (0, 0)
             record = _Record(start, end, min(ids), max(ids), len(self._records))
+            value = array("Q", digests).tobytes()
+            self.memory_bytes += RECORD_BYTES + len(value)
             insort(self._records, record)
-            self._table.put(record.key, array("Q", digests).tobytes())
+            self._table.put(record.key, value)
 
     def precedes(self, message_id: int, is_at_least: Callable[[int], bool]) -> bool:
         """Return whether a position holds a loaded message with a lower ID. `is_at_least` compares that position."""
         at = bisect_left(self._records, True, key=lambda each: not is_at_least(each.end))
         return any(is_at_least(each.start) and each.last_id < message_id for each in self._records[at : at + 1])
 
-    def begin(self, request: int) -> Origin:
+    def refused(self, request: int) -> set[int] | None:
+        """Return the items that an unfinished attempt has refused; None if there was no such attempt."""
+        earlier = self._table.values.get(f"{PENDING}{request}")
+        return set(map(int, earlier.split()[2:])) if earlier else None
+
+    def begin(self, request: int, refused: Collection[int]) -> Origin:
         """Return the origin of a request's first message. It stays the same until `finish`, also across a crash.
 
         The queues thus recognize the messages that they stored just before a crash, which no record has yet.
         """
         key = f"{PENDING}{request}"
         if earlier := self._table.values.get(key):
-            publisher, number = earlier.decode().split()
+            publisher, number, *_ = earlier.decode().split()
             return Origin(publisher, int(number), ordered=False)
         origin = Origin(self._publisher, next(self._first_numbers), ordered=False)
-        self._table.put(key, f"{origin.publisher} {origin.number}".encode())
+        self._table.put(key, " ".join(map(str, (origin.publisher, origin.number, *refused))).encode())
         return origin
 
     def finish(self, request: int) -> None:

@@ -9,6 +9,7 @@ from forebay.store.access.authenticator import Authenticator
 from forebay.store.broker.arguments import invalid
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
+from forebay.store.mqtt.loading.backlog_room import Gaps
 from forebay.store.mqtt.loading.ledger import Ledger
 from forebay.store.mqtt.loading.logins import Logins
 from forebay.store.mqtt.loading.message_loader import MessageLoader
@@ -31,7 +32,9 @@ class StateLoader:
         self._server = server
         self._logins = Logins(server.context, authenticator)
         self._ledger = Ledger(server.context)
+        self._gaps = Gaps()
         self._turn = asyncio.Lock()
+        broker.quotas.memory_uses.append(lambda: self._ledger.memory_bytes if server.ready.is_set() else 0)
 
     async def load(self, caller: Session, request: pb.LoadMqttStateRequest) -> pb.LoadMqttStateResponse:
         """Return when the request's items are on the in-sync replicas. Raises `ServiceError`."""
@@ -54,17 +57,19 @@ class StateLoader:
         await server.open()
         _check_access(caller, host)
         if not (request.sessions or request.messages):
+            await server.sessions.dispatcher.trimmer.run()
+            await server.open()
             return pb.LoadMqttStateResponse(totals=self._totals(host))
         if (gate := self._broker.gates[host]).congested:
             problem = gate.blocked or "too many messages are unconfirmed"
             raise UnavailableError(f"nothing can be loaded now: {problem}", retry_after=1.0)
         if request.sessions:
+            self._gaps.clear()
             loader = SessionLoader(server.context, server.sessions, self._logins, self._ledger)
             outcomes = loader.load(host, request.sessions)
         else:
-            outcomes = await MessageLoader(self._broker, server, self._logins, self._ledger, host).load(
-                request.messages
-            )
+            messages = MessageLoader(self._broker, server, self._logins, self._ledger, self._gaps, host)
+            outcomes = await messages.load(request.messages)
         await server.context.table.flush()
         if count := len(outcomes.final):
             caller.record("MQTT state loaded", virtual_host=host, items=count)
@@ -78,7 +83,7 @@ class StateLoader:
             sessions=len(sessions),
             subscriptions=sum(len(each.subscriptions) for each in sessions),
             queued=sum(each.outbox.unsent + sum(map(bool, each.outbox.in_flight.values())) for each in sessions),
-            dropped=sum(each.dropped for each in sessions),
+            dropped=self._server.context.limit_drops[host],
         )
 
 

@@ -1,5 +1,7 @@
 """Finds the session that a client of another broker will have when it logs in to the Store."""
 
+from contextlib import suppress
+
 from forebay.store.access.authenticator import Authenticator
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.default_hosts import default_host
@@ -21,16 +23,27 @@ class Logins:
         if not (0 < len(client_id.encode()) <= MAX_CLIENT_ID_BYTES and is_valid_text(client_id)):
             expected = f"1 to {MAX_CLIENT_ID_BYTES} bytes without control characters"
             raise MqttError(Reason.INVALID_CLIENT_ID, f"the client ID {client_id!r:.80} is invalid: use {expected}")
-        stated, separator, name = login.partition(":")
-        if not (separator and stated in self._authenticator.users.hosts):
-            stated = ""
-            name = login
+        stated, name = self._split(login)
         username, device = self._identify(name)
         user = self._authenticator.principal(username, device)
         if not user.may_enter(host) or (stated or default_host(self._context.table, user)) != host:
             problem = f"the clients of the user {username!r} do not use the virtual host {host!r}"
             raise MqttError(Reason.NOT_AUTHORIZED, f"{problem}: name theirs, or change the user's permissions")
         return ClientKey(host, username, device, client_id)
+
+    def heeded(self, login: str) -> str:
+        """Return a login, or an empty one if the Store ignores it, because both then have the same sessions."""
+        settings = self._context.settings
+        if settings.ignore_unknown_logins:
+            with suppress(MqttError):
+                if self._identify(self._split(login)[1]) == (settings.anonymous_user, ""):
+                    return ""
+        return login
+
+    def _split(self, login: str) -> tuple[str, str]:
+        """Return the stated virtual host, if any, and the name."""
+        stated, separator, name = login.partition(":")
+        return (stated, name) if separator and stated in self._authenticator.users.hosts else ("", login)
 
     def _identify(self, name: str) -> tuple[str, str]:
         """Return the user and the device."""

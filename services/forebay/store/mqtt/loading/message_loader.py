@@ -1,10 +1,10 @@
 """Loads the retained, queued and unreleased messages of another broker."""
 
 import asyncio
-from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import partial
+from operator import attrgetter
 from typing import NamedTuple
 
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -14,6 +14,7 @@ from forebay.store.broker.mqtt_log import MQTT_LOG
 from forebay.store.broker.shared_publisher import OnConfirm, Origin
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.fields import P, Reader, with_length
+from forebay.store.mqtt.loading.backlog_room import BacklogRoom, Gaps
 from forebay.store.mqtt.loading.ledger import Ledger, digest
 from forebay.store.mqtt.loading.logins import Logins
 from forebay.store.mqtt.loading.outcomes import Outcomes
@@ -24,6 +25,7 @@ from forebay.store.mqtt.server import MqttServer
 from forebay.store.mqtt.session import ClientSession
 
 _BEYOND_THE_LOG = 1 << 63
+_REFUSED_BEFORE = "there was no room before the Store was interrupted: try again"
 
 
 class _Ready(NamedTuple):
@@ -38,17 +40,21 @@ class _Ready(NamedTuple):
 class MessageLoader:
     """Serves one request. Retained and queued messages reach no queue and no other subscriber."""
 
-    def __init__(self, broker: Broker, server: MqttServer, logins: Logins, ledger: Ledger, host: str) -> None:
+    def __init__(
+        self, broker: Broker, server: MqttServer, logins: Logins, ledger: Ledger, gaps: Gaps, host: str
+    ) -> None:
         self._broker = broker
         self._server = server
         self._context = server.context
         self._sessions = server.sessions
         self._logins = logins
         self._ledger = ledger
+        self._gaps = gaps
         self._host = host
         self._outcomes: Outcomes
-        self._added_messages: Counter[ClientSession] = Counter()
-        self._added_bytes: Counter[ClientSession] = Counter()
+        self._room: BacklogRoom
+        self._refused_before: set[int] | None = None
+        """The decision of an interrupted attempt. It must stand, because the messages may be stored already."""
 
     async def load(self, messages: Sequence[pb.LoadedMessage]) -> Outcomes:
         """Store what the Store has never had. The next flush of the table records that."""
@@ -57,11 +63,18 @@ class MessageLoader:
         self._outcomes = outcomes = Outcomes(digests, self._ledger.known(digests, ids))
         if not any(map(outcomes.is_open, range(len(digests)))):
             return outcomes
-        origin = self._ledger.begin(request := digest(*digests))
+        request = digest(*digests)
+        self._refused_before = self._ledger.refused(request)
+        await self._catch_up()
+        self._room = BacklogRoom(self._server, self._host)
+        ready = list(self._prepare_all(messages, queued=True))
+        origin = self._ledger.begin(request, outcomes.refused)
         await self._context.table.flush()
         await self._catch_up()
         # Nothing may be published between the comparison with the present values and the publishing.
-        positions, refusals = self._publish(ready := list(self._prepare_all(messages)), origin)
+        ready += self._prepare_all(messages, queued=False)
+        ready.sort(key=attrgetter("number"))
+        positions, refusals = self._publish(ready, origin)
         for each, refusal in zip(ready, await asyncio.gather(*refusals), strict=True):
             outcomes.set(each.items, pb.LOAD_OUTCOME_REFUSED if refusal else pb.LOAD_OUTCOME_LOADED, refusal or "")
         self._ledger.add(outcomes.final, ids, positions)
@@ -76,12 +89,15 @@ class MessageLoader:
 
     def _digests(self, loaded: pb.LoadedMessage) -> list[int]:
         own = digest(self._host, loaded.id, loaded.topic, bool(loaded.packet_id), content=loaded.payload)
-        return [digest(str(own), each.user, each.client_id) for each in loaded.recipients] or [own]
+        heeded = self._logins.heeded
+        return [digest(str(own), heeded(each.user), each.client_id) for each in loaded.recipients] or [own]
 
-    def _prepare_all(self, messages: Sequence[pb.LoadedMessage]) -> Iterator[_Ready]:
+    def _prepare_all(self, messages: Sequence[pb.LoadedMessage], *, queued: bool) -> Iterator[_Ready]:
         first = 0
         for number, loaded in enumerate(messages):
             items = range(first, first := first + max(1, len(loaded.recipients)))
+            if bool(loaded.recipients) != queued:
+                continue
             if 0 < loaded.expires_ms <= self._context.now_ms:
                 self._outcomes.set(items, pb.LOAD_OUTCOME_EXPIRED)
             if any(map(self._outcomes.is_open, items)):
@@ -100,9 +116,7 @@ class MessageLoader:
         message.mqtt.loaded = True
         message.mqtt.retain = not loaded.recipients
         if loaded.recipients:
-            if problem := self._server.space.full.get(self._host):
-                raise MqttError(Reason.QUOTA_EXCEEDED, problem)
-            if accepted := list(self._add_recipients(loaded, message, items)):
+            if accepted := self._add_recipients(loaded, message, items):
                 yield _Ready(number, message, (MQTT_LOG,), accepted)
         elif self._reserve_retained(loaded, message):
             yield _Ready(number, message, (MQTT_LOG,), items)
@@ -141,35 +155,47 @@ class MessageLoader:
         if session and not session.connection and not receipts.has(session, loaded.packet_id):
             receipts.store(receipts.create(session, loaded.packet_id, checksum_of(message.address, message.body)))
 
-    def _add_recipients(self, loaded: pb.LoadedMessage, message: pb.Message, items: range) -> Iterator[int]:
-        """Name the sessions that take a message in it, and yield their items."""
-        size = message.ByteSize()
+    def _add_recipients(self, loaded: pb.LoadedMessage, message: pb.Message, items: range) -> list[int]:
+        """Name the sessions that take a message in it, and return their items."""
+        candidates = list(self._find_recipients(loaded, items))
+        # The names are part of the size that counts toward the limits.
+        size = message.ByteSize() + pb.MqttOrigin(recipients=(each for _, _, each in candidates)).ByteSize()
+        accepted: list[int] = []
+        for item, session, recipient in candidates:
+            if self._refused_before is None:
+                problem = self._gaps.problem(session, loaded.id) or self._room.reserve(
+                    session,
+                    size,
+                    feeds=max(1, len(recipient.identifiers)),
+                    is_unsent=not recipient.packet_id,
+                    is_first=not accepted,
+                )
+            else:
+                problem = _REFUSED_BEFORE if item in self._refused_before else ""
+            if problem:
+                self._gaps.add(session, loaded.id, problem)
+                self._outcomes.refuse([item], problem)
+            else:
+                message.mqtt.recipients.append(recipient)
+                accepted.append(item)
+        return accepted
+
+    def _find_recipients(
+        self, loaded: pb.LoadedMessage, items: range
+    ) -> Iterator[tuple[int, ClientSession, pb.MqttRecipient]]:
         for item, recipient in zip(items, loaded.recipients, strict=True):
             if not self._outcomes.is_open(item):
                 continue
             try:
-                session = self._sessions.by_key.get(
-                    self._logins.key_of(self._host, recipient.user, recipient.client_id)
-                )
-                if session and session.id:
-                    self._reserve_backlog(session, size, is_unsent=not recipient.packet_id)
-                    message.mqtt.recipients.append(_resolved(recipient, session))
-                    yield item
-                else:
-                    self._outcomes.set([item], pb.LOAD_OUTCOME_SUPERSEDED)
+                key = self._logins.key_of(self._host, recipient.user, recipient.client_id)
             except (MqttError, ServiceError) as error:
                 self._outcomes.refuse([item], error)
-
-    def _reserve_backlog(self, session: ClientSession, size: int, *, is_unsent: bool) -> None:
-        """Refuse a message for which the session would drop another."""
-        settings = self._context.settings
-        count = session.outbox.unsent + self._added_messages[session] + is_unsent
-        size_bytes = session.outbox.size_bytes + self._added_bytes[session] + size
-        if count > settings.max_session_messages or size_bytes > settings.max_session_bytes:
-            problem = f"the backlog of the client {session.key.client_id!r} is full"
-            raise MqttError(Reason.QUOTA_EXCEEDED, f"{problem}: raise spec.mqtt.maxSessionMessages or maxSessionBytes")
-        self._added_messages[session] += is_unsent
-        self._added_bytes[session] += size
+                continue
+            session = self._sessions.by_key.get(key)
+            if session and session.id:
+                yield item, session, _resolved(recipient, session)
+            else:
+                self._outcomes.set([item], pb.LOAD_OUTCOME_SUPERSEDED)
 
     def _publish(self, ready: Sequence[_Ready], first: Origin) -> tuple[range, list[asyncio.Future[str | None]]]:
         """Return the positions that the messages take in the log, and the future refusal of each."""

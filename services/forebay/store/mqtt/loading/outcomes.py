@@ -8,14 +8,16 @@ _FINAL = (pb.LOAD_OUTCOME_LOADED, pb.LOAD_OUTCOME_SUPERSEDED)
 
 
 class Outcomes:
-    """Items are given by their indexes. Those in `known` have their outcome from the start."""
+    """Items are given by their indexes. Those in `known` have their outcome from the start, and so do repeated ones."""
 
     def __init__(self, digests: Sequence[int], known: Collection[int]) -> None:
         self._digests = digests
         self._reasons: dict[int, str] = {}
-        self._values = [
-            pb.LOAD_OUTCOME_LOADED_BEFORE if each in known else pb.LOAD_OUTCOME_UNSPECIFIED for each in digests
-        ]
+        self._values: list[pb.LoadOutcome] = []
+        seen = {*known}
+        for each in digests:
+            self._values.append(pb.LOAD_OUTCOME_LOADED_BEFORE if each in seen else pb.LOAD_OUTCOME_UNSPECIFIED)
+            seen.add(each)
 
     def is_open(self, item: int) -> bool:
         """Return whether an item has no outcome yet."""
@@ -31,6 +33,11 @@ class Outcomes:
     def refuse(self, items: Collection[int], cause: object) -> None:
         """Like `set`, for items that a later request may load."""
         self.set(items, pb.LOAD_OUTCOME_REFUSED, str(cause))
+
+    @property
+    def refused(self) -> list[int]:
+        """The items that are refused so far."""
+        return [item for item, value in enumerate(self._values) if value == pb.LOAD_OUTCOME_REFUSED]
 
     @property
     def final(self) -> list[int]:

@@ -1,0 +1,70 @@
+"""Admits only those loaded messages that the backlogs can keep, since no later run restores one that was trimmed."""
+
+from collections import Counter
+
+from forebay.store.broker.internal_queue import MAX_SHELVED_BYTES
+from forebay.store.mqtt.feed import FEED_BYTES, MESSAGE_BYTES
+from forebay.store.mqtt.message_log import PIN_BYTES
+from forebay.store.mqtt.server import MqttServer
+from forebay.store.mqtt.session import ClientSession
+
+STAMP_BYTES = 32
+"""An upper bound on what the log adds to a message."""
+
+
+class BacklogRoom:
+    """Counts what one request adds to a virtual host."""
+
+    def __init__(self, server: MqttServer, host: str) -> None:
+        self._settings = server.context.settings
+        self._full = server.space.full.get(host, "")
+        self._disk, self._memory = server.space.room(server.sessions.dispatcher.log, host)
+        self._messages: Counter[ClientSession] = Counter()
+        self._bytes: Counter[ClientSession] = Counter()
+
+    def reserve(self, session: ClientSession, size: int, *, feeds: int, is_unsent: bool, is_first: bool) -> str:
+        """Take room for one recipient of a message, or return why there is none. The first pays for the content."""
+        size += STAMP_BYTES
+        outbox = session.outbox
+        count = outbox.backlog.count + self._messages[session] + is_unsent
+        size_bytes = outbox.size_bytes + self._bytes[session] + size
+        if count > self._settings.max_session_messages or size_bytes > self._settings.max_session_bytes:
+            problem = f"the backlog of the client {session.key.client_id!r} is full"
+            return f"{problem}: raise spec.mqtt.maxSessionMessages or maxSessionBytes"
+        disk = size if is_first else 0
+        memory = MESSAGE_BYTES * feeds + (MAX_SHELVED_BYTES + PIN_BYTES if is_first else 0)
+        if session not in self._bytes:
+            memory += FEED_BYTES * feeds
+        if self._full:
+            return self._full
+        if disk >= self._disk or memory >= self._memory:
+            setting = "spec.mqtt.maxBacklogBytes" if disk >= self._disk else "spec.memory.limit"
+            return f"the MQTT backlogs have no room for more: raise {setting}"
+        self._disk -= disk
+        self._memory -= memory
+        self._messages[session] += is_unsent
+        self._bytes[session] += size
+        return ""
+
+
+class Gaps:
+    """The first refused message of each session. Later ones wait for it, so that another run keeps their order."""
+
+    def __init__(self) -> None:
+        self._first: dict[str, tuple[int, str]] = {}
+
+    def problem(self, session: ClientSession, message_id: int) -> str:
+        """Return why an earlier message was refused, if any. Offering that one again closes the gap."""
+        first, problem = self._first.get(session.id, (message_id, ""))
+        if message_id > first:
+            return problem
+        self._first.pop(session.id, None)
+        return ""
+
+    def add(self, session: ClientSession, message_id: int, problem: str) -> None:
+        """Note a refusal."""
+        self._first.setdefault(session.id, (message_id, problem))
+
+    def clear(self) -> None:
+        """Forget the refusals of an earlier run."""
+        self._first.clear()
