@@ -9,6 +9,7 @@ from typing import Any
 
 import aiohttp
 import grpc
+import pika
 
 from forebay.cli.manifests.rabbitmq.convert import convert_definitions
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -175,7 +176,7 @@ class Comparison:
         while await self._apply(Operation("finish", {})):
             pass
         for name in self._scenario.queues:
-            if name in self._existing and not unless(Difference.NEW_LIMIT, self._exceeds_refusing_limit(name)):
+            if name in self._existing and not self._may_stay_filled(name):
                 await self._apply(Operation("empty", {"queue": name}))
         lasting = self._exchanges_with_durable_bindings()
         for exchange in self._stub.ListExchanges(pb.ListExchangesRequest()).exchanges:
@@ -185,6 +186,20 @@ class Comparison:
         for source in ours.keys() | theirs.keys():
             for letter, expected in zip(ours[source], theirs[source], strict=True):
                 assert letter == expected, f"the Store's dead letter is\n{letter}\nRabbitMQ's is\n{expected}"
+
+    def _may_stay_filled(self, queue: str) -> bool:
+        is_within_limit = unless(Difference.NEW_LIMIT, self._exceeds_refusing_limit(queue))
+        return is_within_limit and unless(Difference.DURABLE_LETTERS, self._has_transient_quorum_letter(queue))
+
+    def _has_transient_quorum_letter(self, queue: str) -> bool:
+        """Return whether a classic queue holds a letter that was published as transient and has left a quorum queue."""
+        quorum_queues = {name for name, each in self._arguments.items() if each.get("x-queue-type") == "quorum"}
+        deliveries = self._stub.Browse(pb.BrowseRequest(queue=queue, count=1000)).deliveries
+        return queue not in quorum_queues and any(
+            pika.BasicProperties().decode(each.message.amqp_properties or bytes(2)).delivery_mode != 2
+            for each in deliveries
+            if any(death.queue in quorum_queues for death in each.message.deaths)
+        )
 
     def _exceeds_refusing_limit(self, queue: str) -> bool:
         status = self._stub.GetQueue(pb.GetQueueRequest(queue=queue)).status

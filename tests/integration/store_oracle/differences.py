@@ -36,6 +36,9 @@ class Difference(StrEnum):
     QUORUM_REQUEUE = "A quorum queue redelivers requeued messages in their original order, not in that of their return."
     QUORUM_PURGE = "A purge does not restart a quorum queue's cycle of two high-priority messages and one normal one."
     QUORUM_LETTERS = "A dead letter of a quorum queue is a new message to its target: its delivery count starts again."
+    DURABLE_LETTERS = (
+        "A transient dead letter of a quorum queue stays durable, so it outlasts a restart also in a classic queue."
+    )
     QUORUM_CONSUMERS = "A channel that only holds messages of a quorum queue does not count as its consumer."
     DELIVERY_LIMIT = (
         "When a channel closes, [only its oldest delivery](queues.md#prefetch-and-the-delivery-limit) counts towards "
