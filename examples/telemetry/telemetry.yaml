@@ -82,7 +82,7 @@ spec:
   archive:
     queues: [readings]
     format: delta
-    bodySchema: device STRING, number BIGINT, time TIMESTAMP, celsius DOUBLE, attempt INT
+    bodySchema: device STRING, number BIGINT, time TIMESTAMP, celsius DOUBLE
     eventTime: time
     interval: 5s
   engine: Job

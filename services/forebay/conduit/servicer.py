@@ -152,8 +152,16 @@ class ConduitServicer(GeneratedServicer):
         """Return a publisher's status."""
         node, client = self._client(request.client, context)
         handle = node.attachments.get(client, request.publisher, Publisher).handle
-        matched = handle.exists and node.runtime.participant.is_matched(handle.number)
-        return pb.GetPublisherResponse(matched=matched, lost=handle.lost)
+        if not handle.exists:
+            return pb.GetPublisherResponse(lost=handle.lost)
+        audience = node.runtime.participant.audience(handle.number)
+        return pb.GetPublisherResponse(
+            matched=audience.matched,
+            lost=handle.lost,
+            durable=audience.durable,
+            durable_absent=audience.durable_absent,
+            unreliable=not handle.settings.reliable,
+        )
 
     async def DrainPublisher(self, request: pb.DrainPublisherRequest, context: Context) -> pb.DrainPublisherResponse:
         """Wait until a publisher's samples are acknowledged or lost."""

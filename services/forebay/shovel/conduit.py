@@ -7,6 +7,7 @@ from forebay.api.v1alpha1.shovel import ConduitDestination, ConduitSource
 from forebay.client.conduitservice import ConduitClient, Consumer, Publisher, SamplesLostError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.store.v1.store_pb2 import Message
+from forebay.protocols.conduit.audience import NO_SUBSCRIBER
 from forebay.runtime.grpc.proto_wire import field_header
 from forebay.shovel.endpoints import BATCH_MESSAGES, FIRST_HOP, Envelope, Location, Outcome, Source, Stream
 
@@ -14,7 +15,6 @@ PREFETCH = 4 * BATCH_MESSAGES
 """Further batches arrive while one is being delivered and another acknowledged."""
 BODY = Message.BODY_FIELD_NUMBER
 URI_HEADER, PEER_HEADER = "x-conduit-uri", "x-conduit-peer"
-NO_SUBSCRIBER = "the URI has no subscriber: start one, or create a durable subscription"
 
 
 class SubscriptionReader(Source):
@@ -70,8 +70,9 @@ class SampleWriter:
     async def send(self, batch: Sequence[Envelope], on_blocked: Callable[[str], None]) -> Outcome:
         """See `Destination`."""
         publisher = self._publisher
-        if not await publisher.matched():
-            return Outcome(list(batch), NO_SUBSCRIBER)
+        # Unlike `Publisher.deliver`, this returns after one attempt, so that the shovel can report why it waits.
+        if obstacle := await publisher.obstacle():
+            return Outcome(list(batch), obstacle)
         unmatched = publisher.unmatched
         result = await publisher.publish([envelope.message.body for envelope in batch])
         try:

@@ -162,8 +162,10 @@ async def test_pub_and_sub_with_join_run_as_standalone_nodes(example):
 async def test_a_durable_subscription_is_created_read_and_deleted(example):
     async with ConduitClient.connect(example.address) as client:
         await wait_for_recovery(client)
+    early = await example.conduit("pub", "/plant/a", "zero", "--durable", "--wait", "0.1", status=1)
+    assert "no durable subscription" in early.err
     await example.conduit("subscriptions", "create", "archive", "/plant/**", "--max-bytes", "1MiB")
-    published = await example.conduit("pub", "/plant/a", "one", "\x1btwo", "three", "-o", "json")
+    published = await example.conduit("pub", "/plant/a", "one", "\x1btwo", "three", "--durable", "-o", "json")
     assert (published.json()["accepted"], published.json()["unmatched"]) == (3, 0)
     read = await example.conduit("sub", "/plant/**", "--durable", "archive", "--limit", "2", "--raw")
     assert read.out == "one\n\x1btwo\n"

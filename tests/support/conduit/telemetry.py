@@ -76,17 +76,15 @@ class Fleet:
             device.kill()
 
     def check(self, bodies):
-        """Assert that each confirmed sample is among the bodies once, and any other at most once."""
-        found = Counter((each["device"], each["number"], each.get("attempt", 1)) for each in map(json.loads, bodies))
-        confirmed = self.confirmed()
+        """Assert that each confirmed sample is among the bodies, at most once for each attempt to send it."""
+        found = Counter((each["device"], each["number"]) for each in map(json.loads, bodies))
+        attempts = {(name, number): attempt for name, number, attempt in self.confirmed()}
         assert self.link.lost
-        assert sorted(confirmed - found.keys()) == []
-        assert [sample for sample, count in found.items() if count > 1] == []
-        attempts = {(name, number): attempt for name, number, attempt in confirmed}
+        assert sorted(sample for sample, limit in attempts.items() if not 1 <= found[sample] <= limit) == []
         counts = Counter(name for name, _ in attempts)
-        for name, number, attempt in found.keys() - confirmed:
-            in_last_batch = counts[name] <= number < counts[name] + BATCH
-            assert in_last_batch or attempt < attempts[name, number]
+        for name, number in found.keys() - attempts.keys():
+            assert counts[name] <= number < counts[name] + BATCH
+            assert name != MQTT_DEVICE or found[name, number] == 1
 
 
 @asynccontextmanager

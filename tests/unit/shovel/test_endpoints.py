@@ -73,8 +73,8 @@ class FakeConduitPublisher(FakeService):
     def writer(self):
         return SampleWriter(self)
 
-    async def matched(self):
-        return self.refusal != "no subscriber"
+    async def obstacle(self):
+        return self.refusal if self.refusal == "no subscriber" else ""
 
     async def publish(self, samples):
         at = samples.index(self.subject) if self.subject in samples else len(samples)

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:38e552bf71ee407d96c47aadd9c0f300e433d3c0f0a6d4871fce523f03c82e70
+    forebay.dev/checksum: sha256:71f855351dbdbe5c1ba40a0ce34724c98318c0347ebcc639cd9c19239dfa633e
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1693,7 +1693,8 @@ spec:
                         message: expected 0s to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                       default: 10ms
                     packetSize:
-                      description: Maximum size of a datagram.
+                      description: Maximum size of a datagram. With the default, only a message that cannot be fragmented
+                        exceeds 1,200 bytes.
                       type: integer
                       minimum: 128
                       maximum: 65507
@@ -1849,7 +1850,8 @@ spec:
                       message: expected 0s to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 10ms
                   packetSize:
-                    description: Maximum size of a datagram.
+                    description: Maximum size of a datagram. With the default, only a message that cannot be fragmented exceeds
+                      1,200 bytes.
                     type: integer
                     minimum: 128
                     maximum: 65507
@@ -1987,7 +1989,8 @@ spec:
                         message: expected 0s to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                       default: 10ms
                     packetSize:
-                      description: Maximum size of a datagram.
+                      description: Maximum size of a datagram. With the default, only a message that cannot be fragmented
+                        exceeds 1,200 bytes.
                       type: integer
                       minimum: 128
                       maximum: 65507

@@ -53,7 +53,7 @@ class Conduit(Model):
     latency_budget: Annotated[timedelta, Duration("0s", "1m")] = timedelta(milliseconds=10)
     """Maximum time that a sample waits to be batched with others in one datagram. `0s` sends immediately."""
     packet_size: Annotated[int, Integer(128, 65_507, "bytes")] = 1472
-    """Maximum size of a datagram."""
+    """Maximum size of a datagram. With the default, only a message that cannot be fragmented exceeds 1,200 bytes."""
     synch: SynchTiming = SynchTiming()
     """Timing of SYNCH messages, which request acknowledgements from peers."""
     round_trip: Annotated[timedelta, Duration("0s", "1m")] = timedelta(milliseconds=1)

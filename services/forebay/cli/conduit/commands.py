@@ -8,6 +8,7 @@ import typer
 
 from forebay.cli.conduit.choices import CongestionChoice, KindChoice, ModeChoice, OverflowChoice, SlowChoice
 from forebay.cli.durations import duration_option
+from forebay.cli.errors import InputError
 from forebay.cli.options import DEFAULT_CONDUIT, ConduitAddressOption, Output, OutputOption, TlsOption
 
 HELP = """Publish and subscribe to samples, and inspect peers and declarations.
@@ -220,8 +221,11 @@ def pub(
     ] = 0,
     wait: Annotated[
         float,
-        duration_option("--wait", "With --join: maximum wait for a subscriber."),
+        duration_option("--wait", "With --join or --durable: maximum wait for a subscriber."),
     ] = 10.0,
+    durable: Annotated[
+        bool, typer.Option("--durable", help="Fail unless a durable subscription has stored the samples.")
+    ] = False,
     join: JoinOption = None,
     listen: ListenOption = "0.0.0.0:0",
     key: KeyOption = None,
@@ -232,16 +236,19 @@ def pub(
     """Publish samples and print the outcome. Exits with status 1 if any were not accepted or were lost.
 
     Unless samples were spilled, it waits up to 30 seconds for the subscribers to acknowledge them. Samples without
-    subscribers count as accepted and as unmatched.
+    subscribers count as accepted and as unmatched. Those that miss a durable subscription whose node is away are lost.
     """
     from forebay.cli.conduit.publish import PublishOptions, publish_by_service
 
-    options = PublishOptions(uri, False if unreliable else None, conduit, congestion, deadline, switching, history)
+    if durable and unreliable:
+        raise InputError("--durable needs acknowledgements", "Omit --unreliable.")
+    reliable = True if durable else False if unreliable else None
+    options = PublishOptions(uri, reliable, conduit, congestion, deadline, switching, history, durable, wait)
     source = options.source(samples or [], file or [], lines=lines)
     if join:
         from forebay.cli.conduit.edge import edge_settings, publish_embedded
 
-        _run(publish_embedded(options, source, edge_settings(listen, join, key or []), wait, output))
+        _run(publish_embedded(options, source, edge_settings(listen, join, key or []), output))
     else:
         _run(publish_by_service(options, source, address, tls, output))
 

@@ -1,6 +1,5 @@
 """Implements `pub` and `sub` with `--join`, which run an embedded node instead of calling a service."""
 
-import asyncio
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import contextmanager
 from ipaddress import IPv4Address
@@ -8,9 +7,9 @@ from math import inf
 
 from forebay.cli.conduit.bridge import as_input_error, parse_key
 from forebay.cli.conduit.choices import CongestionChoice, ModeChoice
-from forebay.cli.conduit.publish import PublishCounts, PublishOptions
+from forebay.cli.conduit.publish import PublishCounts, PublishOptions, wait_for_subscribers
 from forebay.cli.conduit.subscribe import SamplePrinter, SubscribeOptions
-from forebay.cli.errors import InputError
+from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.options import Output
 from forebay.client.conduit import ConduitNodeSettings, Congestion, ExpiredError, Node, Publisher
 from forebay.client.conduitservice import PublishResult
@@ -64,7 +63,6 @@ async def publish_embedded(
     options: PublishOptions,
     source: AsyncIterator[bytes],
     settings: ConduitNodeSettings,
-    wait_seconds: float,
     output: Output,
 ) -> None:
     """Publish through an embedded node. Raises `InputError`, `IncompleteError`."""
@@ -82,7 +80,7 @@ async def publish_embedded(
                 switching=options.switching,
                 history=options.history,
             )
-            await _wait_for_subscriber(node, publisher, options.uri, wait_seconds)
+            await _wait_for_subscriber(node, publisher, options)
             async for sample in source:
                 counts.add(await _write_sample(publisher, sample))
             counts.unmatched = publisher.unmatched
@@ -101,11 +99,15 @@ async def _write_sample(publisher: Publisher, sample: bytes) -> PublishResult:
     return PublishResult(accepted, dropped=1 - accepted)
 
 
-async def _wait_for_subscriber(node: Node, publisher: Publisher, uri: str, wait_seconds: float) -> None:
-    """Wait until a peer subscribes to `uri`. Raises `InputError` on timeout."""
-    try:
-        async with asyncio.timeout(wait_seconds):
-            await node.until(lambda: publisher.matched)
-    except TimeoutError:
-        found = f"none of {len(node.peers)} peers subscribed to {uri}" if node.peers else "no peer was found"
-        raise InputError(f"{found} within {wait_seconds:g} s", "Check --join, or increase --wait.") from None
+async def _wait_for_subscriber(node: Node, publisher: Publisher, options: PublishOptions) -> None:
+    """Wait until the samples can be delivered. Raises `InputError` or `IncompleteError` on timeout."""
+
+    async def check() -> str:
+        return publisher.obstacle(durable=options.durable)
+
+    obstacle = await wait_for_subscribers(check, options.wait_seconds)
+    if not publisher.matched:
+        found = f"none of {len(node.peers)} peers subscribed to {options.uri}" if node.peers else "no peer was found"
+        raise InputError(f"{found} within {options.wait_seconds:g} s", "Check --join, or increase --wait.")
+    if obstacle:
+        raise IncompleteError(f"nothing was published, because {obstacle}")

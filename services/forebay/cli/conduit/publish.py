@@ -1,9 +1,10 @@
 """Implements `forebay conduit pub` through a service. The `edge` module has the variant for an embedded node."""
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from forebay.cli.conduit.choices import CongestionChoice
@@ -13,6 +14,7 @@ from forebay.cli.output import print_json, print_table
 from forebay.cli.store.publish import read_bodies
 from forebay.client.conduitservice import ConduitClient, PublishResult
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.protocols.conduit.audience import POLL_INTERVAL
 from forebay.protocols.conduit.errors import SamplesLostError
 from forebay.runtime.errors import UnimplementedError
 
@@ -37,6 +39,8 @@ class PublishOptions:
     deadline: float | None
     switching: bool
     history: int
+    durable: bool
+    wait_seconds: float
 
     def source(self, samples: Sequence[str], paths: Sequence[Path], *, lines: bool) -> AsyncIterator[bytes]:
         """Return the samples from the arguments and files. Raises `InputError` if there are neither."""
@@ -90,6 +94,14 @@ class PublishCounts:
             self.problem = self.problem or f"the subscribers did not acknowledge all samples within {DRAIN_SECONDS:g} s"
 
 
+async def wait_for_subscribers(obstacle: Callable[[], Awaitable[str]], seconds: float) -> str:
+    """Wait until there is no obstacle to publishing. Return the one that remains after `seconds`, or ""."""
+    deadline = asyncio.get_running_loop().time() + seconds
+    while (found := await obstacle()) and asyncio.get_running_loop().time() < deadline:  # noqa: ASYNC110
+        await asyncio.sleep(POLL_INTERVAL)
+    return found
+
+
 async def publish_by_service(
     options: PublishOptions, source: AsyncIterator[bytes], address: str, tls: Path | None, output: Output
 ) -> None:
@@ -109,11 +121,15 @@ async def publish_by_service(
             switching=options.switching,
             history=options.history,
         )
+        if options.durable and (
+            obstacle := await wait_for_subscribers(partial(publisher.obstacle, durable=True), options.wait_seconds)
+        ):
+            raise IncompleteError(f"nothing was published, because {obstacle}")
         async for sample in source:
             counts.add(await publisher.publish([sample]))
         counts.unmatched = publisher.unmatched
         # Spilled samples are safe without this process. A node of an earlier release cannot confirm any.
-        if not counts.spilled:
+        if options.durable or not counts.spilled:
             with suppress(UnimplementedError):
                 await counts.confirm(publisher.drained())
     counts.show(output)

@@ -21,7 +21,7 @@ from forebay.protocols.conduit.authenticator import Authentication, max_senders
 from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.conduits.receipts import DeliveryLoss
 from forebay.protocols.conduit.declarations.declared_qos import DeclaredQos
-from forebay.protocols.conduit.errors import SamplesLostError
+from forebay.protocols.conduit.errors import SamplesLostError, UnknownPublisherError
 from forebay.protocols.conduit.session.settings import SessionSettings
 from forebay.protocols.conduit.settings import NodeSettings
 from forebay.protocols.conduit.transport.discovery import Discovery
@@ -36,6 +36,7 @@ if TYPE_CHECKING:
 
     from forebay.client.conduit.settings import ConduitNodeSettings
     from forebay.client.conduit.subscription import Callback
+    from forebay.protocols.conduit.audience import Audience
     from forebay.protocols.conduit.conduits.publisher import Write
     from forebay.protocols.conduit.declarations.events import DeclarationEvent
     from forebay.protocols.conduit.participant import Participant
@@ -183,7 +184,7 @@ class Node:
         """Wait until all peers have acknowledged everything written so far. Spilled samples wait for a subscriber.
 
         Raises:
-            SamplesLostError: Samples were lost since the previous call.
+            SamplesLostError: Since the previous call, samples were lost, or missed a durable subscription that is away.
             NodeClosedError: The node is not open.
         """
         self._check_open()
@@ -414,6 +415,27 @@ class Node:
     def is_matched(self, number: int) -> bool:
         """Return whether a publisher has a subscriber. Internal: use `Publisher.matched`."""
         return self.participant.is_matched(number)
+
+    def audience(self, number: int) -> Audience:
+        """Return who would get a publisher's samples. Internal: use `Publisher.obstacle`."""
+        self._check_open()
+        return self.participant.audience(number)
+
+    def is_reliable(self, number: int) -> bool:
+        """Return whether a publisher's samples are acknowledged. Internal: used by `Publisher`."""
+        return self._runtime.core.publisher(number).settings.reliable
+
+    async def settled(self, number: int) -> int:
+        """Wait for the outcome of a publisher's samples, and return all that it has lost. Internal."""
+        self._check_open()
+        counters, publisher = self._runtime.core.publisher(number), self._publishers[number]
+        await self.until(lambda: not (self._open and publisher.aside))
+        await self._runtime.engine.drained()
+        self._check_open()
+        # Closing the publisher gives up its spilled samples.
+        if counters.removed:
+            raise UnknownPublisherError("the publisher was closed before its samples were acknowledged")
+        return counters.lost
 
     def unspill(self, number: int, samples: Sequence[bytes]) -> int:
         """Write spilled samples and return how many were consumed. Internal: used by `Publisher`."""

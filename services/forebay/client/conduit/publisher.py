@@ -8,18 +8,24 @@ from math import inf
 from typing import TYPE_CHECKING, Protocol
 
 from forebay.client.conduit.errors import ExpiredError, SpillFullError
+from forebay.protocols.conduit.audience import POLL_INTERVAL, UNRELIABLE
+from forebay.protocols.conduit.errors import SettingError
 from forebay.util.aliases import renamed
+from forebay.util.library_log import LibraryLogger
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from forebay.client.conduit.gatherer import Gatherer
+    from forebay.protocols.conduit.audience import Audience
     from forebay.protocols.conduit.conduits.publisher import Congestion, Write
 
 WRITES_PER_YIELD = 64
 """Writes after which to yield to the event loop even if the window has space, so that receiving continues."""
 UNSPILL_BATCH = 256
 """Spilled samples moved to the window at a time."""
+
+log = LibraryLogger(__name__)
 
 
 class Writer(Protocol):
@@ -44,6 +50,15 @@ class Writer(Protocol):
 
     def is_matched(self, number: int) -> bool:
         """Return whether a publisher has a subscriber."""
+
+    def audience(self, number: int) -> Audience:
+        """Return who would get a publisher's samples."""
+
+    def is_reliable(self, number: int) -> bool:
+        """Return whether a publisher's samples are acknowledged."""
+
+    async def settled(self, number: int) -> int:
+        """Wait until a publisher's samples are acknowledged or lost, and return how many it has lost so far."""
 
     def gather(self, number: int, *, in_burst: bool) -> None:
         """Gather a publisher's next writes if they follow closely."""
@@ -124,6 +139,54 @@ class Publisher:
         self.dropped += write.dropped
         self._writer.gather(self.number, in_burst=in_burst)
         return write.written + write.spilled
+
+    async def deliver(self, samples: Sequence[bytes], *, durable: bool = False) -> int:
+        """Publish samples until their subscribers have acknowledged them. They may arrive more than once.
+
+        This waits while there is an `obstacle`, and repeats the samples if their outcome is unknown, so limit it with
+        `asyncio.timeout` if necessary. Failed attempts count in `lost_samples`, and so for `drained`.
+
+        Args:
+            samples: The payloads.
+            durable: Whether a durable subscription must have stored them.
+
+        Returns:
+            The number of attempts, which is the most times that a sample can have arrived.
+
+        Raises:
+            SettingError: The publisher is unreliable.
+            ConduitError: See `write`.
+        """
+        if not self._writer.is_reliable(self.number):
+            raise SettingError(UNRELIABLE)
+        attempts, rest = 1, list(samples)
+        while rest:
+            before = await self._writer.settled(self.number), self.unmatched
+            await self._until_deliverable(durable=durable)
+            accepted = await self.write(rest)
+            if (await self._writer.settled(self.number), self.unmatched) == before:
+                rest = rest[accepted:]
+            else:
+                attempts += 1
+                await asyncio.sleep(POLL_INTERVAL)
+        return attempts
+
+    def obstacle(self, *, durable: bool = False) -> str:
+        """Return why samples would not be delivered now, or "".
+
+        Args:
+            durable: Whether they need a durable subscription.
+        """
+        return self._writer.audience(self.number).obstacle(durable=durable)
+
+    async def _until_deliverable(self, *, durable: bool) -> None:
+        await self._writer.discovered(self._congestion, self._deadline)
+        reported = ""
+        while obstacle := self.obstacle(durable=durable):
+            await asyncio.sleep(POLL_INTERVAL)
+            if obstacle != reported and obstacle == self.obstacle(durable=durable):
+                log.warning("samples are waiting", reason=obstacle)
+                reported = obstacle
 
     def close(self) -> None:
         """Remove the publisher. Samples that are still in its spill buffer are reported as lost.

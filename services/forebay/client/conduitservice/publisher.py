@@ -14,6 +14,7 @@ from forebay.client.errors import ClosedError, ProtocolError
 from forebay.client.failures import explain
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
+from forebay.protocols.conduit.audience import POLL_INTERVAL, UNRELIABLE, Audience
 from forebay.protocols.conduit.errors import SamplesLostError
 from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
 from forebay.util.library_log import LibraryLogger
@@ -144,23 +145,70 @@ class Publisher:
         with service_errors(channel_of(self._stub)):
             return (await self._stub.GetPublisher(request, timeout=TIMEOUT)).matched
 
+    async def deliver(self, samples: Sequence[bytes], *, durable: bool = False) -> int:
+        """Publish samples until their subscribers have acknowledged them. They may arrive more than once.
+
+        This waits while there is an `obstacle`, and repeats the samples if their outcome is unknown, so limit it with
+        `asyncio.timeout` if necessary. Failed attempts count in `lost_samples`, and so for `drained`.
+
+        Args:
+            samples: The payloads.
+            durable: Whether a durable subscription must have stored them.
+
+        Returns:
+            The number of attempts, which is the most times that a sample can have arrived.
+
+        Raises:
+            ValueError: The publisher is unreliable, a sample is too large, or there are more than 65,536.
+            ServiceError: The publisher or its attachment failed permanently.
+            ClosedError: The publisher is closed.
+        """
+        attempts, rest = 1, list(samples)
+        while rest:
+            # A node that has restarted meanwhile may have other subscribers, and gets the batch again.
+            before = self.client, self.lost_samples, self.unmatched
+            if await self._wait_for_subscribers(durable=durable) or self.client != before[0]:
+                continue
+            result = await self.publish(rest)
+            if result.refused and result.reason != "WINDOW_FULL":
+                raise ValueError(result.problem)
+            await self._until_drained()
+            unchanged = (self.client, self.lost_samples, self.unmatched) == before
+            if unchanged:
+                rest = rest[result.accepted :]
+            # Samples that expired have reached the faster subscribers.
+            attempts += (not unchanged or result.expired > 0) + result.again
+            if not (unchanged and result.accepted):
+                await asyncio.sleep(POLL_INTERVAL)
+        return attempts
+
+    async def obstacle(self, *, durable: bool = False) -> str:
+        """Return why samples would not be delivered now, or "".
+
+        Args:
+            durable: Whether they need a durable subscription.
+
+        Raises:
+            ServiceError: The publisher or its attachment failed permanently.
+            ClosedError: The publisher is closed.
+        """
+        return _obstacle(await self._status(), durable=durable)
+
     async def drained(self) -> None:
         """Wait until the subscribers have acknowledged all samples sent so far, including those in the Spill.
 
         Raises:
             SamplesLostError: Since the previous call, a subscriber's session ended or the connection to the service
-                was lost, while accepted samples were not known to be acknowledged.
+                was lost, while accepted samples were not known to be acknowledged. Also if samples missed a durable
+                subscription that is away.
             ServiceError: The publisher or its attachment failed permanently.
             ClosedError: The publisher is closed.
         """
         reported = self._reported
-        if self._pending and self._pending[-1] is not self._opening:
-            await self._until_settled(self._pending[-1])
-        while not await self._drain():
-            pass
+        await self._until_drained()
         self._reported = self.lost_samples + self._unknown
         if self._reported > reported:
-            raise SamplesLostError(self._reported - reported, "a subscriber's session or the attachment ended")
+            raise SamplesLostError(self._reported - reported, "a subscriber was away, or the attachment ended")
 
     async def close(self) -> None:
         """Undeclare the publisher. Batches in flight may be lost, and their futures raise `ClosedError`."""
@@ -207,6 +255,48 @@ class Publisher:
         if self._error:
             raise self._error
 
+    async def _wait_for_subscribers(self, *, durable: bool) -> bool:
+        """Wait until there is no obstacle, and return whether there was one."""
+        reported = ""
+        while True:
+            status = await self._status()
+            if status.unreliable:
+                raise ValueError(UNRELIABLE)
+            obstacle = _obstacle(status, durable=durable)
+            if not obstacle:
+                return bool(reported)
+            if obstacle != reported:
+                log.warning("samples are waiting", reason=obstacle)
+                reported = obstacle
+            await asyncio.sleep(POLL_INTERVAL)
+
+    async def _status(self) -> pb.GetPublisherResponse:
+        """Return the publisher's status, after reattaching if necessary."""
+        while True:
+            await self._until_ready()
+            client = self.client
+            try:
+                request = pb.GetPublisherRequest(client=client, publisher=self.number)
+                return await self._stub.GetPublisher(request, timeout=TIMEOUT)
+            except AioRpcError as error:
+                self._on_call_failed(client, error)
+
+    def _on_call_failed(self, client: bytes, error: AioRpcError) -> None:
+        """Prepare to repeat a call that timed out or lost its attachment. Raises `ServiceError` for other causes."""
+        if error.code() is StatusCode.DEADLINE_EXCEEDED:
+            return
+        if not is_lost(error):
+            raise explain(error, channel_of(self._stub)) from error
+        if client == self.client:
+            self.lost()
+            self._on_stream_lost(client, error)
+
+    async def _until_drained(self) -> None:
+        if self._pending and self._pending[-1] is not self._opening:
+            await self._until_settled(self._pending[-1])
+        while not await self._drain():
+            pass
+
     async def _until_settled(self, batch: _PendingBatch) -> None:
         while batch in self._pending:
             # A caller that stops waiting cancels the future, but not the batch.
@@ -221,13 +311,7 @@ class Publisher:
         try:
             response = await self._stub.DrainPublisher(pb.DrainPublisherRequest(client=client, publisher=self.number))
         except AioRpcError as error:
-            if error.code() is StatusCode.DEADLINE_EXCEEDED:
-                return False
-            if not is_lost(error):
-                raise explain(error, channel_of(self._stub)) from error
-            if client == self.client:
-                self.lost()
-                self._on_stream_lost(client, error)
+            self._on_call_failed(client, error)
             return False
         if client == self.client:
             self._count_lost(response.lost)
@@ -304,6 +388,10 @@ class Publisher:
             batch = self._pending.popleft()
             if not batch.settled.done():
                 batch.settled.set_result(_to_result(batch, result))
+
+
+def _obstacle(status: pb.GetPublisherResponse, *, durable: bool) -> str:
+    return Audience(status.matched, status.durable, status.durable_absent).obstacle(durable=durable)
 
 
 def _to_result(batch: _PendingBatch, result: pb.BatchResult) -> PublishResult:

@@ -10,6 +10,7 @@ from forebay.conduit.durable.subscription_log import SubscriptionLog
 from forebay.conduit.durable.table_writer import TableWriter
 from forebay.conduit.errors import RETRY_SECONDS
 from forebay.protocols.conduit.conduits.ack_holds import Hold
+from forebay.protocols.conduit.subscribers import DurableHandler
 from forebay.runtime.errors import NotFoundError, UnavailableError, invalid_field
 
 if TYPE_CHECKING:
@@ -30,7 +31,7 @@ BUFFER_BYTES = 4 << 20
 """Samples and payload bytes that may wait in memory for the next write."""
 
 
-class DurableSubscription(TableWriter):
+class DurableSubscription(TableWriter, DurableHandler):
     """It is also the handler of its subscriber in the core."""
 
     def __init__(

@@ -12,6 +12,7 @@ from forebay.console.session import Session, first
 from forebay.console.source import ConsoleError, Ref
 from forebay.console.widgets import MAX_ROWS, Cell, Code, Number, Table
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.protocols.conduit.errors import SamplesLostError
 from forebay.runtime.errors import ServiceError
 from forebay.runtime.monitoring.status_page import Health
 
@@ -127,7 +128,10 @@ async def publish(call: Call) -> str:
         result = await publisher.publish([body])
         if not result.accepted:
             raise ConsoleError(f"the sample was not accepted: {result.problem or 'the transmit window is full'}")
-        await publisher.drained()
+        try:
+            await publisher.drained()
+        except SamplesLostError as error:
+            raise ConsoleError(str(error)) from error
     return f"Published the sample to the current subscribers of {uri}, if any."
 
 

@@ -124,8 +124,7 @@ class Node:
         if woken or now >= self._sessions_due or self.sessions.peers.changed:
             self._outbox += self._dispatch.addressed(self._housekeeper.run(now), now)
             self._sessions_due = self._housekeeper.due()
-        while self.transmission.losses:
-            self._listener.delivery_failed(self.transmission.losses.popleft())
+        self.report_losses()
         self._outbox += self._dispatch.outgoing(self.transmission.housekeep(now), now)
         self.declarations.housekeep(now)
         self._publisher_manager.housekeep(now)
@@ -140,6 +139,11 @@ class Node:
             self._listener.peer_problem(problem, self.sessions.problems.counts[problem.kind])
         self._publisher_manager.notify_capacity()
         return self.wake_at
+
+    def report_losses(self) -> None:
+        """Pass the losses that are not reported yet to the listener. Housekeeping does that too."""
+        while self.transmission.losses:
+            self._listener.delivery_failed(self.transmission.losses.popleft())
 
     def outgoing(self) -> list[AddressedDatagram]:
         """Remove and return the datagrams to send."""

@@ -6,6 +6,7 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
 
+from forebay.protocols.conduit.audience import Audience
 from forebay.protocols.conduit.conduits.publisher import Congestion, PublisherSettings
 from forebay.protocols.conduit.declarations.declaration_registry import inventory
 from forebay.protocols.conduit.declarations.declared_qos import UNSPECIFIED_QOS, DeclaredQos
@@ -216,11 +217,15 @@ class Participant:
 
     def is_matched(self, publisher: int) -> bool:
         """Return whether a publisher's samples have a local or remote subscriber. Raises `UnknownPublisherError`."""
+        return self.audience(publisher).matched
+
+    def audience(self, publisher: int) -> Audience:
+        """Return who would get a publisher's samples now. Raises `UnknownPublisherError`."""
         found = self.node.publisher(publisher)
         if not found.named:
-            return False
+            return Audience()
         targets = self._declarations.own.targets(found.settings.rid)
-        return targets.matched or targets.catching_up
+        return Audience(targets.matched or targets.catching_up, targets.durable, targets.absent is not None)
 
     def write(self, publisher: int, samples: Sequence[bytes], now: float) -> Write:
         """Write samples: see `Node.write`."""

@@ -43,6 +43,10 @@ class CountsMissed(Protocol):
         ...
 
 
+class DurableHandler:
+    """Marks a handler whose samples are stored before they are acknowledged. Publishers are told so."""
+
+
 class Subscription(NamedTuple):
     """A local subscriber."""
 
@@ -56,6 +60,11 @@ class Subscription(NamedTuple):
     """Only for the periodic modes."""
     history: int = 0
     """Number of recent samples per resource to request on subscribing."""
+
+    @property
+    def durable(self) -> bool:
+        """Whether it is a durable subscription."""
+        return isinstance(self.handler, DurableHandler)
 
 
 class Recipients(NamedTuple):

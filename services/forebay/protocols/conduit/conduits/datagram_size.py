@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from math import inf
 
-FALLBACK_SIZES = (1200, 500)
+from forebay.protocols.conduit.conduits.settings import SAFE_DATAGRAM_BYTES
+
+FALLBACK_SIZES = (SAFE_DATAGRAM_BYTES, 500)
 """Sizes to fall back to. With all headers, they fit into the minimum MTUs of IPv6 and IPv4."""
 FAILURES = 12
 FAILURE_SECONDS = 3.0
@@ -45,10 +47,11 @@ class DatagramSize:
         if not self._answered or size <= FALLBACK_SIZES[-1]:
             return
         self._answered = False
-        self.is_blocked = self.limit < min(size, self._maximum)
+        indivisible = size > self.limit
         self._failures += 1
         if self._failures == 1:
             self._since = now
         elif self._failures >= FAILURES and now - self._since >= FAILURE_SECONDS:
             self._failures, self.dropped, self._retry_at = 0, size, now + RETRY_SECONDS
-            self.limit = next((each for each in FALLBACK_SIZES if each < min(size, self.limit)), self.limit)
+            self.limit = min(self.limit, next(each for each in FALLBACK_SIZES if each < size))
+        self.is_blocked = indivisible and self._retry_at < inf

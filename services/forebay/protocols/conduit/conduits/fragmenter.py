@@ -28,20 +28,22 @@ class Fragmenter:
     cannot be skipped. The maximum sample size is the smallest limit of any member.
     """
 
-    __slots__ = ("_limit", "_name", "_numbers", "_own_limit", "_peer_limits", "_series", "end", "largest")
+    __slots__ = ("_limit", "_name", "_numbers", "_own_limit", "_peer_limits", "_preferred", "_series", "end", "largest")
 
     def __init__(
-        self, settings: ConduitSettings, marker: int, numbers: SequenceSpace, own_limit: int, end: int
+        self, settings: ConduitSettings, marker: int, numbers: SequenceSpace, own_limit: int, end: int, preferred: int
     ) -> None:
         """`marker` is the size of the conduit marker, and `end` the first sequence number.
 
-        `own_limit` is the maximum sample size while there are no members; 0 disables fragmentation.
+        `own_limit` is the maximum sample size while there are no members; 0 disables fragmentation. A sample that
+        does not fit into a datagram of `preferred` bytes is fragmented if possible, and otherwise may take up to `mtu`.
         """
         self.largest = own_limit
         """Maximum payload size of a fragmented sample; 0 if fragmentation is unavailable."""
         self.end = end
         """Sequence number after the last fragment so far."""
         self._limit, self._name = min((settings.mtu - marker, "mtu"), (settings.window_bytes, "window_bytes"))
+        self._preferred = min(self._limit, preferred - marker)
         self._numbers = numbers
         self._own_limit = own_limit
         self._peer_limits: dict[int, int] = {}
@@ -72,17 +74,23 @@ class Fragmenter:
         self._series = None
 
     def is_large(self, encoder: ItemEncoder[T], items: Sequence[T]) -> bool:
-        """Return whether any item needs fragmentation. Raises `SampleTooLargeError` if one cannot be sent at all."""
+        """Return whether any item may be fragmented. Raises `SampleTooLargeError` if one cannot be sent at all."""
         size = encoder.largest(items, self._numbers.nbytes)
-        if size <= self._limit:
+        if size <= self._preferred:
             return False
         for item in items:
             self._check(encoder, item)
         return True
 
     def fits(self, encoder: ItemEncoder[T], item: T) -> bool:
-        """Return whether an item fits into one datagram."""
-        return encoder.largest([item], self._numbers.nbytes) <= self._limit
+        """Return whether an item is sent in one datagram."""
+        size = encoder.largest([item], self._numbers.nbytes)
+        if size <= self._preferred or size > self._limit:
+            return size <= self._limit
+        message = encoder.message(item)
+        if message is None:
+            return True
+        return not 0 < len(message.payload) <= min(self.largest, self._chunk_size(message) * self._numbers.mask)
 
     def fragment_all(self, message: Data | WriteData, first: int) -> list[bytes]:
         """Return all fragments of a sample, numbered from `first`."""
@@ -123,7 +131,9 @@ class Fragmenter:
         encode(out, message._replace(number=0, payload=b""))
         # `out` has one byte each for the number and the length; allow for their maximum sizes and for the marker.
         marker = 1 + 2 * self._numbers.nbytes
-        return self._limit - marker - (len(out) - 2 + self._numbers.nbytes + vle_size(self._limit))
+        overhead = marker + len(out) - 2 + self._numbers.nbytes + vle_size(self._limit)
+        enough_numbers = (self._preferred - overhead) * self._numbers.mask >= len(message.payload)
+        return (self._preferred if enough_numbers else self._limit) - overhead
 
     def _update_limit(self) -> None:
         self.largest = min(self._peer_limits.values(), default=self._own_limit)

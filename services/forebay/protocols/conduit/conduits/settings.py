@@ -10,6 +10,9 @@ from forebay.util.aliases import renamed
 
 HEADER_BYTES = 12
 """Maximum size of a sample header."""
+DEFAULT_MTU = 1472
+SAFE_DATAGRAM_BYTES = 1200
+"""With all headers, this fits into the minimum MTU of IPv6, and so into common tunnels."""
 DEFAULT_WINDOW_BYTES = 16384
 DEFAULT_WINDOW_SAMPLES = 1600
 DEFAULT_REORDER_SAMPLES = 256
@@ -38,8 +41,8 @@ class ConduitSettings:
     """Fraction of `window_bytes` that a full window must drain to before it accepts samples again; 0 means empty."""
     latency_budget: float = 0.010
     """Maximum time that a sample waits to share a datagram; 0 never waits, and infinity waits for a flush."""
-    mtu: int = 1472
-    """Maximum datagram size in bytes."""
+    mtu: int = DEFAULT_MTU
+    """Maximum datagram size in bytes. With the default, only a message that cannot be fragmented exceeds 1200."""
     number_bits: int = 14
     """Sequence number width: 7, 14 or 28.
 
@@ -67,6 +70,11 @@ class ConduitSettings:
         window_octets: int = field(default=0, kw_only=True)
         max_window_octets: int | None = field(default=0, kw_only=True)
         synch_longest: float = field(default=0, kw_only=True)
+
+    @property
+    def preferred_size(self) -> int:
+        """Size to fill datagrams to. Any `mtu` but the default is taken as what the path is known to carry."""
+        return SAFE_DATAGRAM_BYTES if self.mtu == DEFAULT_MTU else self.mtu
 
     @property
     def growth_limit(self) -> int:

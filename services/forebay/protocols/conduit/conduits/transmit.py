@@ -14,7 +14,7 @@ from forebay.protocols.conduit.conduits.item_encoder import ItemEncoder, take_fi
 from forebay.protocols.conduit.conduits.packer import Packer, with_ack_request
 from forebay.protocols.conduit.conduits.receipts import Origin, OriginLog
 from forebay.protocols.conduit.conduits.sequence_space import SequenceSpace
-from forebay.protocols.conduit.conduits.settings import GROWN_WINDOW_SAMPLES, ConduitSettings
+from forebay.protocols.conduit.conduits.settings import GROWN_WINDOW_SAMPLES, SAFE_DATAGRAM_BYTES, ConduitSettings
 from forebay.protocols.conduit.conduits.transmit_window import TransmitWindow
 from forebay.protocols.conduit.wire.encoder import conduit_marker, encode_synch
 from forebay.protocols.conduit.wire.messages import AckNack, SelectiveAck, Synch
@@ -127,8 +127,14 @@ class TransmitConduit:
     without it. One thread writes and runs housekeeping; acknowledgements may arrive on another.
     """
 
-    def __init__(self, conduit: int, settings: ConduitSettings, first: int, link: Link, largest: int = 0) -> None:
-        """`first` is the first sequence number, and `largest` the size limit of a fragmented sample without members."""
+    def __init__(
+        self, conduit: int, settings: ConduitSettings, first: int, link: Link, largest: int = 0, preferred: int = 0
+    ) -> None:
+        """`first` is the first sequence number, and `largest` the size limit of a fragmented sample without members.
+
+        `preferred` is the size to fill datagrams to, by default `mtu`.
+        """
+        preferred = preferred or settings.mtu
         self.conduit = conduit
         self.peer = link.peer
         self.settings = settings
@@ -140,13 +146,13 @@ class TransmitConduit:
         """Whether the peer's session is suspended, so that nothing is sent."""
         self.retransmitted = 0
         """Number of retransmitted samples."""
-        self.datagram_size = DatagramSize(settings.mtu)
+        self.datagram_size = DatagramSize(preferred)
         self._path = link.path
         self._lock = link.lock
         self._marker = conduit_marker(conduit)
         self._flight = Flight(link.path)
         self._polls = AckPoller(settings, link.path)
-        self._packer = Packer(self._marker, settings.mtu, settings.latency_budget)
+        self._packer = Packer(self._marker, preferred, settings.latency_budget)
         self._synchs: list[OutgoingDatagram] = []
         self._synch_when_sent = False
         self._paused = False
@@ -158,7 +164,7 @@ class TransmitConduit:
         self._unreliable = first
         self._recent: RecentKeys[tuple[int | None, int]] = RecentKeys(settings.round_trip)
         self._joining: dict[int, None] = {}
-        self.fragmenter = Fragmenter(settings, len(self._marker), self.numbers, largest, first)
+        self.fragmenter = Fragmenter(settings, len(self._marker), self.numbers, largest, first, preferred)
 
     @property
     def due(self) -> float:
@@ -341,7 +347,7 @@ class TransmitConduit:
                 return self._inform(peer, now)
             if number < acked:
                 return []
-            if self.peer is not None:
+            if acked == self.window.base:
                 paused = isinstance(message, SelectiveAck) and message.paused
                 self.datagram_size.answered(now, stuck=number == acked and not paused)
             if self.members.acknowledge(peer, number):
@@ -435,7 +441,8 @@ class TransmitConduit:
                 sizes.append(len(found[-1].datagram))
                 start = end
             self._flight.sent(*lost, sum(sizes), now)
-            if first == self.window.base:
+            # In the group, a slow subscriber looks like a narrow path, so a size that is safe is never blamed.
+            if first == self.window.base and (self.peer is not None or max(sizes) > SAFE_DATAGRAM_BYTES):
                 self.datagram_size.resent(max(sizes), now)
             self.retransmitted += stop - first
         return found

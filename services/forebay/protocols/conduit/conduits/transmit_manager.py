@@ -47,6 +47,7 @@ class TransmitManager:
         self.losses: deque[DeliveryLoss] = deque()
         """Losses that housekeeping has not reported yet."""
         self._settings = settings
+        self._overhead = OVERHEAD if settings.authentication else 0
         self._random = random
         self._report = report
         self._lock = RLock()
@@ -217,15 +218,16 @@ class TransmitManager:
         if message.conduit >= len(writers):
             return []
         writer = writers[message.conduit]
-        was_blocked = writer.conduit.datagram_size.is_blocked
-        answer = writer.conduit.acknowledge(peer.index, message, now)
+        conduit = writer.conduit
+        was_blocked = conduit.datagram_size.is_blocked
+        answer = conduit.acknowledge(peer.index, message, now)
         # A cumulative acknowledgement looks the same if the subscriber is only slow.
-        if was_blocked and peer.selective and not peer.suspended:
+        if was_blocked and _is_selective(peer, conduit) and not peer.suspended:
             self._update_reachability(peer)
         self._touch_siblings(writer)
-        if size := writer.conduit.datagram_size.dropped:
-            writer.conduit.datagram_size.dropped = 0
-            self._report(peer, ProblemKind.LARGE_DATAGRAMS, self._describe_drop(peer, size))
+        if conduit.datagram_size.dropped and peer.index in conduit.members.lagging(conduit.window.base + 1):
+            self._report(peer, ProblemKind.LARGE_DATAGRAMS, self._describe_drop(peer, conduit))
+            conduit.datagram_size.dropped = 0
         return answer
 
     def housekeep(self, now: float) -> list[OutgoingDatagram]:
@@ -256,17 +258,18 @@ class TransmitManager:
 
     def _update_reachability(self, peer: Peer) -> None:
         conduits = [each.conduit for each in self._writers[peer.index]]
-        if any(each.datagram_size.is_blocked for each in conduits):
+        if any(each.datagram_size.is_blocked for each in conduits if each.peer is not None):
             self._unreachable[peer.index] = peer
         elif self._unreachable.pop(peer.index, None):
             for each in conduits:
                 each.window.stretched = False
 
-    def _describe_drop(self, peer: Peer, size: int) -> str:
-        size += OVERHEAD if self._settings.authentication else 0
-        cause = f"the path passes small datagrams but drops those of {size} bytes: lower packetSize (mtu)"
+    def _describe_drop(self, peer: Peer, conduit: TransmitConduit) -> str:
+        size = conduit.datagram_size.dropped + self._overhead
+        effect = ", and the stream is stuck at one that cannot be split" if conduit.datagram_size.is_blocked else ""
+        cause = f"the path passes small datagrams but drops those of {size} bytes{effect}: lower packetSize (mtu)"
         # A cumulative acknowledgement does not say why a sample is missing.
-        return cause if peer.selective else f"{cause}, unless the peer's subscriber is refusing samples"
+        return cause if _is_selective(peer, conduit) else f"{cause}, unless the peer's subscriber is refusing samples"
 
     def _obstructs(self, peer: Peer, writer: ConduitWriter) -> bool:
         """Return whether such a peer holds up others on this conduit. First try to stretch its window."""
@@ -315,8 +318,14 @@ class TransmitManager:
         self, number: int, settings: ConduitSettings, link: Link, first: int | None = None
     ) -> ConduitWriter:
         """Create a conduit. By default it starts at a random number, which datagrams of an old session do not fit."""
-        if self._settings.authentication:
-            settings = replace(settings, mtu=settings.mtu - OVERHEAD)
+        preferred = settings.preferred_size - self._overhead
+        if self._overhead:
+            settings = replace(settings, mtu=settings.mtu - self._overhead)
         if first is None:
             first = self._random.getrandbits(link.number_bits or settings.number_bits)
-        return ConduitWriter(TransmitConduit(number, settings, first, link, self._settings.largest_sample))
+        return ConduitWriter(TransmitConduit(number, settings, first, link, self._settings.largest_sample, preferred))
+
+
+def _is_selective(peer: Peer, conduit: TransmitConduit) -> bool:
+    """Return whether a peer acknowledges a conduit selectively, which it never does in the group."""
+    return peer.selective and conduit.peer is not None

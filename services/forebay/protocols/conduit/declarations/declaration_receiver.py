@@ -16,7 +16,7 @@ from forebay.protocols.conduit.declarations.peer_declarations import PeerDeclara
 from forebay.protocols.conduit.declarations.resources import QosUser
 from forebay.protocols.conduit.session.problems import ProblemKind
 from forebay.protocols.conduit.uri.syntax import uri_error
-from forebay.protocols.conduit.wire.extras import is_unicast, read_history
+from forebay.protocols.conduit.wire.extras import is_durable, is_unicast, read_history
 from forebay.protocols.conduit.wire.messages import (
     BindingDeclaration,
     CloseReason,
@@ -126,6 +126,7 @@ class DeclarationReceiver:
                 self._forget_publisher(remote, rid)
                 self.on_change(remote, rid)
             case ForgetSubscriber(rid=rid):
+                self._forget_durable(remote, rid)
                 self._forget_subscriber(remote, rid)
             case ForgetSelection(sid=sid):
                 self._forget_selection(remote, sid)
@@ -135,6 +136,8 @@ class DeclarationReceiver:
     def remove_peer(self, remote: PeerDeclarations) -> None:
         """Withdraw all declarations of a peer, in time proportional to their number."""
         for rid in list(remote.subscriptions):
+            # Another peer may have deleted its subscription to the same pattern.
+            self._remember_durable(remote, rid)
             self._forget_subscriber(remote, rid)
         for rid in list(remote.publishers):
             self._forget_publisher(remote, rid)
@@ -229,6 +232,7 @@ class DeclarationReceiver:
         mode, period, history = declaration.mode, declaration.period, read_history(declaration.properties)
         kept = self._settings.kept_samples
         subscription = RemoteSubscription(remote.peer, rid, mode, period, qos, now, kept, history)
+        subscription.durable = is_durable(declaration.properties)
         subscription.peer_local = rid >= 0 and rid in remote.ids
         holder = None if subscription.peer_local else self._unicast_slots.holder(subscription, uri, now)
         if holder is not None:
@@ -236,8 +240,10 @@ class DeclarationReceiver:
             return ResultStatus.OTHER
         again = remote.subscriptions.get(rid)
         if again is not None:
+            self._forget_durable(remote, rid)
             self._remove(remote, again)
         remote.subscriptions[rid] = subscription
+        self._remember_durable(remote, rid)
         self._use(remote, DeclarationKind.SUBSCRIBER, rid, ResourceSpec(uri, qos))
         self._histories.begin(subscription, again)
         self._routing.add_remote(subscription, uri)
@@ -295,6 +301,15 @@ class DeclarationReceiver:
             self._remove(remote, subscription)
             self._actions.defer(lambda now: self._unicast_slots.changed(rid, uri, now))
             self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.SUBSCRIBER, remote, rid, uri)
+
+    def _remember_durable(self, remote: PeerDeclarations, rid: int) -> None:
+        if remote.subscriptions[rid].durable:
+            self._routing.durable.remember(self._routing.names.uri(rid, remote.ids), remote.peer)
+
+    def _forget_durable(self, remote: PeerDeclarations, rid: int) -> None:
+        subscription = remote.subscriptions.get(rid)
+        if subscription and subscription.durable:
+            self._routing.durable.forget(self._routing.names.uri(rid, remote.ids))
 
     def _remove(self, remote: PeerDeclarations, subscription: RemoteSubscription) -> None:
         self._routing.uses.remove(subscription.rid, QosUser(remote.peer.index, DeclarationKind.SUBSCRIBER))

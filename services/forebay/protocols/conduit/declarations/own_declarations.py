@@ -16,7 +16,7 @@ from forebay.protocols.conduit.declarations.events import (
 from forebay.protocols.conduit.declarations.resource_definer import Definition
 from forebay.protocols.conduit.declarations.resources import OWN, QosUser
 from forebay.protocols.conduit.errors import SettingError, UnknownDeclarationError
-from forebay.protocols.conduit.wire.extras import history_property
+from forebay.protocols.conduit.wire.extras import durable_property, history_property
 from forebay.protocols.conduit.wire.messages import (
     BindingDeclaration,
     ForgetPublisher,
@@ -315,5 +315,7 @@ def _use(settings: PublisherSettings) -> QosUser:
 def _declaration(rid: int, subscriptions: list[Subscription]) -> SubscriberDeclaration:
     """Combine subscriptions of the same mode into one declaration."""
     history = max(each.history for each in subscriptions)
-    properties = (history_property(history),) if history else ()
-    return SubscriberDeclaration(rid, subscriptions[0].mode, subscriptions[0].period, properties)
+    properties = [history_property(history)] if history else []
+    if any(each.durable for each in subscriptions):
+        properties.append(durable_property())
+    return SubscriberDeclaration(rid, subscriptions[0].mode, subscriptions[0].period, tuple(properties))

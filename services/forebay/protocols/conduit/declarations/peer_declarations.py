@@ -44,6 +44,7 @@ class RemoteSubscription:
     __slots__ = (
         "asked",
         "catching_up",
+        "durable",
         "history",
         "kept",
         "mode",
@@ -78,6 +79,8 @@ class RemoteSubscription:
         """Buffered pairs of resource ID and payload."""
         self.history = history
         """Number of recent samples per resource requested on subscribing."""
+        self.durable = False
+        """Whether the peer stores the samples before it acknowledges them."""
         self.peer_local = False
         """Whether the ID has a different meaning for this peer than for others."""
         self.catching_up = False

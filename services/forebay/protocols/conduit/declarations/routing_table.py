@@ -6,6 +6,7 @@ from math import inf
 from threading import RLock
 from typing import TYPE_CHECKING, Generic, NamedTuple, Protocol, TypeVar
 
+from forebay.protocols.conduit.declarations.durable_patterns import DurablePatterns
 from forebay.protocols.conduit.declarations.peer_declarations import PUSHING
 from forebay.protocols.conduit.declarations.resources import OWN, IdResolver, QosUsage
 from forebay.protocols.conduit.subscribers import Recipients
@@ -110,6 +111,10 @@ class SampleTargets(NamedTuple):
     """Peers with push subscriptions that get no samples, because an outage interrupted a definition or replay."""
     aliases: tuple[tuple[int, int], ...] = ()
     """Slot index and subscribed ID of each zhe client that subscribes by another ID. It matches no URIs itself."""
+    durable: bool = False
+    """Whether a durable subscription gets the samples."""
+    absent: Peer | None = None
+    """If none does, the peer whose durable subscription should, unless that is in `skipped`."""
 
     @property
     def matched(self) -> bool:
@@ -128,6 +133,7 @@ class RoutingTable:
         self.lock = RLock()
         self.names = IdResolver()
         self.uses = QosUsage()
+        self.durable = DurablePatterns()
         self.remotes = remotes
         self.complete: dict[int, PeerDeclarations] = {}
         """The peers that are sent all declarations."""
@@ -253,9 +259,11 @@ class RoutingTable:
         # A replay that an outage has interrupted must not hold up the other subscribers.
         found = [each for each in found if not (each.catching_up and each.peer.suspended)]
         joining = not found and any(rid not in self.remotes[each.peer.index].refused for each in subscribed)
+        owner = self.durable.owner(uri)
         for holder in [
             self.unicast_slots[each] for each in (rid, *self.names.resources.exactly(uri)) if each in self.unicast_slots
         ][:1]:
+            owner = None
             found = [each for each in found if each.peer.index == holder]
             subscribed = [each for each in subscribed if each.peer.index == holder]
         peers = dict.fromkeys(each.peer.index for each in found if each.pushed)
@@ -267,7 +275,12 @@ class RoutingTable:
         missing = (each.peer for each in left_out if each.replayed or _misses(self.remotes[each.peer.index], rid))
         skipped = tuple(dict.fromkeys(missing))
         own = _pushed(self._own.find(rid, uri))
-        return SampleTargets(tuple(peers), buffered, catching_up, own, uri, durability, skipped, _aliases(found, rid))
+        durable = any(each.durable for each in found) or any(each.durable for each in own)
+        absent = None if durable or owner in skipped else owner
+        aliases = _aliases(found, rid)
+        return SampleTargets(
+            tuple(peers), buffered, catching_up, own, uri, durability, skipped, aliases, durable, absent
+        )
 
     def _look_up(self, remote: PeerDeclarations, sample: Data | WriteData) -> Recipients:
         if not isinstance(sample, Data):

@@ -112,6 +112,8 @@ class SocketEngine:
         barrier = Barrier(self.core.transmission.busy())
         while self._sockets and not barrier.passed():
             await self._acknowledged.wait()
+        # Samples that were lost as they were written have nothing to wait for.
+        self.core.report_losses()
 
     def received(self, datagrams: list[tuple[bytes, Hashable]]) -> None:
         """Pass datagrams to the core and send its replies."""

@@ -42,6 +42,8 @@ from forebay.protocols.conduit.wire.vle import vle
 if TYPE_CHECKING:
     from forebay.protocols.conduit.wire.messages import Declaration, Message, Properties
 
+DURABLE: Final = 121
+"""Subscriber property without a value: a durable subscription stores the samples before they are acknowledged."""
 EXTRAS: Final = 123
 """Session property: the extras that the sender offers."""
 HISTORY: Final = 125
@@ -131,6 +133,16 @@ def history_property(samples: int) -> tuple[int, bytes]:
 def read_history(properties: Properties) -> int:
     """Return the number of recent samples that a subscriber requests."""
     return property_number(properties, HISTORY, 0) or 0
+
+
+def durable_property() -> tuple[int, bytes]:
+    """Return the property that marks a subscriber as a durable subscription."""
+    return DURABLE, b""
+
+
+def is_durable(properties: Properties) -> bool:
+    """Return whether a subscriber is a durable subscription."""
+    return property_value(properties, DURABLE) is not None
 
 
 def unicast_property() -> tuple[int, bytes]:

@@ -5,7 +5,8 @@ import pytest
 from forebay.protocols.conduit.conduits.settings import ConduitSettings
 from forebay.protocols.conduit.session.problems import ProblemKind
 from forebay.protocols.conduit.session.session_housekeeper import SessionHousekeeper
-from support.conduit.simulated_network import SimNet, numbered
+from forebay.protocols.conduit.wire.extras import NO_EXTRAS
+from support.conduit.simulated_network import GROUP, SimNet, numbered
 from support.conduit.wan import RID, Feeder, pair, start
 
 pytestmark = pytest.mark.slow
@@ -52,7 +53,7 @@ def limit_size(link, limit):
     link.transmit = lambda size, now: transmit(size, now) if size <= limit else None
 
 
-@pytest.mark.parametrize("limit", [1300, 600])
+@pytest.mark.parametrize("limit", [1100, 600])
 def test_a_path_that_drops_large_datagrams_is_reported_and_gets_smaller_ones(limit):
     net, samples = SimNet(), numbered(300, 100)
     limit_size(net.connect("device", "hub", rtt=0.05), limit)
@@ -63,9 +64,37 @@ def test_a_path_that_drops_large_datagrams_is_reported_and_gets_smaller_ones(lim
     assert set(kinds(device)) == {ProblemKind.LARGE_DATAGRAMS}
 
 
+@pytest.mark.parametrize("group", [None, GROUP])
+@pytest.mark.parametrize("reliable", [True, False])
+def test_samples_of_every_size_cross_a_tunnel_at_the_defaults(group, reliable):
+    net, samples = SimNet(), [*numbered(50, 100), *map(bytes, range(1150, 1500, 7)), bytes(20_000)]
+    limit_size(net.connect("device", "hub", rtt=0.05), 1200)
+    device, hub = pair(net, group=group)
+    device.write(device.publish(RID, reliable=reliable), *samples)
+    net.run_until(lambda: hub.received[RID] == samples)
+    assert (kinds(device), device.node.transmission.retransmitted) == ([], 0)
+
+
+def test_peer_without_fragments_gets_samples_up_to_the_default_packet_size():
+    net, samples = SimNet(), [bytes(1460), b"next"]
+    device, hub = pair(net, session={"extras": NO_EXTRAS})
+    device.write(device.publish(RID), *samples)
+    net.run_until(lambda: hub.received[RID] == samples)
+
+
+@pytest.mark.parametrize("group", [None, GROUP])
+def test_stream_that_is_stuck_at_an_indivisible_sample_is_reported(group):
+    net = SimNet()
+    limit_size(net.connect("device", "hub", rtt=0.05), 1200)
+    device, _ = pair(net, group=group, session={"extras": NO_EXTRAS})
+    device.write(device.publish(RID), bytes(1460))
+    net.run_until(lambda: kinds(device))
+    assert "the stream is stuck" in device.listener.problems[0].cause
+
+
 def test_peer_whose_path_drops_its_samples_does_not_block_the_others():
     net = SimNet()
-    limit_size(net.connect("hub", "tunneled", rtt=0.01), 1300)
+    limit_size(net.connect("hub", "tunneled", rtt=0.01), 1100)
     hub = start(net, "hub")
     healthy = start(net, "healthy", "hub")
     for each in (healthy, start(net, "tunneled", "hub")):
