@@ -422,7 +422,7 @@ def compact(
 ) -> None:
     """Compact backlogs in Redis: drop duplicates and entries over the limits, and merge small streams.
 
-    Redis may be full, and the service can keep running. Streams that it is appending to or sending from are skipped.
+    Redis may be full, and the service can keep running. Entries that it is sending are skipped.
     Exits with status 1 if any peer's backlog could not be compacted.
     """
     from forebay.cli.spill.location import location_from_manifests, location_from_options
