@@ -15,6 +15,7 @@ from forebay.store.listeners.connections import DEGRADATIONS as LISTENER_REASONS
 from forebay.store.replication import minimum_replicas
 from forebay.store.service_metrics import KINDS
 from forebay_operator.conditions.common import to_reason
+from forebay_operator.reconcile.config_publisher import TOO_LARGE
 from support.common.environment import CHECKOUT
 from support.kube.helm_chart import CHART
 
@@ -37,7 +38,7 @@ CAUSES = {to_reason(cause) for cause in FailureCause if cause not in NEVER_BLOCK
 def reasons_in_code() -> set[str]:
     directories = (CHECKOUT / "operator" / "forebay_operator", CHECKOUT / "services" / "forebay")
     sources = (path.read_text() for directory in directories for path in directory.rglob("*.py"))
-    return {reason for source in sources for reason in REASON_PATTERN.findall(source)}
+    return {TOO_LARGE} | {reason for source in sources for reason in REASON_PATTERN.findall(source)}
 
 
 @pytest.mark.slow
