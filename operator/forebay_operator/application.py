@@ -57,6 +57,7 @@ class Application:
         context = make_context(kube, pods, settings, namespace, self._workers.put, lambda: datetime.now(UTC))
         self._reconciler = Reconciler(context)
         self._child_statuses = context.child_statuses
+        self._index = context.index
         self.registry.register(RunCollector(self._reconciler.compactions.counts))
         self.registry.register(BackupCollector(self._reconciler.backups.health))
         self.registry.register(ArchiveCollector(self._reconciler.compactions.archives))
@@ -89,6 +90,7 @@ class Application:
         """Wait for the CRDs, then watch all kinds. Restart when the set of kinds or namespaces changes."""
         while problem := await self._watch_problem():
             log.warning("cannot watch the API server yet", problem=problem)
+            self._index.doubt()
             await asyncio.sleep(CRD_POLL_SECONDS)
         heartbeat = self.heartbeats.setdefault("watches", Heartbeat(SystemClock()))
         kinds, namespaces = self._reconciler.optional_kinds, self._reconciler.namespaces
@@ -97,6 +99,7 @@ class Application:
         changed = self._reconciler.watches_changed
         while True:
             changed.clear()
+            self._index.doubt()
             scope = None if self._settings.watches_cluster else namespaces.accessible
             await until(changed, watch(scope, self._handle_event, heartbeat.beat, kinds.watched))
 

@@ -5,19 +5,21 @@ empty namespace from one that has not been listed yet. The first would keep a re
 """
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 import structlog
 
 from forebay.api.kinds import CHILD_KINDS
-from forebay_operator.body import Body, referenced_name
+from forebay_operator.body import Body, Identity, referenced_name
 from forebay_operator.errors import ForbiddenError, KubeError
 from forebay_operator.kube.client import KubeClient
 from forebay_operator.kube.kinds import Kind
 
 ALL_NAMESPACES = ""
+CATCH_UP_SECONDS = 2.0
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 COMPARED = ("uid", "generation", "labels", "annotations", "deletionTimestamp")
 
@@ -41,7 +43,7 @@ class Collection:
     listed_version: int | None = None
     """The resourceVersion of the last list; None until there is one."""
     is_doubted: bool = False
-    """Whether an event contradicted a newer entry, as it does after a restore of etcd."""
+    """Whether its watch was interrupted, or an event contradicted a newer entry, as after a restore of etcd."""
     bodies: dict[tuple[str, str], Body] = field(default_factory=dict)
     """By namespace and name."""
     by_parent: dict[tuple[str, str], dict[str, Body]] = field(default_factory=dict)
@@ -65,6 +67,14 @@ class Collection:
             self._put(body)
         else:
             self.is_doubted = True
+
+    def update(self, body: Body) -> bool:
+        """Take a newer copy of a resource that is still present, and return whether more than its status changed."""
+        held = self.bodies.get(_key(body))
+        if held is None or _version(body) <= _version(held):
+            return False
+        self.take(Change(self.kind, body, deleted=False))
+        return self.bodies[_key(body)] is not held
 
     def replace(self, bodies: list[Body], version: int) -> list[Change]:
         """Take the result of a list and the events that overtook it, and return what the watch had not shown."""
@@ -132,6 +142,28 @@ class ChildIndex:
     def forget(self, namespace: str) -> None:
         """Drop a namespace whose watches stop or start."""
         self._collections = {key: each for key, each in self._collections.items() if each.namespace != namespace}
+
+    def doubt(self) -> None:
+        """Have the next `repair` list everything, because the watches are interrupted."""
+        for collection in self._collections.values():
+            collection.is_doubted = True
+
+    async def catch_up(self, resources: Iterable[Identity]) -> bool:
+        """Read these resources again, and return whether a watch is behind. Without a quick answer, it is not."""
+        changed = False
+
+        async def read(kind: str, namespace: str) -> None:
+            nonlocal changed
+            if collection := self._collections.get((kind, self._scope(namespace))):
+                with suppress(KubeError):
+                    bodies, _ = await self._kube.snapshot(collection.kind, namespace, trimmed)
+                    for body in bodies:
+                        changed |= collection.update(body)
+
+        with suppress(TimeoutError):
+            async with asyncio.timeout(CATCH_UP_SECONDS):
+                await asyncio.gather(*(read(*each) for each in {identity[:2] for identity in resources}))
+        return changed
 
     async def repair(self, report: Callable[[Change], None], *, everything: bool = False) -> None:
         """List again where a watch has missed something, or `everything`, and report each difference."""

@@ -214,7 +214,10 @@ class ServiceReconciler(Generic[S]):
         self, service: S, observed: ObservedService, stored: StoredConfig, composition: Composition, *, is_held: bool
     ) -> list[ResourceIssue]:
         """Store and push a configuration, and return a warning if some of it does not fit."""
-        observed.grace.check(service.metadata.namespace, observed.child_issues, stored.manifests(), self._context.now())
+        context = self._context
+        await observed.grace.check(
+            service.metadata.namespace, observed.child_issues, stored.manifests(), context.now(), context.index.catch_up
+        )
         published = await self._publisher.publish(
             service, stored, composition, observed.workload.pods, observed.clients, is_held=is_held
         )

@@ -48,6 +48,8 @@ class WrittenSecret:
     password: str = field(default="", repr=False)
     """The generated password, if it has one."""
     is_read: bool = False
+    is_unverified: bool = False
+    """Whether the current verification has yet to compare it with the cluster's."""
     issue: ResourceIssue | None = None
     """Why the last write from these inputs failed."""
     parsed: tuple[Body, StoreUser] | None = field(default=None, repr=False)
@@ -69,11 +71,16 @@ class UserSecrets:
     configured: Collection[Identity] = ()
     """The resources in the stored configuration; none if that is unreadable."""
     _writes: int = field(default=0, init=False)
+    _verifications: int = field(default=0, init=False)
     _retries: int = field(default=0, init=False)
     _outdated: list[str] | None = field(default=None, init=False)
 
     async def provide(self, sources: ConfigSources, paused: Collection[Identity]) -> ConfigSources:
         """Write the Secrets, and return the sources with each user as the Store needs it."""
+        # An unfinished verification continues, or it might never reach the last users.
+        if self.depth >= Depth.VERIFY and not any(each.is_unverified for each in self.written.values()):
+            for each in self.written.values():
+                each.is_unverified = True
         secrets = {name: dict(texts) for name, texts in sources.secrets.items()}
         children = [each for each in sources.children if each["kind"] != STORE_USER.kind]
         users = [each for each in sources.children if each["kind"] == STORE_USER.kind]
@@ -88,8 +95,12 @@ class UserSecrets:
                 children += [] if is_foreign(child) else [child]
         for uid in self.written.keys() - {child["metadata"]["uid"] for child in users}:
             del self.written[uid]
-        if self._writes > WRITES_PER_PASS:
+        if max(self._writes, self._verifications) > WRITES_PER_PASS:
             self.context.put(Key(*self.store.identity))
+        elif self.trusted is not None:
+            # Those that are left are paused or invalid.
+            for each in self.written.values():
+                each.is_unverified = False
         return replace(sources, children=children, secrets=secrets)
 
     @cached_property
@@ -156,9 +167,9 @@ class UserSecrets:
     async def _ensure(self, user: StoreUser, password: str) -> str:
         """Write a user's Secret if necessary, and return the generated password that it is known to hold."""
         written = self.written[user.metadata.uid]
-        if self.depth >= Depth.VERIFY:
-            written.inputs = ()
         if self.trusted is None:
+            if self.depth >= Depth.VERIFY:
+                written.inputs = ()
             if not user.spec.has_credentials and (self.depth >= Depth.VERIFY or not written.is_read):
                 await self._attempt(user, written, self._read(user, written))
             return written.password
@@ -166,12 +177,17 @@ class UserSecrets:
         if self._takes_turn(user, written, is_retry=written.inputs == inputs):
             written.issue = await self._attempt(user, written, self._write(user, password, written, self.trusted))
             written.inputs = inputs
+            written.is_unverified = False
         if written.issue:
             self.issues[user.identity] = written.issue
         return written.password
 
     def _takes_turn(self, user: StoreUser, written: WrittenSecret, *, is_retry: bool) -> bool:
         """Return whether to write a Secret in this pass. Raises `_PostponedError` if a new user has to wait."""
+        if is_retry and written.is_unverified:
+            # These have their own limit, so that no new or changed user waits for them.
+            self._verifications += 1
+            return self._verifications <= WRITES_PER_PASS
         if is_retry:
             self._retries += written.issue is not None
             return written.issue is not None and self._retries <= WRITES_PER_PASS

@@ -5,7 +5,9 @@ from base64 import b64encode
 import pytest
 
 from forebay_operator.queue import Depth
+from forebay_operator.reconcile import user_secrets
 from forebay_operator.reconcile.grace import GRACE
+from support.kube.fake_kube import ignore_event
 from support.kube.operator_harness import SHOP, OperatorHarness, resource, secret, store, storequeue
 
 NARROW = {"namespace": "red", "names": ["red.*"]}
@@ -113,3 +115,41 @@ async def test_stream_of_changes_does_not_delay_a_changed_password():
     await harness.reconciler.secret_polls.poll_all()
     await harness.settle()
     assert values(harness) == {"new"}
+
+
+async def test_user_whose_change_the_watch_has_not_shown_keeps_its_access():
+    harness = await started(store(grants=[WIDE]), user("app", "red", tags=["monitoring"]))
+    harness.kube.watch = ignore_event
+    harness.apply(store(grants=[NARROW]), user("app", "red", tags=[]))
+    harness.queue.put(SHOP, Depth.VERIFY)
+    await harness.settle()
+    assert len(service(harness).children("StoreUser")) == 1
+
+
+async def test_edits_that_the_watch_does_not_show_cannot_delay_a_revocation():
+    harness = await started(store(grants=[WIDE]), user("app", "red", tags=["monitoring"]))
+    harness.kube.watch = ignore_event
+    harness.apply(store(grants=[NARROW]))
+    await reconcile_now(harness)
+    harness.clock.advance(GRACE.total_seconds())
+    for name in ("red.one", "red.two"):
+        harness.apply(user("app", "red", tags=["monitoring"], username=name))
+        await reconcile_now(harness)
+    assert not service(harness).children("StoreUser")
+
+
+async def test_verification_of_many_users_delays_no_new_user(monkeypatch):
+    monkeypatch.setattr(user_secrets, "WRITES_PER_PASS", 1)
+    harness = await started(store(), user("one"), user("two"))
+    harness.apply(user("zed"))
+    await harness.reconciler.reconcile(SHOP, Depth.VERIFY)
+    assert "zed" in service(harness).children("StoreUser")
+
+
+async def test_verification_that_outlasts_its_period_reaches_the_last_user(monkeypatch):
+    monkeypatch.setattr(user_secrets, "WRITES_PER_PASS", 1)
+    harness = await started(store(), user("one"), user("two"))
+    harness.kube.remove("Secret", "news", "two-storeuser")
+    for _ in range(2):
+        await harness.reconciler.reconcile(SHOP, Depth.VERIFY)
+    assert ("Secret", "news", "two-storeuser") in harness.kube.objects

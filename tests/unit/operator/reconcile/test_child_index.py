@@ -54,6 +54,15 @@ async def test_deletion_that_the_watch_missed_is_found(shop):
     assert not configured(shop)
 
 
+async def test_changes_are_found_while_the_watches_are_down(shop):
+    shop.kube.watch = ignore_event
+    shop.world.index.doubt()
+    shop.apply(storequeue("more"))
+    await shop.reconciler.repair_index()
+    await shop.settle()
+    assert "more" in configured(shop, "StoreQueue")
+
+
 async def test_failed_list_keeps_the_children(shop):
     shop.kube.fail("list", STORE_USER, UnavailableError, 503)
     await shop.verify()
