@@ -40,11 +40,11 @@ def _claims(view: "PodView") -> dict[str, bool]:
 
 def _lacks_queue(view: "PodView", source: str) -> bool:
     """Return whether a queue is gone. A mirror lists none, and one that is not running does not show its claim."""
-    return bool(view.queues) and all(queue.name != source for queue in view.queues)
+    return bool(view.queues) and source not in view.queue_summary.by_name
 
 
 def _abandoned_claim(store: Body, view: "PodView", source: str, reader: str) -> Degradation:
-    queue = next(each for each in view.queues if each.name == source)
+    queue = view.queue_summary.by_name[source]
     release = shlex.join(["kubectl", "forebay", "store", "release", name_of(store), source])
     message = (
         f"Compaction {reader} no longer archives queue {source!r}, whose claim keeps consumers out and suspends the "

@@ -10,7 +10,6 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
 from forebay.api.v1alpha1.status import MAX_LISTED_LIMITS
-from forebay.pb.store.v1 import store_pb2
 from forebay_operator.body import Body, is_terminating, name_of
 from forebay_operator.conditions.common import (
     FALSE,
@@ -55,8 +54,7 @@ def store_status(
     With mirrors, Ready and the summary depend only on the primary; a missing mirror shows in Degraded.
     """
     if workload.replicas <= 1:
-        queues = [queue for view in reachable_pods(views) for queue in view.queues]
-        totals = {"queues": queues_text(queues), "messages": messages(queues), **_limits(reachable_pods(views))}
+        totals = _totals(reachable_pods(views)) | _limits(reachable_pods(views))
         return service_status(lambda *_: totals, store, workload, views, revision, now, issue or _not_serving(views))
     primary = find_primary(views)
     overrides = {"Ready": _ready(store, workload, views, primary, issue)}
@@ -70,8 +68,7 @@ def _summary(store: Body, workload: Workload, primary: "PodView | None") -> Body
     if primary is None:
         return previous_fields(store, SUMMARY_FIELDS)
     return {
-        "queues": queues_text(primary.queues),
-        "messages": messages(primary.queues),
+        **_totals([primary]),
         "primary": primary.name,
         "members": list(primary.members),
         "inSync": f"{len(primary.members)}/{workload.replicas}",
@@ -272,13 +269,9 @@ def _names(pods: Sequence[Body]) -> str:
     return join_names([name_of(pod) for pod in pods])
 
 
-def queues_text(queues: Sequence[store_pb2.QueueStatus]) -> str:
-    """Return running and total queues, e.g. `2/3`, without the Store's internal ones."""
-    queues = [queue for queue in queues if not queue.internal]
-    running = sum(queue.state == store_pb2.QUEUE_STATE_RUNNING for queue in queues)
-    return f"{running}/{len(queues)}"
-
-
-def messages(queues: Sequence[store_pb2.QueueStatus]) -> int:
-    """Return the rounded number of ready and unacknowledged messages."""
-    return rounded(sum(queue.ready + queue.unacked for queue in queues if not queue.internal))
+def _totals(views: Sequence["PodView"]) -> Body:
+    """Return running and total queues, e.g. `2/3`, and the rounded number of their messages."""
+    summaries = [view.queue_summary for view in views]
+    running = sum(each.running for each in summaries)
+    total = sum(each.total for each in summaries)
+    return {"queues": f"{running}/{total}", "messages": rounded(sum(each.messages for each in summaries))}

@@ -1,77 +1,53 @@
 """Builds a service's configuration document and assigns its revision."""
 
-import zlib
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import NamedTuple
 
 from forebay.api import Violation
+from forebay.api.kinds import CHILD_KINDS
 from forebay.api.password_file import shorten_hashes
 from forebay.api.secrets import OptionalReference
-from forebay.api.v1alpha1 import SecretReference
-from forebay.api.violations import Path
 from forebay.runtime import ConfigDocument, Secret
 from forebay_operator.body import Body, Identity, identity_of
-from forebay_operator.configuration.secrets import qualified_name, references_in, with_managed_url
+from forebay_operator.configuration.entry import Entry
+from forebay_operator.configuration.plain_children import PlainChildren
+from forebay_operator.configuration.secrets import with_managed_url
 
 SecretValues = Mapping[str, Mapping[str, str]]
 """Secret values by `namespace/name`, then by key."""
-
-METADATA = ("name", "namespace", "uid", "generation")
-"""The metadata that services read. Labels and annotations would only cause needless revisions."""
-
-
-class Entry(NamedTuple):
-    """One resource of a configuration. Later compositions share it until the resource changes."""
-
-    manifest: Body
-    references: Sequence[tuple[Path, str, SecretReference]]
-    """With the `namespace/name` of each Secret."""
-    name_hash: int
-
-    @classmethod
-    def of(cls, body: Body) -> "Entry":
-        """Reduce a resource to its identity and spec, and find its references."""
-        metadata = {name: body["metadata"][name] for name in METADATA if name in body["metadata"]}
-        manifest = {"apiVersion": body["apiVersion"], "kind": body["kind"], "metadata": metadata}
-        references = tuple((path, qualified_name(body, each), each) for path, each in references_in(body))
-        return cls(manifest | {"spec": body.get("spec", {})}, references, zlib.crc32(metadata["name"].encode()))
-
-    def matches(self, body: Body) -> bool:
-        """Return whether a resource of the same name would give this entry."""
-        known = self.manifest["metadata"]
-        metadata = body["metadata"]
-        spec = body.get("spec", {})
-        return bool(
-            known.get("generation") == metadata.get("generation")
-            and known.get("uid") == metadata.get("uid")
-            and (self.manifest["spec"] is spec or self.manifest["spec"] == spec)
-        )
 
 
 @dataclass(frozen=True, eq=False)
 class Composition:
     """A service's desired configuration, before a revision is assigned."""
 
-    entries: Mapping[Identity, Entry] = field(default_factory=dict)
-    """The Spill, the service, the Outfeeds that peers target, then the children; each group sorted by name."""
+    others: dict[Identity, Entry] = field(default_factory=dict)
+    """The Spill, the service, the Outfeeds that peers target, then the children that are not in `plain`."""
     secrets: Mapping[str, Mapping[str, Secret]] = field(default_factory=dict)
     """The referenced Secret values that exist, by `namespace/name` and key."""
     missing_secrets: Mapping[Identity, tuple[Violation, ...]] = field(default_factory=dict)
     """The unresolved Secret references of each resource."""
     originals: Mapping[tuple[str, str], str] = field(default_factory=dict, repr=False)
     """The text from which each value was made."""
+    plain: PlainChildren = field(default_factory=PlainChildren, repr=False)
+
+    @cached_property
+    def entries(self) -> Mapping[Identity, Entry]:
+        """All resources."""
+        return self.plain.entries | self.others
 
     @cached_property
     def by_identity(self) -> Mapping[Identity, Body]:
-        """The manifests, in order."""
-        return {identity: entry.manifest for identity, entry in self.entries.items()}
+        """Their manifests."""
+        return self.plain.manifests | {identity: entry.manifest for identity, entry in self.others.items()}
 
     @cached_property
     def manifests(self) -> tuple[Body, ...]:
-        """The same, without their identities."""
-        return tuple(self.by_identity.values())
+        """The manifests in the order of a document: the children come last, sorted by name."""
+        first = [each for each in self.others if each[0] not in CHILD_KINDS]
+        children = sorted(each for each in self.entries if each[0] in CHILD_KINDS)
+        return tuple(self.by_identity[each] for each in (*first, *children))
 
     def at(self, revision: int) -> ConfigDocument:
         """Return the document with the given revision."""
@@ -99,16 +75,18 @@ def compose(
     targets: Iterable[Body],
     secrets: SecretValues,
     previous: Composition | None = None,
+    plain: PlainChildren | None = None,
 ) -> Composition:
     """Compose a service's configuration. What has not changed is taken from `previous`.
 
     `secrets` holds the existing Secrets among `referenced_secrets`. A child that is invalid or lacks its Secret stays
     in the document: the service then keeps its previous version, whereas it would detach or drop the data of an omitted
-    one.
+    one. `plain` are further children.
     """
     spills = [with_managed_url(spill)] if spill else []
     resources = [*spills, service, *sorted(targets, key=identity_of), *sorted(children, key=identity_of)]
-    return composed(resources, secrets, previous)
+    composition = composed(resources, secrets, previous)
+    return replace(composition, plain=plain) if plain else composition
 
 
 def composed(
@@ -119,8 +97,7 @@ def composed(
     entries = {}
     for body in resources:
         identity = identity_of(body)
-        entry = previous.entries.get(identity)
-        entries[identity] = entry if entry and entry.matches(body) else Entry.of(body)
+        entries[identity] = Entry.reused(previous.entries.get(identity), body)
     found: dict[str, dict[str, Secret]] = {}
     missing_secrets: dict[Identity, tuple[Violation, ...]] = {}
     originals = {}

@@ -5,13 +5,15 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from functools import cached_property
+from operator import itemgetter
 
 from forebay.api.kinds import CHILD_KINDS
 from forebay.runtime import Secret
 from forebay.runtime.config.document import INFLATED_LIMIT, serialized
 from forebay.runtime.config.parts import Part, encode_part
-from forebay_operator.body import Body
+from forebay_operator.body import Body, identity_of
 from forebay_operator.configuration.composition import Composition
+from forebay_operator.configuration.entry import PARTS
 
 MAX_DOCUMENT_BYTES = 1024 * 1024 - 1024
 """Kubernetes limits a Secret's values to 1 MiB in total, and the revision is one of them."""
@@ -20,8 +22,6 @@ MAX_PARTS_BYTES = 13 * 1024 * 1024
 SMALL_RESOURCES = 200
 SMALL_SECRET_LENGTH = 64 * 1024
 """A configuration within both of these stays one document, which every release can read."""
-PARTS = 64
-"""Number of parts among which the manifests and the short Secret values are divided."""
 LONG_VALUE = 16 * 1024
 """A longer Secret value has a part of its own."""
 
@@ -106,10 +106,18 @@ def _divided(composition: Composition, previous: Collection[Part]) -> list[Part]
 
 
 def _manifests_by_label(composition: Composition) -> dict[str, list[Body]]:
-    manifests: list[list[Body]] = [[] for _ in range(PARTS)]
-    for entry in composition.entries.values():
-        manifests[entry.name_hash % PARTS].append(entry.manifest)
-    return {str(number): each for number, each in enumerate(manifests) if each}
+    """Return each part's manifests in one order, whichever of them are plain, so that equal parts are recognized."""
+    others: list[list[Body]] = [[] for _ in range(PARTS)]
+    for _, entry in sorted(composition.others.items(), key=itemgetter(0)):
+        others[entry.part].append(entry.manifest)
+    parts = map(_merged, composition.plain.by_part, others)
+    return {str(number): each for number, each in enumerate(parts) if each}
+
+
+def _merged(plain: list[Body], others: list[Body]) -> list[Body]:
+    if not (plain and others) or identity_of(plain[-1]) < identity_of(others[0]):
+        return plain + others
+    return sorted(plain + others, key=identity_of)
 
 
 def _secrets_by_label(composition: Composition) -> dict[str, dict[str, dict[str, Secret]]]:

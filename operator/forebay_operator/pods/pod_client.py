@@ -1,6 +1,7 @@
 """The gRPC client for one service pod."""
 
 import asyncio
+import time
 from collections.abc import Container, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -32,6 +33,8 @@ from forebay_operator.pods.pod_view import PodView, build_view
 
 STATUS_SECONDS = 5.0
 APPLY_SECONDS = 60.0
+LISTING_SECONDS = 10.0
+"""Age up to which a list of queues is only extended after an apply. The regular polls renew it sooner."""
 
 _REMEDIES = {
     StatusCode.UNAVAILABLE: "check the pod's log, and whether a NetworkPolicy blocks the operator",
@@ -51,12 +54,18 @@ class PodClient:
         self._slots = slots
         self._results: tuple[str, Sequence[ResourceResult]] = ("", ())
         """The last token and results, so that the pod need not repeat those of thousands of resources."""
+        self._latest = PodView(name)
+        """The last full view."""
+        self._listed_at = 0.0
 
     async def view(self, *, brief: bool = False) -> PodView:
         """Query the service's status and its kind-specific details. Each call times out after 5 s.
 
         A `brief` view tells nothing about single resources, and so costs the same for any number of them.
         """
+        return await self._view(brief=brief, may_extend=False)
+
+    async def _view(self, *, brief: bool, may_extend: bool) -> PodView:
         token, earlier = self._results
         request = config_pb2.GetStatusRequest(brief=brief, results_since=token)
         async with self._slots:
@@ -65,7 +74,8 @@ class PodClient:
                     status = await self._config().GetStatus(request, timeout=STATUS_SECONDS)
                     if brief:
                         return build_view(self.name, status)
-                    view = build_view(self.name, status, earlier=earlier, **await self._details(status))
+                    details = await self._details(status, may_extend=may_extend)
+                    view = self._latest = build_view(self.name, status, earlier=earlier, **details)
                     self._results = status.results_token, view.results
                     return view
             except AioRpcError as error:
@@ -89,17 +99,23 @@ class PodClient:
                     await self._config().Apply(request, timeout=APPLY_SECONDS)
             except AioRpcError as error:
                 problem = describe_failure(error, self.channel.target)
-        view = await self.view()
-        return replace(view, problem=view.problem or problem)
+        view = await self._view(brief=False, may_extend=True)
+        return replace(view, problem=problem) if problem and not view.problem else view
 
-    async def _details(self, status: config_pb2.GetStatusResponse) -> dict[str, Any]:
+    async def _details(self, status: config_pb2.GetStatusResponse, *, may_extend: bool) -> dict[str, Any]:
         """Return the kind-specific fields of the view; none for an unconfigured service or a Store mirror."""
         query = DETAIL_QUERIES.get(status.service)
         if query is None or not status.revision:
             return {}
         try:
             with cancellable():
-                return await query(self.channel.get())
+                is_recent = self._latest.queues and time.monotonic() - self._listed_at < LISTING_SECONDS
+                added = only_added_queues(status) if may_extend and is_recent else []
+                if added and (details := await query_added_queues(self.channel.get(), self._latest, added)):
+                    return details
+                details = await query(self.channel.get())
+                self._listed_at = time.monotonic()
+                return details
         except AioRpcError as error:
             if isinstance(from_rpc_error(error), UnavailableError):
                 return {}
@@ -117,9 +133,31 @@ async def query_outfeed(channel: Channel) -> dict[str, Any]:
 
 async def query_store(channel: Channel) -> dict[str, Any]:
     """Query a store's queues and in-sync replicas."""
+    return await _query_queues(channel, ())
+
+
+def only_added_queues(status: config_pb2.GetStatusResponse) -> list[str]:
+    """Return the UIDs of the StoreQueues that are new since the last status; none if anything else has changed."""
+    if not status.results_are_changes or status.outdated_resources:
+        return []
+    are_queues = all(each.kind == "StoreQueue" for each in status.resources)
+    return [each.uid for each in status.resources] if are_queues else []
+
+
+async def query_added_queues(channel: Channel, earlier: PodView, uids: Sequence[str]) -> dict[str, Any]:
+    """Like `query_store`, but take all other queues from an earlier view. Returns nothing if that is impossible."""
+    details = await _query_queues(channel, uids)
+    added = tuple(details["queues"])
+    # It has taken over a declared queue, or is of a release that lists all.
+    if any(queue.name in earlier.queue_summary.by_name for queue in added):
+        return {}
+    return details | {"queues": earlier.queues + added, "known_summary": earlier.queue_summary.extended(added)}
+
+
+async def _query_queues(channel: Channel, uids: Sequence[str]) -> dict[str, Any]:
     stub = StoreServiceStub(channel)
     local = ((LOCAL, "1"),)  # a mirror must not pass the primary's answer off as its own
-    queues = await stub.ListQueues(store_pb2.ListQueuesRequest(), timeout=STATUS_SECONDS, metadata=local)
+    queues = await stub.ListQueues(store_pb2.ListQueuesRequest(uids=uids), timeout=STATUS_SECONDS, metadata=local)
     store = await stub.GetStore(store_pb2.GetStoreRequest(), timeout=STATUS_SECONDS, metadata=local)
     return {"queues": queues.queues, "members": store.members, "usage": store.usage}
 

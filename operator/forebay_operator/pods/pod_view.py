@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 
 from forebay.pb.announcer.v1 import announcer_pb2
@@ -14,6 +14,9 @@ from forebay.pb.shovel.v1 import shovel_pb2
 from forebay.pb.store.v1 import store_pb2
 from forebay.runtime import Degradation, FieldViolation, ResourceResult
 from forebay.util.qualified_names import split
+from forebay_operator.pods.queue_summary import QueueSummary
+
+LATEST_RESULTS = 4
 
 
 @dataclass(frozen=True)
@@ -39,7 +42,9 @@ class PodView:
     peers: tuple[outfeed_pb2.PeerStatus, ...] = ()
     """An outfeed's peers, sorted by name. This and the following fields are empty until it is configured."""
     queues: tuple[store_pb2.QueueStatus, ...] = ()
-    """A store's queues, sorted by name; empty on a mirror."""
+    """A store's queues; empty on a mirror."""
+    known_summary: QueueSummary | None = field(default=None, compare=False, repr=False)
+    """The summary of `queues`, if it need not be computed."""
     members: tuple[str, ...] = ()
     """The in-sync replicas, primary first; set only on the primary of a store with mirrors."""
     usage: tuple[store_pb2.Usage, ...] = ()
@@ -60,7 +65,9 @@ class PodView:
 
     def result_of(self, kind: str, uid: str) -> ResourceResult | None:
         """Return a resource's apply result, or None if it is not in the applied configuration."""
-        return self._results.get((kind, uid))
+        # New results come last, and the status of one new child is not worth an index of all.
+        latest = (each for each in self.results[-LATEST_RESULTS:] if (each.kind, each.uid) == (kind, uid))
+        return next(latest, None) or self._results.get((kind, uid))
 
     def peer_of(self, uid: str) -> outfeed_pb2.PeerStatus | None:
         """Return the status of the peer with this UID, or None."""
@@ -68,7 +75,12 @@ class PodView:
 
     def queue_of(self, uid: str) -> store_pb2.QueueStatus | None:
         """Return the status of the StoreQueue with this UID, or None."""
-        return self._queues.get(uid)
+        return self.queue_summary.by_uid.get(uid)
+
+    @cached_property
+    def queue_summary(self) -> QueueSummary:
+        """The indexes and totals of `queues`."""
+        return self.known_summary or QueueSummary().extended(self.queues)
 
     @cached_property
     def queues_by_policy(self) -> Counter[tuple[str, bool, str]]:
@@ -109,10 +121,6 @@ class PodView:
         return {peer.uid: peer for peer in self.peers}
 
     @cached_property
-    def _queues(self) -> dict[str, store_pb2.QueueStatus]:
-        return {queue.uid: queue for queue in self.queues if not (queue.internal or queue.HasField("declaration"))}
-
-    @cached_property
     def _forwarders(self) -> dict[str, announcer_pb2.Forwarder]:
         return {forwarder.name: forwarder for forwarder in self.forwarders}
 
@@ -131,6 +139,7 @@ def build_view(
     usage: Iterable[store_pb2.Usage] = (),
     subscriptions: tuple[conduit_pb2.SubscriptionStatus, ...] | None = None,
     earlier: Sequence[ResourceResult] = (),
+    known_summary: QueueSummary | None = None,
 ) -> PodView:
     """Build the view of a pod that responded. `earlier` are the results to which its changes refer."""
     return PodView(
@@ -146,6 +155,7 @@ def build_view(
         ),
         peers=tuple(peers),
         queues=tuple(queues),
+        known_summary=known_summary,
         members=tuple(members),
         usage=tuple(usage),
         forwarders=tuple(forwarders),

@@ -94,7 +94,9 @@ class ConfigPublisher:
         await self._store.write(service, stored, revision, result.composition, encoding)
         if revision != stored.revision:
             log.info("configuration stored", revision=revision, resources=len(result.composition.entries))
-        sent = result.composition.at(revision)
+        # Only a pod that accepts no parts needs all manifests.
+        needs_whole = not encoding.parts or any(view.reachable and view.parts is None for view in views)
+        sent = result.composition.at(revision) if needs_whole else ConfigDocument(revision)
         pushes = (push_if_outdated(*each, sent, encoding.parts) for each in zip(clients, views, strict=True))
         issues = {}
         if result.held:

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from forebay_operator.body import Body, identity_of, is_terminating, name_of, referenced_name
 from forebay_operator.conditions.common import violations_text
 from forebay_operator.configuration import Composition, compose
+from forebay_operator.configuration.plain_children import PlainChildren
 from forebay_operator.errors import MissingError, ReconcileError
 from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import OUTFEED, PEERFEED, SPILL, STORE_USER
@@ -24,6 +25,8 @@ class ConfigSources:
     targets: Sequence[Body]
     """The Outfeeds that an Outfeed's Peerfeeds target, or the endpoints of a Shovel."""
     secrets: Mapping[str, Mapping[str, str]] = field(repr=False)
+    plain: PlainChildren | None = None
+    """Further children."""
 
     def composition(self, previous: Composition | None) -> Composition:
         """Compose the configuration. What has not changed is taken from `previous`.
@@ -31,7 +34,7 @@ class ConfigSources:
         Raises `ReconcileError` if the Spill's Secret is missing. Any other missing Secret does not block it: the
         service applies the rest and reports what it lacks.
         """
-        composition = compose(self.service, self.spill, self.children, self.targets, self.secrets, previous)
+        composition = compose(self.service, self.spill, self.children, self.targets, self.secrets, previous, self.plain)
         if self.spill and (missing_secrets := composition.missing_secrets.get(identity_of(self.spill))):
             raise MissingError("SecretMissing", f"Spill {name_of(self.spill)}: {violations_text(missing_secrets)}")
         return composition
@@ -58,9 +61,7 @@ async def gather(
     )
     # A finalizer must not keep a deleted user's access alive.
     children = [each for each in children if each["kind"] != STORE_USER.kind or not is_terminating(each)]
-    # Only a resource with annotations can be paused, and a Store may have thousands without.
-    annotated = [each for each in children if "annotations" in each["metadata"]]
-    children = [each for each in children if "annotations" not in each["metadata"]] + frozen_children(annotated, stored)
+    children = frozen_children(children, stored)
     names = target_names(children)
     outfeeds = await context.kube.list_all(OUTFEED, key.namespace) if names else []
     targets = [frozen(each, stored) for each in outfeeds if name_of(each) in names]
@@ -73,9 +74,10 @@ async def gather(
 def dependencies(service: Body, children: Sequence[Body]) -> list[Key]:
     """Return the resources, apart from its children, whose changes trigger a reconcile of a service."""
     namespace, spill = service["metadata"]["namespace"], referenced_name(service, "spillRef")
+    targets = target_names(children) if service["kind"] == OUTFEED.kind else set()
     return [
         *([Key(SPILL.kind, namespace, spill)] if spill else []),
-        *(Key(OUTFEED.kind, namespace, name) for name in target_names(children)),
+        *(Key(OUTFEED.kind, namespace, name) for name in targets),
     ]
 
 

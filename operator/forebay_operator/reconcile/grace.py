@@ -1,8 +1,8 @@
 """Lets the rest of an apply arrive before a configured resource is refused for lack of a grant or a Secret.
 
 The objects of one apply are written one by one. In between, a user can name a Secret that does not exist yet, or exceed
-a grant that is about to change. Publishing that state would end its connections. The same holds while a watch is behind,
-because the service and the Secrets are read directly.
+a grant that is about to change. Publishing that state would end its connections. The same holds while a watch is
+behind, because the service and the Secrets are read directly.
 """
 
 from collections.abc import Awaitable, Callable, Container, Mapping

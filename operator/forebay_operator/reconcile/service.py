@@ -16,6 +16,7 @@ from forebay_operator.body import Body, Identity, identity_of, is_terminating, n
 from forebay_operator.conditions import ResourceIssue, RolloutStep, Workload, is_paused, paused_status, with_warnings
 from forebay_operator.conditions.common import violations_text
 from forebay_operator.configuration import Composition
+from forebay_operator.configuration.plain_children import PlainChildren
 from forebay_operator.kube.kinds import STATEFUL_SET, STORE, STORE_USER
 from forebay_operator.pods import PodClient, PodView
 from forebay_operator.queue import Depth, Key
@@ -64,6 +65,7 @@ class ObservedService:
     user_secrets: dict[str, WrittenSecret] = field(default_factory=dict)
     admission: Admission | None = None
     grace: Grace = field(default_factory=Grace)
+    plain: PlainChildren = field(default_factory=PlainChildren)
     stated: Composition | None = None
     """What its resources and Secrets said, from which the next reconcile takes all that is unchanged."""
 
@@ -188,7 +190,10 @@ class ServiceReconciler(Generic[S]):
         trusted: bytes | None,
     ) -> ConfigSources:
         """Read the inputs of the configuration. `trusted` is None for a held service, for which nothing is written."""
-        children = admission.children if admission else observed.children
+        known = stored.composition.entries if stored.composition else {}
+        admitted = admission.children if admission else observed.children
+        observed.plain = await asyncio.to_thread(observed.plain.updated, admitted, known, is_paused)
+        children = list(observed.plain.others.values())
         is_held = trusted is None
         sources = await gather(
             self._context,
@@ -199,6 +204,7 @@ class ServiceReconciler(Generic[S]):
             has_secrets=self._kind.has_secrets,
             needs_spill=not is_held,
         )
+        sources = replace(sources, plain=observed.plain)
         if not isinstance(service, Store):
             return sources
         issues = {} if is_held else observed.child_issues

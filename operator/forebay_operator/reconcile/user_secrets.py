@@ -1,9 +1,10 @@
 """Maintains the Secrets of a Store's users, and adds their generated credentials to its configuration."""
 
-from collections.abc import Awaitable, Collection
+from collections.abc import Awaitable, Collection, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from secrets import token_hex
+from typing import NamedTuple
 
 from forebay.api.store_names import TEAM_SUFFIX
 from forebay.api.v1alpha1 import Store, StoreUser
@@ -11,7 +12,8 @@ from forebay_operator.body import Body, Identity, identity_of, name_of
 from forebay_operator.certificates import certificates_in, renewed
 from forebay_operator.conditions import ResourceIssue
 from forebay_operator.conditions.common import join_names
-from forebay_operator.configuration import secret_texts
+from forebay_operator.configuration import referenced_secrets, secret_texts
+from forebay_operator.configuration.composition import SecretValues
 from forebay_operator.errors import KubeError, MissingError, OperatorError, ReconcileError, UnavailableError
 from forebay_operator.kube.kinds import STORE_USER
 from forebay_operator.principals import user_name
@@ -39,6 +41,18 @@ class _PostponedError(Exception):
     """A new user enters the configuration in a later pass, with its Secret."""
 
 
+class Provided(NamedTuple):
+    """A user without any problem as the Store needs it, and what that followed from."""
+
+    source: Body
+    store_inputs: str
+    used: Mapping[str, Mapping[str, str] | None]
+    """The Secrets that it refers to."""
+    body: Body
+    added: Mapping[str, Mapping[str, str]]
+    """The Secret values that `body` refers to."""
+
+
 @dataclass
 class WrittenSecret:
     """What is known about a user's Secret."""
@@ -54,6 +68,8 @@ class WrittenSecret:
     """Why the last write from these inputs failed."""
     parsed: tuple[Body, StoreUser] | None = field(default=None, repr=False)
     """The user's spec, and its model."""
+    provided: Provided | None = field(default=None, repr=False)
+    """The result of an earlier pass, if nothing is left to do."""
 
 
 @dataclass
@@ -72,6 +88,8 @@ class UserSecrets:
     """The resources in the stored configuration; none if that is unreadable."""
     _writes: int = field(default=0, init=False)
     _verifications: int = field(default=0, init=False)
+    _deferred: int = field(default=0, init=False)
+    """Number of Secrets that are outdated, and wait for a later pass."""
     _retries: int = field(default=0, init=False)
     _outdated: list[str] | None = field(default=None, init=False)
 
@@ -79,14 +97,19 @@ class UserSecrets:
         """Write the Secrets, and return the sources with each user as the Store needs it."""
         # An unfinished verification continues, or it might never reach the last users.
         if self.depth >= Depth.VERIFY and not any(each.is_unverified for each in self.written.values()):
-            for each in self.written.values():
-                each.is_unverified = True
-        secrets = {name: dict(texts) for name, texts in sources.secrets.items()}
+            self._mark_all(is_unverified=True)
+        secrets = dict(sources.secrets)
         children = [each for each in sources.children if each["kind"] != STORE_USER.kind]
         users = [each for each in sources.children if each["kind"] == STORE_USER.kind]
         for child in users:
+            if paused and identity_of(child) in paused:
+                children.append(child)
+                continue
             try:
-                children.append(child if identity_of(child) in paused else await self._user(child, secrets))
+                provided = self._unchanged(child, sources.secrets) or await self._provided(child, sources.secrets)
+                children.append(provided.body)
+                for name, texts in provided.added.items():
+                    secrets[name] = {**secrets[name], **texts} if name in secrets else texts
             except _PostponedError:
                 continue
             except ReconcileError as error:
@@ -98,10 +121,12 @@ class UserSecrets:
         if max(self._writes, self._verifications) > WRITES_PER_PASS:
             self.context.put(Key(*self.store.identity))
         elif self.trusted is not None:
-            # Those that are left are paused or invalid.
-            for each in self.written.values():
-                each.is_unverified = False
+            self._mark_all(is_unverified=False)  # Those that are left are paused or invalid.
         return replace(sources, children=children, secrets=secrets)
+
+    def _mark_all(self, *, is_unverified: bool) -> None:
+        for each in self.written.values():
+            each.is_unverified = is_unverified
 
     @cached_property
     def _store_inputs(self) -> str:
@@ -114,7 +139,30 @@ class UserSecrets:
             written.inputs = ()
         return written.parsed[1]
 
-    async def _user(self, body: Body, secrets: dict[str, dict[str, str]]) -> Body:
+    def _unchanged(self, body: Body, secrets: SecretValues) -> Provided | None:
+        """Return the earlier result for a user, if it still holds."""
+        written = self.written.get(body["metadata"]["uid"])
+        if written is None or written.is_unverified or self.trusted is None:
+            return None
+        known = written.provided
+        if known is None or known.source is not body or known.store_inputs != self._store_inputs:
+            return None
+        return known if all(secrets.get(name) is texts for name, texts in known.used.items()) else None
+
+    async def _provided(self, body: Body, secrets: SecretValues) -> Provided:
+        written = self.written.setdefault(body["metadata"]["uid"], WrittenSecret())
+        written.provided = None
+        values: dict[str, dict[str, str]] = {}
+        deferred = self._deferred
+        configured = await self._user(body, secrets, values)
+        used = {name: secrets.get(name) for name in referenced_secrets([body])}
+        provided = Provided(body, self._store_inputs, used, configured, values)
+        if self.trusted is not None and self._deferred == deferred and identity_of(body) not in self.issues:
+            written.provided = provided
+        return provided
+
+    async def _user(self, body: Body, secrets: SecretValues, values: dict[str, dict[str, str]]) -> Body:
+        """Return a user as the Store needs it, and add the Secret values that it refers to to `values`."""
         user = self._parsed(body)
         spec, namespace = user.spec, user.metadata.namespace
         field_name = "passwordHashFrom" if spec.password_hash_from else "passwordFrom"
@@ -140,12 +188,14 @@ class UserSecrets:
             name, key = name_of(body), PASSWORD
         added: Body = {"certificateName": user_name(user)} if _gets_certificate(user) else {}
         if source or value:
-            secrets.setdefault(f"{self.store.metadata.namespace}/{name}", {})[key] = value
+            values.setdefault(f"{self.store.metadata.namespace}/{name}", {})[key] = value
             added[field_name] = {"secretRef": {"name": name, "key": key}}
         kept = {each: setting for each, setting in body["spec"].items() if each != SECOND}
-        return body | {"spec": kept | added | self._second_password(user, name_of(body), secrets)}
+        return body | {"spec": kept | added | self._second_password(user, name_of(body), secrets, values)}
 
-    def _second_password(self, user: StoreUser, configured_name: str, secrets: dict[str, dict[str, str]]) -> Body:
+    def _second_password(
+        self, user: StoreUser, configured_name: str, secrets: SecretValues, values: dict[str, dict[str, str]]
+    ) -> Body:
         """Return that field as the Store needs it. A user whose second password is unusable keeps its first."""
         if user.spec.second_password_from is None:
             return {}
@@ -161,7 +211,7 @@ class UserSecrets:
             problem = f"spec.{SECOND}: is too long; use at most {MAX_PASSWORD_BYTES} bytes"
             self.issues[user.identity] = ResourceIssue("Invalid", problem)
             return {}
-        secrets.setdefault(f"{self.store.metadata.namespace}/{configured_name}", {})[SECOND] = value
+        values.setdefault(f"{self.store.metadata.namespace}/{configured_name}", {})[SECOND] = value
         return {SECOND: {"secretRef": {"name": configured_name, "key": SECOND}}}
 
     async def _ensure(self, user: StoreUser, password: str) -> str:
@@ -178,6 +228,7 @@ class UserSecrets:
             written.issue = await self._attempt(user, written, self._write(user, password, written, self.trusted))
             written.inputs = inputs
             written.is_unverified = False
+        self._deferred += written.inputs != inputs
         if written.issue:
             self.issues[user.identity] = written.issue
         return written.password

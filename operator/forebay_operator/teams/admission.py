@@ -116,8 +116,10 @@ class Admission:
         """Return the outcome with further children, and decide only on those. None if anything else has changed."""
         present = _by_id(children)
         added = sorted((present[number] for number in present.keys() - self._decided.keys()), key=_seniority)
-        if not added or len(present) != len(self._decided) + len(added):
+        if len(present) != len(self._decided) + len(added):
             return None
+        if not added and (self.issues or self._suspended or self._unreadable):
+            return None  # The last publication may have freed a name or some of a quota.
         if listed != self._listed or {each.namespace: each for each in grants} != self._grants:
             return None
         following = self._copy()

@@ -20,7 +20,7 @@ from forebay.runtime import ConfigDocument, GrpcSettings, Host, HostSettings
 from forebay.runtime.config.parts import encode_part
 from forebay.store.service import StoreService
 from forebay_operator.certificates import Authority
-from forebay_operator.pods import PodClients
+from forebay_operator.pods import PodClients, pod_client
 from forebay_operator.pods.pod_clients import write_certificates
 from forebay_operator.principals import OPERATOR, server_name, server_names
 from integration.runtime.echo import EchoService, hosted
@@ -332,3 +332,18 @@ async def test_parts_that_a_service_has_need_not_be_sent_again(tls, clients, tmp
         assert (await client.view()).results == view.results
         brief = await client.view(brief=True)
         assert (brief.revision, brief.parts, brief.results) == (2, {kept.name, new.name}, ())
+
+
+async def test_apply_that_only_adds_queues_lists_only_those(tls, clients, tmp_path, monkeypatch):
+    monkeypatch.setattr(pod_client, "LISTING_SECONDS", float("inf"))
+    kept, old, new = store(), storequeue("old"), storequeue("new")
+    async with serving(StoreService(("news", "main"), tmp_path / "data"), tls) as host:
+        client = clients.client(SERVICE, pod(), host.grpc_port, NAME)
+        before = await client.apply(ConfigDocument(1, (kept, old)))
+        added = await client.apply(ConfigDocument(2, (kept, new, old)))
+        polled = await client.view()
+        removed = await client.apply(ConfigDocument(3, (kept, new)))
+    assert added.queues[0] is before.queues[0]
+    assert ([queue.name for queue in added.queues], added.queue_summary.total) == (["old", "new"], 2)
+    assert [queue.name for queue in polled.queues] == ["new", "old"]
+    assert [queue.name for queue in removed.queues] == ["new"]

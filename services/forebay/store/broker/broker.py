@@ -264,9 +264,14 @@ class Broker:
             status.settings.extend(self.policies.describe_queue(queue.spec, claimed=bool(status.claimed_by)))
         return response
 
-    def list_queues(self, principal: Principal) -> "Listing[QueueProcess, pb.QueueStatus]":
-        """Return the queues on which a principal has any permission, by name."""
-        visible = (each for each in self._hub.served() if _is_listed(each.spec, principal))
+    def list_queues(
+        self, principal: Principal, uids: frozenset[str] = frozenset()
+    ) -> "Listing[QueueProcess, pb.QueueStatus]":
+        """Return the queues on which a principal has any permission, by name. Any `uids` select among them."""
+        selected = (
+            each for each in self._hub.served() if not uids or (each.spec.resource_uid or each.spec.uid) in uids
+        )
+        visible = (each for each in selected if _is_listed(each.spec, principal))
         return Listing(visible, lambda each: (each.spec.name,), lambda each: self.with_declaration(each.status()))
 
     def list_exchanges(self, principal: Principal) -> Listing[str, pb.Exchange]:

@@ -177,7 +177,7 @@ class StoreServicer(GeneratedServicer):
     async def ListQueues(self, request: pb.ListQueuesRequest, context: Context) -> pb.ListQueuesResponse:
         """List a page of queues, or all of them."""
         session = self._session(context)
-        queues = session.broker.list_queues(session.principal)
+        queues = session.broker.list_queues(session.principal, frozenset(request.uids))
         if not (request.page_size or request.page_token):
             return pb.ListQueuesResponse(queues=queues.all())
         page = cut_page(queues, request)
