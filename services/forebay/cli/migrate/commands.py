@@ -135,9 +135,7 @@ def rabbitmq(
 
 @group.command(epilog="Example: `forebay migrate mosquitto /var/lib/mosquitto/mosquitto.db`")
 def mosquitto(
-    path: Annotated[
-        Path, typer.Argument(metavar="FILE", exists=True, help="Mosquitto's mosquitto.db, or its directory.")
-    ],
+    path: Annotated[Path, typer.Argument(metavar="FILE", help="Mosquitto's mosquitto.db, or its directory.")],
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Show what the file holds, and load nothing.")] = False,
     allow_snapshot: Annotated[
         bool, typer.Option("--allow-snapshot", help="Accept a file that Mosquitto did not write while it stopped.")
