@@ -35,6 +35,13 @@ class Packet(NamedTuple):
     refused: bool = False
 
 
+QUOTA_EXCEEDED = 0x97
+
+
+class QuotaExceededError(Exception):
+    """The Store has no room for a subscription."""
+
+
 class MqttClient:
     """Raises `ConnectionError` once the broker has refused or ended the connection."""
 
@@ -57,6 +64,8 @@ class MqttClient:
         """Subscribe, while no messages are arriving."""
         self._write(SUBSCRIBE, b"\0\1\0" + string(pattern) + qos.to_bytes())
         head, body = await self._read_packet()
+        if (head, body[-1]) == (SUBACK, QUOTA_EXCEEDED):
+            raise QuotaExceededError
         assert (head, body[-1]) == (SUBACK, qos), (head, body)
 
     def publish(

@@ -7,12 +7,15 @@ from itertools import count
 from pika.spec import Basic, Queue
 
 from support.peers.amqp_client import AmqpClient, connect_amqp
-from support.peers.mqtt_client import MqttClient, connect_mqtt
+from support.peers.mqtt_client import MqttClient, QuotaExceededError, connect_mqtt
 from support.store.workload.clients import STALL_SECONDS
 from support.store.workload.cluster import WorkloadCluster
 
 BACKLOG = "tenant-backlog"
 BODY = bytes(500_000)
+FILTERS = 8
+TOPICS = 100
+"""The filters of a session, and the retained topics of an item. Fewer would take minutes to use up the memory."""
 
 
 class Tenant(AsyncExitStack):
@@ -57,14 +60,20 @@ class Tenant(AsyncExitStack):
         )
 
     async def sessions(self) -> None:
-        async with connect_mqtt(self._cluster.endpoint.mqtt_port, next(self._names), user=self._user):
-            pass
+        async with connect_mqtt(self._cluster.endpoint.mqtt_port, next(self._names), user=self._user) as client:
+            try:
+                for _ in range(FILTERS):
+                    await client.subscribe(next(self._names) + "/y" * 31, 1)
+            except QuotaExceededError:
+                raise ConnectionError(f"{self._host!r} may subscribe no more") from None
 
     async def retained(self) -> None:
         if self._mqtt is None:
             self._mqtt = await self.enter_async_context(connect_mqtt(self._cluster.endpoint.mqtt_port, user=self._user))
-        self._mqtt.publish(1, next(self._names) + "/y" * 31, b"x", 1, retain=True)
-        if (await self._mqtt.read()).refused:
+        for number in range(TOPICS):
+            self._mqtt.publish(number + 1, next(self._names) + "/yyyyyy" * 31, b"x", 1, retain=True)
+        replies = [await self._mqtt.read() for _ in range(TOPICS)]
+        if any(each.refused for each in replies):
             raise ConnectionError(f"{self._host!r} may retain no more")
 
     async def messages(self) -> None:
