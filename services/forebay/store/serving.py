@@ -26,6 +26,7 @@ from forebay.store.mqtt.gateway import Gateway
 from forebay.store.mqtt.loading.loader import StateLoader
 from forebay.store.mqtt.server import MqttServer
 from forebay.store.queueing.hub import QueueHub
+from forebay.store.queueing.set_aside import HostSpace
 from forebay.store.service_metrics import service_metrics
 from forebay.store.tenancy.claims import RevokedClaims
 from forebay.store.tenancy.disk_shares import DiskShares
@@ -72,10 +73,16 @@ class ServingStore:
             self._undo_space,
             clock,
         )
-        self._disk.on_measured = self.broker.set_aside.limit
+        self._disk.on_measured = self._limit_storage
         # What a full virtual host may not store must not count against the limits of MQTT.
         hub.router.rules += [self._disk, self.mqtt.admission]
         self._running: list[asyncio.Task[None]] = []
+
+    def _limit_storage(self, space_of: Callable[[str], HostSpace]) -> None:
+        self.broker.set_aside.limit(space_of)
+        if self.mqtt.ready.is_set():  # Until then, the measurement lacks the MQTT messages.
+            self.mqtt.refused.limit(self._disk.space_without_copies)
+            self.mqtt.space.storage.space_of = self._disk.space_without_copies
 
     async def load(self) -> None:
         """Recover what clients have declared and subscribed to."""

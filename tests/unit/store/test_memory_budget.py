@@ -56,6 +56,16 @@ def test_reserve_of_a_virtual_host_holds_against_all_kinds_together():
     assert sessions.reserves().room("b") >= SIZE / 8
 
 
+def test_reserve_holds_when_other_uses_have_shrunk_the_budget():
+    quotas = Quotas()
+    quotas.tenants.with_users = frozenset("ab")
+    sessions = MemoryQuota(MemoryBudget(quotas, lambda: SIZE), "sessions")
+    fill(sessions, FLEET)
+    quotas.memory_uses.append(lambda: SIZE // 5)
+    assert fill(sessions, FLEET._replace(device="oven")) == 0
+    assert fill(sessions, FLEET._replace(host="b")) == pytest.approx(6, abs=0.2)
+
+
 def test_what_one_kind_frees_is_available_to_another():
     sessions, retained = kinds()
     fill(sessions, FLEET)

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:10f94429b39341683e357f67400f8650743f6dd0bc834203a3bb40d5c4533de1
+    forebay.dev/checksum: sha256:063ba676829f5d5c2cbac79064270e61e7b8d1cfa353e19fc348b34c9ea5b935
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2006,9 +2006,9 @@ spec:
                       message: expected 1MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 1GiB
                   backlogOverflow:
-                    description: Action when the backlogs reach `maxBacklogBytes` or the memory limit. `TrimOffline` drops
-                      the oldest messages of the offline sessions with the largest backlogs. `BlockPublishers` drops nothing,
-                      so abandoned sessions can stop the messages between connected clients.
+                    description: Action when the backlogs reach `maxBacklogBytes`, the memory limit, or the end of the disk
+                      space. `TrimOffline` drops the oldest messages of the offline sessions with the largest backlogs. `BlockPublishers`
+                      drops nothing, so abandoned sessions can stop the messages between connected clients.
                     type: string
                     enum:
                     - BlockPublishers

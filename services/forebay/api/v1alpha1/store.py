@@ -320,7 +320,7 @@ class MqttSettings(Model):
     max_backlog_bytes: Annotated[int, Size("1MiB", "1TiB")] = GIBIBYTE
     """Size of the messages that all sessions wait for, counting each once. Beyond it, `backlogOverflow` applies."""
     backlog_overflow: BacklogOverflow = BacklogOverflow.BLOCK_PUBLISHERS
-    """Action when the backlogs reach `maxBacklogBytes` or the memory limit.
+    """Action when the backlogs reach `maxBacklogBytes`, the memory limit, or the end of the disk space.
 
     `TrimOffline` drops the oldest messages of the offline sessions with the largest backlogs. `BlockPublishers` drops
     nothing, so abandoned sessions can stop the messages between connected clients.

@@ -92,7 +92,9 @@ class MemoryQuota(Quota):
 
     def room(self, host: str, reserves: Reserves) -> int:
         """Return what a virtual host may still take for this kind, after leaving a margin for the other kinds."""
-        return reserves.room(host) - min(self.costs[host], self._memory.margin)
+        # A reserve holds even if the connections or queues of others have shrunk the budget below what is in use.
+        room = max(reserves.room(host), reserves.unused(host))
+        return room - min(self.costs[host], self._memory.margin)
 
     def check(self, owner: Owner, count: int, cost: int) -> str:
         """Return why an owner may not take more, with the remedy, and count that; empty if it may."""

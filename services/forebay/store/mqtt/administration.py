@@ -97,7 +97,7 @@ class MqttAdministration:
             if (
                 self._sessions.by_key.get(key) is session
                 and session.ends_ms
-                and session.ends_ms - 1000 * session.expiry <= left_by_ms
+                and session.left_ms <= left_by_ms
                 and request.user in ("", key.user)
                 and fnmatchcase(key.client_id, selection.client_id_pattern)
             ):

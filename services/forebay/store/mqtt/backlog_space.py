@@ -13,6 +13,7 @@ from forebay.store.mqtt.feed import MESSAGE_BYTES, Feed
 from forebay.store.mqtt.feeds import Feeds
 from forebay.store.mqtt.message_log import MessageLog
 from forebay.store.mqtt.session import ClientSession
+from forebay.store.mqtt.storage_caps import StorageCaps
 from forebay.store.mqtt.topics import swap_separators
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
@@ -42,6 +43,7 @@ class BacklogSpace:
     def __init__(self, context: Context, feeds: Feeds) -> None:
         self.full: dict[str, str] = {}
         """The problem and remedy, by virtual host."""
+        self.storage = StorageCaps(context.clock)
         self._context = context
         self._feeds = feeds
         self._shortages: dict[str, list[Shortage]] = {}
@@ -54,9 +56,16 @@ class BacklogSpace:
         """Charge each virtual host for its feeds, and for its part of the rest of the log's index."""
         self._budget.measure()
         self._memory.clear()
-        rest = (log.index_bytes - log.feed_bytes.total()) / max(1, log.size_bytes)
-        for host, size in log.sizes.items():
-            self._memory.add(host, 0, log.feed_bytes[host] + int(rest * size))
+        retained = self._context.quotas.retained.counts
+        # The index grows with the number of messages, whatever their size.
+        listed = {host: log.feed_bytes[host] + MESSAGE_BYTES * retained[host] for host in log.sizes}
+        rest = (log.index_bytes - log.feed_bytes.total()) / max(1, sum(listed.values()))
+        for host, weight in listed.items():
+            self._memory.add(host, 0, log.feed_bytes[host] + int(rest * weight))
+
+    def stored_bytes(self, log: MessageLog, host: str) -> int:
+        """Return the size of the backlogs of a virtual host, counting each message once."""
+        return max(0, log.sizes[host] - self._context.quotas.retained_bytes.counts[host])
 
     def measure(self, log: MessageLog, recovering: Container[str] = ()) -> dict[str, list[Shortage]]:
         """Return the virtual hosts without space. Those that are `full` or `recovering` need a tenth to spare."""
@@ -85,15 +94,17 @@ class BacklogSpace:
         pending = log.count - self._context.quotas.retained.counts.total()
         for host, used in self._memory.costs.items():
             room = self._memory.room(host, reserves)
-            if log.feed_bytes[host] and room < min(used, margin) + self._spare(host, used, recovering):
+            spare = self._spare(host, used, recovering)
+            # Connections and queues can shrink the budget below what is held. Small backlogs do not pay for that.
+            is_small = self._memory.total_cost + spare <= margin
+            if log.feed_bytes[host] and not is_small and room < min(used, margin) + spare:
                 messages = pending * log.feed_bytes[host] / log.feed_bytes.total()
                 self._shortages[host] = [Shortage(True, messages, room / MESSAGE_BYTES)]
 
     def _count_disk(self, log: MessageLog) -> None:
         self._disk.clear()
-        retained = self._context.quotas.retained_bytes.counts
-        for host, size in log.sizes.items():
-            self._disk.add(host, 0, max(0, size - retained[host]))
+        for host in log.sizes:
+            self._disk.add(host, 0, self.stored_bytes(log, host))
 
     def _measure_disk(self, log: MessageLog, recovering: Container[str]) -> None:
         self._count_disk(log)

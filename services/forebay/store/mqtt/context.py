@@ -24,7 +24,7 @@ _REMEDIES: dict[Drop, str] = {
     "session-limit": "its backlog is full: raise spec.mqtt.maxSessionMessages or maxSessionBytes",
     "backlog-limit": "the space for unsent ones is full: raise spec.mqtt.maxBacklogBytes or spec.memory.limit",
     "offline-limit": "it is offline and has one of the largest backlogs, whose space is full: delete abandoned "
-    "sessions, or raise spec.mqtt.maxBacklogBytes or spec.memory.limit",
+    "sessions, or raise spec.mqtt.maxBacklogBytes, spec.memory.limit, maxStoredBytes or the size of the volume",
     "too-large": "they exceed its Maximum Packet Size",
     "not-authorized": "its StoreUser does not allow their topic",
 }

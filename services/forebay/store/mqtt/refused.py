@@ -2,17 +2,23 @@
 
 import asyncio
 import json
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import replace
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ServiceError
+from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.shared_publisher import OnConfirm
 from forebay.store.mqtt.messages import ClientKey
 from forebay.store.mqtt.routes import Envelope
+from forebay.store.queueing.set_aside import HostSpace, size_limit
 from forebay.util.qualified_names import DEFAULT_HOST, qualify
 
 QUEUE = "amq.mqtt.refused"
-LIMITS = {"x-max-length": 100_000, "x-max-length-bytes": 128 << 20}
+MAX_MESSAGES = 100_000
+MAX_BYTES = 128 << 20
+LIMITS = {"x-max-length": MAX_MESSAGES, "x-max-length-bytes": MAX_BYTES}
 """A client needs no permission to add to the queue, so that drops its oldest messages beyond these."""
 
 
@@ -36,6 +42,20 @@ class RefusedMessages:
         outcomes: asyncio.Queue[str | None] = asyncio.Queue()
         broker.publisher.publish(OnConfirm(outcomes.put_nowait), letter, letter.SerializeToString(), (name,))
         return await outcomes.get()
+
+    def limit(self, space_of: Callable[[str], HostSpace]) -> None:
+        """Drop the oldest messages before they would stop publishers. Unlike `LIMITS`, this counts their headers."""
+        declared = self._broker.queues.by_name
+        holders = {host: each.process for host in self._broker.hosts if (each := declared.get(qualify(host, QUEUE)))}
+        for host, process in holders.items():
+            if not process.live:
+                continue
+            backing = process.live.core.backing
+            allowed = min(MAX_BYTES, size_limit(backing.octets, space_of(host), len(holders)))
+            length = len(backing) * allowed // backing.octets if backing.octets > allowed else MAX_MESSAGES
+            if length != process.spec.max_length:
+                with suppress(UnavailableError):  # It restarts with the new limit.
+                    process.change(replace(process.spec, max_length=length))
 
 
 def _letter(sender: ClientKey, envelope: Envelope, payload: bytes) -> pb.Message:

@@ -64,6 +64,7 @@ class ClientSession:
         "connection",
         "dropped",
         "ends_ms",
+        "expected_until_ms",
         "expiry",
         "id",
         "key",
@@ -82,8 +83,19 @@ class ClientSession:
         """Seconds for which it outlasts a connection."""
         self.ends_ms = ends_ms
         """0 while it is connected."""
+        self.expected_until_ms = 0
+        """The end of the grace period, if the Store itself has ended its connection."""
         self.subscriptions: dict[str, TopicSubscription] = {}
         self.outbox: Outbox
         self.connection: SessionConnection | None = None
         self.timer: asyncio.TimerHandle | None = None
         self.dropped = 0
+
+    @property
+    def left_ms(self) -> int:
+        """The time at which its last connection ended. It is valid only with `ends_ms`."""
+        return self.ends_ms - 1000 * self.expiry
+
+    def is_absent(self, now_ms: int) -> bool:
+        """Return whether its client is offline, and is not expected back after an interruption."""
+        return bool(self.ends_ms) and now_ms >= self.expected_until_ms

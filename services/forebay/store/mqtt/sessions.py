@@ -67,6 +67,7 @@ class Sessions:
                 )
             )
             by_id[session.id] = session
+        self._expect_recent()
         self.subscriptions.load(by_id)
         self.receipts.load(by_id)
         subscriptions = [each for session in by_id.values() for each in session.subscriptions.values()]
@@ -82,11 +83,23 @@ class Sessions:
 
     def start_timers(self) -> None:
         """Let the recovered sessions expire, but not before their clients have had time to return."""
+        self._expect_recent()
         for session in self.by_key.values():
             if not session.ends_ms:
                 self._store(session, self._context.now_ms + session.expiry * 1000)
             self._expire_in(session, max((session.ends_ms - self._context.now_ms) / 1000, self._context.grace_seconds))
         self._review_timers()
+
+    def _expect_recent(self) -> None:
+        """Give the grace period to the clients that were connected, or were still in the previous one."""
+        until_ms = self._grace_end_ms()
+        since_ms = self._context.now_ms - 1000 * self._context.grace_seconds
+        for session in self.by_key.values():
+            if not session.ends_ms or session.expected_until_ms or session.left_ms > since_ms:
+                session.expected_until_ms = until_ms
+
+    def _grace_end_ms(self) -> int:
+        return self._context.now_ms + int(1000 * self._context.grace_seconds)
 
     def _review_timers(self) -> None:
         now_ms = self._context.now_ms
@@ -138,6 +151,7 @@ class Sessions:
         session.connection = connection
         session.expiry = expiry
         session.timer = None
+        session.expected_until_ms = 0
         set_online(session)
         session.outbox.resume()
         self.subscriptions.review(session)
@@ -183,6 +197,7 @@ class Sessions:
         self.presence.disconnected(session.key, ending.reason, ending.detail)
         if ending.reason in INTERRUPTIONS:
             seconds = max(seconds, self._context.grace_seconds)
+            session.expected_until_ms = self._grace_end_ms()
             self.wills.connection_interrupted(session.key, ending.position)
         else:
             self.wills.connection_ended(session.key)

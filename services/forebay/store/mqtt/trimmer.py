@@ -2,8 +2,9 @@
 
 import asyncio
 from collections.abc import Callable, Collection
+from functools import partial
 from heapq import nlargest
-from math import ceil
+from math import ceil, inf
 
 from forebay.api.v1alpha1 import BacklogOverflow
 from forebay.store.mqtt.backlog_space import BacklogSpace, Shortage
@@ -18,6 +19,8 @@ CUT = 0.9
 """Factor by which each round shortens the longest backlogs, or the longest queues of messages in memory."""
 KEPT = 0.8
 """An offline session keeps at least this fraction of the average backlog, so a short one is never trimmed."""
+MOST = 0.5
+"""Connected clients that hold this part of the space are the cause of a shortage."""
 
 
 class Trimmer:
@@ -68,10 +71,12 @@ class Trimmer:
                     self._dropped(session, "backlog-limit", session.outbox.drop_transient(only_stored=True))
             log.flush()
             full = self._space.measure(log)
-        if full and settings.backlog_overflow == BacklogOverflow.TRIM_OFFLINE:
+        if settings.backlog_overflow == BacklogOverflow.TRIM_OFFLINE:
             for host, shortages in full.items():
                 for shortage in shortages:
-                    await self._trim_offline(host, shortage)
+                    await self._trim_offline(host, shortage, partial(self._lacks, host, shortage))
+            for host in list(log.sizes):
+                await self._trim_to_storage(host)
             full = self._space.measure(log)
         known = self._space.full
         self._space.full = {
@@ -79,17 +84,28 @@ class Trimmer:
             for host, shortages in full.items()
         }
 
-    async def _trim_offline(self, host: str, shortage: Shortage) -> None:
+    async def _trim_to_storage(self, host: str) -> None:
+        """Make room before the disk alarm or the limit of a virtual host stops all of its publishers."""
+        used = partial(self._space.stored_bytes, self._log, host)
+        cap = self._space.storage.cap(host, used())
+        if used() > cap:
+            await self._trim_offline(host, Shortage(False, used(), inf), lambda: used() > cap)
+
+    async def _trim_offline(self, host: str, shortage: Shortage, lacks: Callable[[], bool]) -> None:
         """Lower a cap on the backlogs of offline sessions until there is space, or the connected ones hold too much."""
         weigh = _messages if shortage.is_memory else _bytes
         behind = [each for each in self._sessions if each.key.host == host and _is_behind(each)]
-        weights = {each: weigh(each) for each in behind if not each.connection}
+        now_ms = self._context.now_ms
+        weights = {each: weigh(each) for each in behind if each.is_absent(now_ms)}
         least = max(1, shortage.used * KEPT / max(1, len(behind)))
+        connected = [weigh(each) for each in behind if each not in weights]
+        if shortage.left > 0 and sum(connected) > shortage.used * MOST:
+            least = max([least, *connected])  # Their publishers wait, and smaller backlogs have the margin.
         cap: float = max(weights.values(), default=0)
-        while cap > least and self._lacks(host, shortage):
+        while cap > least and lacks():
             cap = max(least, cap * CUT)
             for number, session in enumerate([each for each, weight in weights.items() if weight > cap], 1):
-                if not session.connection:
+                if session.is_absent(now_ms):
                     self._shorten(session, weigh, cap)
                 if not number % SESSIONS_PER_TURN:
                     await asyncio.sleep(0)

@@ -61,13 +61,25 @@ class DiskShares:
         self._delayed = hub.router.delayed_bytes
         self._free = 0
         self._reserved = 0
+        self._reserves = self._quota.reserves()
 
     def _budget(self) -> int:
         return self._quota.total_cost + max(0, self._free - self.free_limit)
 
-    def _space_of(self, reserves: Reserves, host: str) -> HostSpace:
+    @property
+    def _can_make_room(self) -> bool:
+        """False if other files have taken so much that even an empty Store would be blocked."""
+        return self._free + self._hub.storage.size_bytes >= self.free_limit
+
+    def space_without_copies(self, host: str) -> HostSpace:
+        """Return the space that a virtual host has once the undo copies are erased, which give way first."""
+        if not self._can_make_room:
+            return HostSpace(0, 0)  # No part of it is missing, so nothing is dropped in vain.
+        return self._space_of(self._reserves, host, self._quota.costs[""])
+
+    def _space_of(self, reserves: Reserves, host: str, erasable: int = 0) -> HostSpace:
         total = max(self._budget(), self.free_limit)  # Another file may have filled the volume for a moment.
-        free = reserves.room(host)
+        free = reserves.room(host) + erasable
         limit = self._quota.limit(host)
         if limit is None:
             return HostSpace(total, free)
@@ -102,9 +114,8 @@ class DiskShares:
     def check(self) -> None:
         """Measure, and stop or release publishers."""
         self._measure()
-        reserves = self._quota.reserves()
-        # If other files have taken so much that even an empty Store would be blocked, dropping letters frees nobody.
-        if self._free + self._hub.storage.size_bytes >= self.free_limit:
+        reserves = self._reserves = self._quota.reserves()
+        if self._can_make_room:
             self.on_measured(partial(self._space_of, reserves))
         hosts = [host for host, size in self._quota.counts.items() if size]
         is_shared = reserves.holders > 1 or any(map(reserves.is_shared_by, hosts))

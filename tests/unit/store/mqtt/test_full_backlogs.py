@@ -1,15 +1,23 @@
 """Who pays when the backlogs or the memory of MQTT are used up."""
 
+from collections import Counter
 from dataclasses import replace
+from math import inf
+from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
 from forebay.api.v1alpha1 import BacklogOverflow
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.packets import DISCONNECT, PUBACK, PUBREL, RETAIN
+from forebay.store.mqtt.storage_caps import RECLAIM_SECONDS, StorageCaps
+from forebay.store.queueing.set_aside import HostSpace
 from unit.store.mqtt.peers import FIRST, QOS_1, configure, connect, subscriber
 
 TRIM = BacklogOverflow.TRIM_OFFLINE
+BLOCK = BacklogOverflow.BLOCK_PUBLISHERS
 
 
 def leave_memory(core, size):
@@ -94,3 +102,87 @@ async def test_retained_messages_may_take_the_free_memory_and_return_it(core):
             assert await peer.publish(QOS_1 | RETAIN, payload, f"state/{number}") == (PUBACK, FIRST)
         await core.mqtt.sessions.dispatcher.catch_up()
     assert (memory.pool.total_cost, core.mqtt.sessions.dispatcher.log.count) == (before, 0)
+
+
+def session_of(core, name):
+    (session,) = (each for key, each in core.mqtt.sessions.by_key.items() if key.client_id == name)
+    return session
+
+
+async def trim(core):
+    """Return the number of messages that offline sessions have lost."""
+    await core.mqtt.sessions.dispatcher.trimmer.run()
+    return core.mqtt.context.drops["offline-limit"]
+
+
+@pytest.mark.parametrize("restarts", [[True], [False], [False, True]])
+async def test_restart_trims_a_connected_client_only_after_the_grace_period(core, restarts):
+    (await subscriber(core, name="slow", pattern="camera")).transport.protocol.pause_writing()
+    await publish(core, "camera", *bodies(30))
+    for clean in restarts:
+        await core.restart(clean=clean)
+        await core.mqtt.open()
+        configure(core, backlog_overflow=TRIM, max_backlog_bytes=2000)
+        assert await trim(core) == 0
+    session_of(core, "slow").expected_until_ms = core.mqtt.context.now_ms
+    assert await trim(core) > 0
+
+
+async def test_client_that_the_store_has_disconnected_is_not_trimmed(core):
+    configure(core, backlog_overflow=TRIM, max_backlog_bytes=2000)
+    await subscriber(core, name="slow", pattern="camera")
+    await publish(core, "camera", *bodies(30))
+    session_of(core, "slow").connection.fail(MqttError(Reason.ADMINISTRATIVE_ACTION, "changed", "USER_CHANGED"))
+    assert await trim(core) == 0
+    peer = await connect(core, "slow")
+    assert await peer.payloads(30) == bodies(30)
+    peer.send(DISCONNECT)
+    assert await trim(core) > 0
+
+
+async def test_offline_backlog_above_the_average_does_not_pay_for_a_larger_connected_one(core):
+    configure(core, backlog_overflow=TRIM, max_backlog_bytes=3000)
+    for number in range(8):
+        (await subscriber(core, name=f"oven-{number}", pattern="commands")).send(DISCONNECT)
+    (await subscriber(core, name="collector", pattern="readings")).send(DISCONNECT)
+    (await subscriber(core, name="greedy", pattern="camera")).transport.protocol.pause_writing()
+    await publish(core, "commands", b"on")
+    await publish(core, "readings", *bodies(10))
+    await publish(core, "camera", *bodies(40))
+    assert await trim(core) == 0
+    assert await publish(core, "camera", b"x") == {pb.OUTCOME_REFUSED}
+
+
+async def test_few_commands_survive_when_other_state_overdraws_the_memory(core):
+    configure(core, backlog_overflow=TRIM)
+    (await subscriber(core, name="oven", pattern="commands")).send(DISCONNECT)
+    await publish(core, "commands", *bodies(5))
+    core.mqtt.context.quotas.sessions.add("/", 0, core.broker.shares.clients)
+    assert (await trim(core), core.mqtt.space.full) == (0, {})
+
+
+async def test_index_is_charged_by_the_number_of_messages_and_not_their_size(core):
+    await connect(core)
+    sizes = Counter(small=1000, large=1_000_000)
+    log = SimpleNamespace(sizes=sizes, feed_bytes=Counter(small=3200, large=32), index_bytes=2 * 3232)
+    core.mqtt.space.count_memory(log)
+    assert core.mqtt.context.quotas.backlogs.costs == {"small": 6400, "large": 64}
+
+
+@pytest.mark.parametrize(("overflow", "times_the_backlog", "is_trimmed"), [(TRIM, 1, 1), (TRIM, 5, 0), (BLOCK, 1, 0)])
+async def test_full_storage_trims_only_backlogs_that_are_a_large_part(core, overflow, times_the_backlog, is_trimmed):
+    configure(core, backlog_overflow=overflow)
+    (await subscriber(core, name="viewer", pattern="camera")).send(DISCONNECT)
+    await publish(core, "camera", *bodies(100))
+    space = HostSpace(times_the_backlog * core.mqtt.stored_bytes()["/"], 0)
+    core.mqtt.space.storage.space_of = lambda _: space
+    assert 15 * is_trimmed <= await trim(core) <= 25 * is_trimmed
+
+
+def test_cap_is_not_lowered_while_the_volume_reclaims_the_space():
+    clock = Mock(monotonic=Mock(side_effect=[0, 1, RECLAIM_SECONDS, RECLAIM_SECONDS + 1]))
+    caps = StorageCaps(clock)
+    caps.space_of = lambda _: HostSpace(1000, 0)
+    assert [caps.cap("/", used) for used in (1000, 850, 850)] == [850, 850, 700]
+    caps.space_of = lambda _: HostSpace(1000, 150)
+    assert caps.cap("/", 700) == inf

@@ -2,6 +2,7 @@
 
 import pytest
 
+from forebay.runtime.errors import PermissionDeniedError
 from forebay.store.mqtt.fields import string, with_length
 from forebay.store.mqtt.packets import DUP, PUBACK, PUBLISH, PUBREC, RETAIN
 from forebay.store.queueing.publishing.topology import Binding
@@ -108,6 +109,17 @@ async def test_unacceptable_message_is_kept_and_acknowledged_in_its_turn(core, h
         [b"before", b"after"],
         [b"kept"],
     )
+
+
+async def test_kept_message_needs_the_permission_to_read_its_queue(core):
+    class TopicReader(FakeUser):
+        def may(self, permission, resource):
+            return resource == "amq.topic"
+
+    configure(core, keep_refused_messages=True)
+    await (await connect(core, user=Device())).publish(QOS_1, b"kept", "forbidden")
+    with pytest.raises(PermissionDeniedError):
+        core.session(TopicReader()).inspect("amq.mqtt.refused")
 
 
 async def test_message_that_cannot_be_kept_is_not_acknowledged(core):

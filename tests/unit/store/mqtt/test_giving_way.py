@@ -1,0 +1,55 @@
+"""The cache and the connections get only the memory that the MQTT state leaves."""
+
+import pytest
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.memory import headroom
+from forebay.store.mqtt.fields import string, with_length
+from forebay.store.mqtt.packets import CONNACK, CONNECT
+from forebay.store.service import CONNECTIONS_SHARE
+from support.store.socketless import EVERYTHING, PASSWORD, SocketlessStore
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+async def store(tmp_path):
+    store = SocketlessStore(tmp_path)
+    store.spec = {"memory": {"limit": "128MiB"}, "messages": {"maxSize": "1MiB"}}
+    store.user("fleet", EVERYTHING)
+    async with store.running():
+        socket = store.connect("mqtt")
+        body = string("MQTT") + b"\4\xc2\0\0" + string("device") + string("fleet") + string(PASSWORD)
+        socket.protocol.data_received(bytes([CONNECT]) + with_length(body))
+        assert await socket.read(4) == bytes([CONNACK, 2, 0, 0])
+        yield store
+
+
+def occupy(store, sign=1):
+    """Charge the whole budget to sessions, or return it."""
+    context = store.service._serving.mqtt.context
+    context.quotas.sessions.add("/", 0, sign * context.shares().clients)
+
+
+async def test_connections_give_way_down_to_a_fifth_of_their_memory(store):
+    budget = store.service._connection_budget
+    before = budget()
+    occupy(store)
+    assert budget() == int(headroom(128 << 20) * CONNECTIONS_SHARE) // 5 < before
+    occupy(store, -1)
+    assert budget() == before
+
+
+async def test_cache_gives_way_and_loses_nothing(store):
+    memory = store.service._serving.hub.memory
+    await store.session().declare_queue(pb.QueueDeclaration(name="orders", durable=True))
+    await store.session().bind(pb.Binding(exchange="amq.topic", destination="orders", routing_key="orders"))
+    bodies = [b"%100000d" % number for number in range(40)]
+    await store.publish(*(pb.Message(address="orders", body=body) for body in bodies))
+    await store.flush()
+    assert memory.check() > 4_000_000
+    occupy(store)
+    memory.check()
+    await store.flush()
+    assert memory.check() <= memory.shares.deliveries
+    assert (await store.bodies("orders"))[0] == bodies[0]
