@@ -12,8 +12,8 @@ STREAM_BYTES = 36 << 10
 QUEUE_BYTES, IDLE_QUEUE_BYTES = 80 << 10, 40 << 10
 """Headroom per declared queue or priority level, and what it uses while it is idle."""
 MAX_CHECK_BYTES = 8 << 20
-WORKING_BYTES = 16 << 20
-"""Memory that the state of clients leaves even in a small Store, so that it cannot raise the pressure alone."""
+WORKING_BYTES = 48 << 20
+"""Memory that the state of clients leaves below 70% of the headroom, so that it cannot raise the pressure alone."""
 
 
 @dataclass(frozen=True)
@@ -59,5 +59,5 @@ class MemoryShares:
             streams=int(space * CLIENTS_SHARE / STREAM_BYTES),
             definitions=space // 10,
             declared_levels=space // QUEUE_BYTES,
-            clients=space * 2 // 3 - WORKING_BYTES,
+            clients=max(space // 4, min(space * 13 // 20, space * 7 // 10 - WORKING_BYTES)),
         )
