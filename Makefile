@@ -74,14 +74,18 @@ test-extended: ## Run everything that a release requires besides .ci/run; takes 
 test-schedules: venv ## Simulate COUNT fault schedules of a mirrored Store (default 10,000), from the seed FIRST
 	cd tests && $(abspath $(BIN))/python -m support.store.simulation.schedule $(or $(FIRST),0) $(or $(COUNT),10000)
 
-WORKLOAD_AREAS = $(or $(AREA),store outfeed announcer router conduit)
+WORKLOAD_AREAS = $(or $(AREA),store outfeed announcer router conduit system)
 
 .PHONY: test-workloads
-test-workloads: $(WORKLOAD_AREAS:%=workloads-%) ## Run COUNT workloads (Store 200, others 50) from the seed FIRST; AREA selects a service (root)
+test-workloads: $(WORKLOAD_AREAS:%=workloads-%) ## Run COUNT workloads (Store 200, system 100, others 50) from the seed FIRST; AREA selects one (root)
 
 .PHONY: workloads-store
 workloads-store: venv
 	cd tests && $(abspath $(BIN))/python -m support.store.workload $(or $(FIRST),0) $(or $(COUNT),200)
+
+.PHONY: workloads-system
+workloads-system: venv
+	cd tests && $(abspath $(BIN))/python -m support.workload.system $(or $(FIRST),0) $(or $(COUNT),100) $(AGAINST)
 
 workloads-%: venv
 	cd tests && $(abspath $(BIN))/python -m support.workload $* $(or $(FIRST),0) $(or $(COUNT),50)

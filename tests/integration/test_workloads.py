@@ -1,4 +1,4 @@
-"""One workload for each service but the Store, which has its own; see `support.workload`."""
+"""Workloads of the whole system, and of each service but the Store, which has its own; see `support.workload`."""
 
 import os
 import subprocess
@@ -9,6 +9,19 @@ import pytest
 from support.common.environment import CHECKOUT
 from support.common.prerequisites import missing
 from support.common.processes import die_with_parent
+from support.workload.system import plan
+from support.workload.system.ledger import Ledger
+
+SYSTEM_SEEDS = (1, 7, 12, 28)
+"""Together they have every feature and action that needs no JVM."""
+
+
+def run_workload(module, *arguments):
+    command = [sys.executable, "-m", module, *map(str, arguments)]
+    result = subprocess.run(
+        command, cwd=CHECKOUT / "tests", capture_output=True, text=True, check=False, preexec_fn=die_with_parent
+    )
+    assert result.returncode == 0, result.stdout + result.stderr[-4000:]
 
 
 @pytest.mark.external
@@ -16,8 +29,40 @@ from support.common.processes import die_with_parent
 def test_a_service_with_default_settings_works_through_bursts_and_faults(service):
     if os.geteuid():
         missing("mounting a tmpfs needs root")
-    command = [sys.executable, "-m", "support.workload", service]
-    result = subprocess.run(
-        command, cwd=CHECKOUT / "tests", capture_output=True, text=True, check=False, preexec_fn=die_with_parent
-    )
-    assert result.returncode == 0, result.stdout + result.stderr[-4000:]
+    run_workload("support.workload", service)
+
+
+@pytest.mark.timeout(1200)
+@pytest.mark.parametrize("seed", SYSTEM_SEEDS)
+def test_an_installation_accounts_for_every_message_while_it_is_administered(seed):
+    run_workload("support.workload.system", seed, 1)
+
+
+def test_the_system_seeds_cover_every_feature_and_action_without_a_jvm():
+    plans = [plan.make_plan(seed) for seed in SYSTEM_SEEDS]
+    features = {feature for each in plans for feature in each.features}
+    actions = {step.action for each in plans for step in each.steps}
+    assert features == {*plan.TENANT_FEATURES, *plan.STORE_FEATURES, *plan.SHOVEL_FEATURES}
+    assert actions == {*plan.CHANGES, *plan.OUTAGES, "kill_redis"}
+
+
+def test_the_ledger_names_a_missing_message_unless_a_limit_has_counted_it():
+    ledger = Ledger()
+    arrived, lost, _unconfirmed = (ledger.issue(["orders"], 0) for _ in range(3))
+    ledger.confirm(["orders"], arrived)
+    ledger.confirm(["orders"], lost)
+    ledger.receive("orders", arrived)
+    with pytest.raises(AssertionError, match=r"orders lacks 1 .*\[2\]"):
+        ledger.assert_balanced()
+    ledger.count_dropped("orders", 1)
+    ledger.assert_balanced()
+
+
+def test_the_ledger_notices_a_misrouted_or_repeated_message():
+    ledger = Ledger()
+    body = ledger.issue(["orders"], 0)
+    ledger.receive("orders", body)
+    with pytest.raises(AssertionError, match="sent elsewhere"):
+        ledger.receive("billing", body)
+    with pytest.raises(AssertionError, match="a second time"):
+        ledger.receive("orders", body)

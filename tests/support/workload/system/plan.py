@@ -1,0 +1,77 @@
+"""Chooses the features and steps of a seed."""
+
+from dataclasses import dataclass
+from random import Random
+from typing import NamedTuple
+
+from support.workload.system import queues, shovels
+from support.workload.system.archive import Archive
+from support.workload.system.feature import Feature
+
+TENANT_FEATURES = (queues.ShopOrders, queues.LabOrders)
+STORE_FEATURES = (queues.Session, queues.LengthLimit, queues.Retries, queues.SharedWorkers)
+SHOVEL_FEATURES = (
+    shovels.ToStore,
+    shovels.ToFullQueue,
+    shovels.ToCleanSession,
+    shovels.ThroughConduit,
+    shovels.ThroughRouter,
+    shovels.ToOutfeed,
+)
+WITH_REDIS = {shovels.ThroughConduit, shovels.ToOutfeed}
+
+CHANGES = ("apply", "narrow", "reload_invalid", "rotate", "back_up", "pause")
+OUTAGES = ("restart", "kill", "fail_over")
+CRASHES = {"kill", "fail_over"}
+"""These can undo the acknowledgements of earlier steps."""
+DISCONNECTING = {"narrow", *OUTAGES}
+"""These may end the connections of applications."""
+AFTER_BURST = {"fail_over", "backfill", "replay", "compact"}
+
+
+class Step(NamedTuple):
+    """A burst of `count` messages for each feature, and an action."""
+
+    action: str
+    during_burst: bool
+    live_consumers: bool
+    """Whether consumers run throughout. Otherwise the action meets a backlog."""
+    count: int
+    size: int
+
+
+@dataclass(frozen=True)
+class Plan:
+    seed: int
+    """Decides the features' tenants and protocols."""
+    features: tuple[type[Feature], ...]
+    steps: tuple[Step, ...]
+
+    def __str__(self) -> str:
+        features = ", ".join(each.__name__ for each in self.features)
+        return "\n".join([f"features: {features}", *(f"{number}. {step}" for number, step in enumerate(self.steps, 1))])
+
+
+def make_plan(seed: int) -> Plan:
+    """Only the seeds that end in 9 start a JVM: alternately for an archive and for a compaction."""
+    random = Random(seed)
+    features = [*TENANT_FEATURES, *random.sample(STORE_FEATURES, 2), *random.sample(SHOVEL_FEATURES, 2)]
+    # A restore rightly stops an archive.
+    outages = [each for each in OUTAGES if each != "fail_over" or seed % 20 != 9]
+    actions = [*random.sample(CHANGES, 2), random.choice(outages)]
+    if seed % 20 == 9:
+        features.append(Archive)
+        actions += ["backfill", "replay"]
+    elif seed % 20 == 19:
+        features = [*dict.fromkeys([*features, shovels.ToOutfeed])]
+        actions.append("compact")
+    else:
+        actions.append(random.choice([*outages, *["kill_redis"] * 3 * len(WITH_REDIS.intersection(features))]))
+    random.shuffle(actions)
+    return Plan(seed, tuple(features), tuple(_make_step(action, random) for action in actions))
+
+
+def _make_step(action: str, random: Random) -> Step:
+    during_burst = action not in AFTER_BURST and random.random() < 0.6
+    live_consumers = action != "compact" and random.random() < 0.4
+    return Step(action, during_burst, live_consumers, random.choice([12, 30]), random.choice([0, 100, 20_000]))
