@@ -42,6 +42,9 @@ from forebay_operator.resources.lease import with_running_accounts
 from forebay_operator.teams.admission import Admission, admit
 from forebay_operator.workers import Outcome
 
+NEW_QUEUES_PER_PASS = 250
+"""A Store applies one configuration at a time, so a revocation would otherwise wait until thousands are created."""
+
 
 @dataclass
 class ObservedService:
@@ -192,7 +195,12 @@ class ServiceReconciler(Generic[S]):
         """Read the inputs of the configuration. `trusted` is None for a held service, for which nothing is written."""
         known = stored.composition.entries if stored.composition else {}
         admitted = admission.children if admission else observed.children
-        observed.plain = await asyncio.to_thread(observed.plain.updated, admitted, known, is_paused)
+        # A pod that is ahead of the stored configuration may already serve the queues that seem new.
+        is_current = bool(observed.views) and all(view.revision == stored.revision > 0 for view in observed.views)
+        limit = NEW_QUEUES_PER_PASS if is_current else None
+        observed.plain = await asyncio.to_thread(observed.plain.updated, admitted, known, is_paused, limit)
+        if observed.plain.postponed:
+            self._context.put(Key(*service.identity))
         children = list(observed.plain.others.values())
         is_held = trusted is None
         sources = await gather(

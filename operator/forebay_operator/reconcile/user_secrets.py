@@ -1,6 +1,7 @@
 """Maintains the Secrets of a Store's users, and adds their generated credentials to its configuration."""
 
-from collections.abc import Awaitable, Collection, Mapping
+import asyncio
+from collections.abc import Awaitable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from secrets import token_hex
@@ -35,6 +36,7 @@ MAX_PASSWORD_BYTES = 256
 """For users of other namespaces, which share the size of the configuration."""
 WRITES_PER_PASS = 50
 """Further Secrets wait for the next pass, so that a revocation does not wait for a thousand of them."""
+CONCURRENT_WRITES = 16
 
 
 class _PostponedError(Exception):
@@ -62,6 +64,8 @@ class WrittenSecret:
     password: str = field(default="", repr=False)
     """The generated password, if it has one."""
     is_read: bool = False
+    is_deferred: bool = False
+    """Whether it is outdated, and waits for a later pass."""
     is_unverified: bool = False
     """Whether the current verification has yet to compare it with the cluster's."""
     issue: ResourceIssue | None = None
@@ -88,10 +92,10 @@ class UserSecrets:
     """The resources in the stored configuration; none if that is unreadable."""
     _writes: int = field(default=0, init=False)
     _verifications: int = field(default=0, init=False)
-    _deferred: int = field(default=0, init=False)
-    """Number of Secrets that are outdated, and wait for a later pass."""
     _retries: int = field(default=0, init=False)
     _outdated: list[str] | None = field(default=None, init=False)
+    _turns: asyncio.Semaphore = field(default_factory=lambda: asyncio.Semaphore(CONCURRENT_WRITES), init=False)
+    _outdated_lock: asyncio.Lock = field(default_factory=asyncio.Lock, init=False)
 
     async def provide(self, sources: ConfigSources, paused: Collection[Identity]) -> ConfigSources:
         """Write the Secrets, and return the sources with each user as the Store needs it."""
@@ -101,21 +105,19 @@ class UserSecrets:
         secrets = dict(sources.secrets)
         children = [each for each in sources.children if each["kind"] != STORE_USER.kind]
         users = [each for each in sources.children if each["kind"] == STORE_USER.kind]
-        for child in users:
-            if paused and identity_of(child) in paused:
-                children.append(child)
-                continue
-            try:
-                provided = self._unchanged(child, sources.secrets) or await self._provided(child, sources.secrets)
-                children.append(provided.body)
-                for name, texts in provided.added.items():
+        children += [each for each in users if paused and identity_of(each) in paused]
+        active = [each for each in users if not (paused and identity_of(each) in paused)]
+        for child, result in await self._provide_all(active, sources.secrets):
+            if isinstance(result, Provided):
+                children.append(result.body)
+                for name, texts in result.added.items():
                     secrets[name] = {**secrets[name], **texts} if name in secrets else texts
-            except _PostponedError:
-                continue
-            except ReconcileError as error:
-                self.issues[identity_of(child)] = ResourceIssue(error.reason, str(error))
+            elif isinstance(result, ReconcileError):
+                self.issues[identity_of(child)] = ResourceIssue(result.reason, str(result))
                 # The Store refuses its own invalid user, and thereby the certificate that it names.
                 children += [] if is_foreign(child) else [child]
+            elif not isinstance(result, _PostponedError):
+                raise result
         for uid in self.written.keys() - {child["metadata"]["uid"] for child in users}:
             del self.written[uid]
         if max(self._writes, self._verifications) > WRITES_PER_PASS:
@@ -123,6 +125,15 @@ class UserSecrets:
         elif self.trusted is not None:
             self._mark_all(is_unverified=False)  # Those that are left are paused or invalid.
         return replace(sources, children=children, secrets=secrets)
+
+    async def _provide_all(
+        self, users: Sequence[Body], secrets: SecretValues
+    ) -> list[tuple[Body, Provided | BaseException]]:
+        """Write the Secrets concurrently, because a busy API server takes long to answer each request."""
+        known = [(each, self._unchanged(each, secrets)) for each in users]
+        due = [each for each, provided in known if provided is None]
+        results = await asyncio.gather(*(self._provided(each, secrets) for each in due), return_exceptions=True)
+        return [*((each, provided) for each, provided in known if provided), *zip(due, results, strict=True)]
 
     def _mark_all(self, *, is_unverified: bool) -> None:
         for each in self.written.values():
@@ -153,11 +164,10 @@ class UserSecrets:
         written = self.written.setdefault(body["metadata"]["uid"], WrittenSecret())
         written.provided = None
         values: dict[str, dict[str, str]] = {}
-        deferred = self._deferred
         configured = await self._user(body, secrets, values)
         used = {name: secrets.get(name) for name in referenced_secrets([body])}
         provided = Provided(body, self._store_inputs, used, configured, values)
-        if self.trusted is not None and self._deferred == deferred and identity_of(body) not in self.issues:
+        if self.trusted is not None and not written.is_deferred and identity_of(body) not in self.issues:
             written.provided = provided
         return provided
 
@@ -228,7 +238,7 @@ class UserSecrets:
             written.issue = await self._attempt(user, written, self._write(user, password, written, self.trusted))
             written.inputs = inputs
             written.is_unverified = False
-        self._deferred += written.inputs != inputs
+        written.is_deferred = written.inputs != inputs
         if written.issue:
             self.issues[user.identity] = written.issue
         return written.password
@@ -257,7 +267,8 @@ class UserSecrets:
 
     async def _attempt(self, user: StoreUser, written: WrittenSecret, work: Awaitable[object]) -> ResourceIssue | None:
         try:
-            await work
+            async with self._turns:
+                await work
         except ReconcileError as error:
             return ResourceIssue(error.reason, str(error))
         except OperatorError as error:
@@ -300,9 +311,10 @@ class UserSecrets:
             raise ReconcileError("SecretNotWritten", f"{problem}; {remedy}")
 
     async def _outdated_services(self) -> list[str]:
-        if self._outdated is None:
-            self._outdated = await outdated_services(self.context, self.store.metadata.namespace)
-        return self._outdated
+        async with self._outdated_lock:
+            if self._outdated is None:
+                self._outdated = await outdated_services(self.context, self.store.metadata.namespace)
+            return self._outdated
 
 
 def _gets_certificate(user: StoreUser) -> bool:

@@ -11,8 +11,10 @@ from forebay.runtime.config import parts
 from forebay_operator.configuration import encoding, placement
 from forebay_operator.kube.kinds import POD, SECRET, STATEFUL_SET, STORE, STORE_QUEUE, STORE_USER
 from forebay_operator.pods import PodView
+from forebay_operator.reconcile import service as service_reconciler
 from forebay_operator.reconcile import user_secrets
 from forebay_operator.reconcile.secret_store import secret_bytes
+from support.common.eventually import eventually
 from support.kube.fake_pods import FakeService
 from support.kube.operator_harness import OperatorHarness, resource, secret, store, storequeue
 
@@ -179,6 +181,38 @@ async def test_paused_store_loses_devices_and_gains_none(env):
     env.kube.writes.clear()
     await env.verify()
     assert not env.kube.writes
+
+
+@pytest.mark.parametrize(("replaces_a_queue", "created"), [(False, 2), (True, 5)])
+async def test_revocation_is_published_before_most_queues_of_a_bulk_apply(env, monkeypatch, replaces_a_queue, created):
+    monkeypatch.setattr(service_reconciler, "NEW_QUEUES_PER_PASS", 2)
+    env.apply(resource("StoreQueue", "old", storeRef={"name": "shop"}))
+    await env.settle()
+    new = set(numbered("new", 5))
+    env.apply(*(resource("StoreQueue", name, storeRef={"name": "shop"}) for name in new))
+    env.delete(STORE_USER, "ovens")
+    if replaces_a_queue:
+        env.delete(STORE_QUEUE, "old")
+    env.clock.advance(env.queue.wait())
+    await env.reconcile(*env.queue.take())
+    assert (env.pod.children("StoreUser"), len(env.pod.children("StoreQueue") & new)) == ({"meters"}, created)
+    await env.settle()
+    assert env.pod.children("StoreQueue") >= new
+
+
+async def test_secrets_of_new_users_are_written_concurrently(env, monkeypatch):
+    async def find(kind, namespace, name):
+        if name in ("u0-storeuser", "u1-storeuser"):
+            reading.add(name)
+            await eventually(lambda: len(reading) == 2)
+        return await original(kind, namespace, name)
+
+    reading = set()
+    original = env.kube.find
+    monkeypatch.setattr(env.kube, "find", find)
+    env.apply(*(resource("StoreUser", name, storeRef={"name": "shop"}) for name in numbered("u", 2)))
+    await env.settle()
+    assert env.pod.children("StoreUser") >= {"u0", "u1"}
 
 
 async def test_revocation_is_published_before_most_secrets_of_a_bulk_apply_are_written(env, monkeypatch):
