@@ -23,6 +23,7 @@ MAX_RETRY_SECONDS = 10.0
 """Caps the delay even if the API server asks for more, because a worker is blocked meanwhile."""
 MERGE_PATCH = "application/merge-patch+json"
 APPLY_PATCH = "application/apply-patch+yaml"
+METADATA_ONLY = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
 EXPIRED = 410
 
 Verb = Literal["get", "list", "create", "patch", "delete"]
@@ -60,6 +61,14 @@ class KubeClient:
             return await self.get(kind, namespace, name)
         except NotFoundError:
             return None
+
+    async def version_of(self, kind: Kind, namespace: str, name: str) -> str:
+        """Return an object's resourceVersion without its content; empty if it does not exist."""
+        try:
+            found = await self._send("get", kind, namespace, name, header_params={"Accept": METADATA_ONLY})
+        except NotFoundError:
+            return ""
+        return str(found["metadata"]["resourceVersion"])
 
     async def list_all(self, kind: Kind, namespace: str, labels: str = "", fields: str = "") -> list[Body]:
         """Return a consistent list of the objects that match the selectors `labels` and `fields`.
@@ -186,9 +195,10 @@ class KubeClient:
         raise AssertionError("tenacity always returns a result or raises")
 
     async def _try(self, method: str, path: str, options: dict[str, Any]) -> Body:
+        options = {"header_params": {}, **options}
         try:
             response = await self._dynamic.request(
-                method, path, serialize=False, query_params=[], header_params={}, _request_timeout=TIMEOUT, **options
+                method, path, serialize=False, query_params=[], _request_timeout=TIMEOUT, **options
             )
             body: Body = await response.json()
         except FAILURES as failure:

@@ -137,7 +137,7 @@ class ConfigStore:
 
     async def _verify(self, key: Key) -> None:
         for each in self._further[key]:
-            if each.version and _version(await self._secrets.find(key.namespace, each.name)) != each.version:
+            if each.version and await self._secrets.version_of(key.namespace, each.name) != each.version:
                 del self._further[key]
                 return
 

@@ -16,6 +16,8 @@ from forebay_operator.reconcile.checks import check_ours, controller_of
 Texts = Mapping[str, str]
 CHECK_BATCH = 50
 """Number of Secrets that a check reads at a time, so that other requests do not queue behind a thousand."""
+LARGE_BYTES = 16 << 10
+"""A larger Secret, such as a password file, is transferred again only if its version has changed."""
 
 
 class SecretStore:
@@ -30,10 +32,16 @@ class SecretStore:
         """
         self._outdated: dict[Identity, set[str]] = {}
         """Those that `check` has found to differ."""
+        self._large: dict[Identity, dict[str, tuple[str, Texts]]] = {}
+        """The last version that was read of each large one, with its values."""
 
     async def find(self, namespace: str, name: str) -> Body | None:
         """Return a Secret, or None."""
         return await self._kube.find(SECRET, namespace, name)
+
+    async def version_of(self, namespace: str, name: str) -> str:
+        """Return a Secret's resourceVersion; empty if it does not exist."""
+        return await self._kube.version_of(SECRET, namespace, name)
 
     async def put(self, body: Body, found: Body | None) -> Body:
         """Write a Secret unless `found`, the existing one, is already up to date, and return the result.
@@ -73,6 +81,8 @@ class SecretStore:
         found = {name: texts for name, texts in known.items() if name in names}
         found |= {name: before[name] if texts and before.get(name) == texts else texts for name, texts in read}
         self._texts[resource] = found
+        if large := self._large.get(resource):
+            self._large[resource] = {name: each for name, each in large.items() if name in names}
         return {name: texts for name, texts in found.items() if texts is not None}
 
     async def check(self, resource: Identity, changed: Callable[[], None]) -> None:
@@ -99,17 +109,27 @@ class SecretStore:
         """Drop the cached Secrets of a deleted resource."""
         self._texts.pop(resource, None)
         self._outdated.pop(resource, None)
+        self._large.pop(resource, None)
 
     async def _read(self, resource: Identity, name: str) -> Texts | None:
         namespace, _, short = name.partition("/")
         try:
+            known = self._large.get(resource, {}).get(name)
+            if known and known[0] == await self.version_of(namespace, short):
+                return known[1]
             found = await self.find(namespace, short)
         except ForbiddenError:
             # The administrator of another namespace must not be able to block this resource.
             if namespace == resource[1]:
                 raise
             return None
-        return None if found is None else secret_texts(found)
+        self._large.get(resource, {}).pop(name, None)
+        if found is None:
+            return None
+        texts = secret_texts(found)
+        if sum(map(len, texts.values())) > LARGE_BYTES:
+            self._large.setdefault(resource, {})[name] = resource_version(found), texts
+        return texts
 
 
 def is_up_to_date(found: Body, wanted: Body) -> bool:

@@ -42,7 +42,7 @@ from forebay_operator.resources.lease import with_running_accounts
 from forebay_operator.teams.admission import Admission, admit
 from forebay_operator.workers import Outcome
 
-NEW_QUEUES_PER_PASS = 250
+NEW_QUEUES_PER_PASS = 500
 """A Store applies one configuration at a time, so a revocation would otherwise wait until thousands are created."""
 
 

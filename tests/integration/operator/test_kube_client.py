@@ -39,6 +39,12 @@ async def test_missing_object_makes_find_return_none_and_get_raise(client, names
         await client.get(SECRET, namespace, "none")
 
 
+async def test_version_of_an_object_is_read_without_its_content(client, namespace, secret):
+    assert await client.version_of(SECRET, namespace, "one") == ""
+    created = await client.create(secret(a="AA=="))
+    assert await client.version_of(SECRET, namespace, "one") == created["metadata"]["resourceVersion"]
+
+
 async def test_client_creates_applies_and_deletes_an_object(client, namespace, secret):
     created = await client.create(secret(a="AA=="))
     changed = await client.apply(secret(a="AQ=="))

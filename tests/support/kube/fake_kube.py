@@ -45,6 +45,11 @@ class FakeKube:
         found = self.objects.get((kind.kind, namespace, name))
         return transmitted(found)
 
+    async def version_of(self, kind: Kind, namespace: str, name: str) -> str:
+        self._request("get", kind, "metadata")
+        found = self.objects.get((kind.kind, namespace, name))
+        return found["metadata"]["resourceVersion"] if found else ""
+
     async def list_all(self, kind: Kind, namespace: str, labels: str = "", fields: str = "") -> list[Body]:
         self._request("list", kind)
         if kind == SPARK_APPLICATION and kind.kind not in self.served:

@@ -111,6 +111,16 @@ async def test_verification_rereads_cached_user_secrets(kube, store):
     assert await store.texts(HUB, ["news/login"], Depth.VERIFY) == {}
 
 
+async def test_large_secret_is_transferred_again_only_after_a_change(kube, store):
+    kube.put(user_secret("fleet", passwords="AAAA" * 10_000))
+    for _ in range(2):
+        await store.texts(HUB, ["news/fleet"], Depth.VERIFY)
+        await store.check(HUB, pytest.fail)
+    assert kube.requests["get", "secrets"] == 1
+    kube.put(user_secret("fleet", passwords="bmV3"))
+    assert await store.texts(HUB, ["news/fleet"], Depth.VERIFY) == {"news/fleet": {"passwords": "new"}}
+
+
 async def test_cached_secrets_of_a_deleted_resource_are_evicted(kube, store):
     kube.put(user_secret("login", password="cGFzcw=="))
     await store.texts(HUB, ["news/login"], Depth.RECONCILE)
