@@ -95,6 +95,14 @@ async def test_at_the_stream_limit_other_calls_work_and_the_refusal_is_visible(s
         (await open_chat(client)).cancel()
 
 
+async def test_client_of_localhost_uses_one_connection(service):
+    async with hosted(service) as running, connected(running) as client:
+        chats = [await open_chat(client) for _ in range(20)]
+        assert len({call.peer for call in running._calls.streams}) == 1
+        for chat in chats:
+            chat.cancel()
+
+
 async def test_connections_count_against_the_memory_for_streams(service, monkeypatch):
     service.stream_limit, service.memory_limit = lambda: 10, lambda: 128 << 20
     monkeypatch.setattr(host, "CONNECTION_BYTES", int((64 << 20) * host.CLIENTS_SHARE * 0.45))

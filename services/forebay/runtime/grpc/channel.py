@@ -169,6 +169,9 @@ class ClientChannel:
 
     def _create(self) -> grpc.aio.Channel:
         options = self._settings.options()
+        if self.target.removeprefix("dns:///").lower().startswith("localhost:"):
+            # Both of its addresses lead to the same server, so there is nothing to balance.
+            options = [each for each in options if each[0] != "grpc.service_config"]
         if self._certificates is None:
             return grpc.aio.insecure_channel(self.target, options, interceptors=self._interceptors)
         credentials = channel_credentials(self._certificates)
