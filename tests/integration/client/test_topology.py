@@ -11,6 +11,7 @@ from forebay.cli.options import Output
 from forebay.cli.store import topology, views
 from forebay.cli.store.replay import Replay
 from forebay.client import ArgumentError, FailedPreconditionError, NotStoredError, Store, UnimplementedError
+from forebay.client.store.target import PublishTarget
 from forebay.client.sync import SyncStore
 from forebay.console.kinds.exchanges import list_exchanges
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -78,7 +79,7 @@ async def test_replay_keeps_properties_and_uses_the_former_exchange_unless_redir
     async with store.consume("jobs") as jobs:
         (await jobs.read())[0].reject()
     await eventually(lambda: anext(store.browse("dead"), None))
-    await Replay(store, "dead", to).run(None)
+    await Replay(store, "dead", PublishTarget(to)).run(None)
     capsys.readouterr()
     await views.get_messages(queue, 9, address, None, Output.JSON)
     [found] = json.loads(capsys.readouterr().out)
