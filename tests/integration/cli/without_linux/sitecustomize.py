@@ -14,7 +14,7 @@ HIDDEN_PATHS = "/proc/self", "/proc/sys", "/sys/"
 HIDDEN_FUNCTIONS = {"recvmmsg", "sendmmsg", "syncfs", "mallopt", "malloc_trim", "prctl"}
 HIDDEN_NAMES = {
     os: "fdatasync posix_fadvise posix_fallocate copy_file_range RWF_NOWAIT O_DIRECT O_NOATIME O_PATH "
-    "sched_getaffinity pidfd_open memfd_create eventfd splice pipe2 getxattr setxattr listxattr",
+    "pidfd_open memfd_create eventfd splice pipe2 getxattr setxattr listxattr",
     socket: "MSG_MORE TCP_KEEPIDLE TCP_USER_TIMEOUT TCP_QUICKACK TCP_CORK TCP_CONGESTION TCP_INFO TCP_DEFER_ACCEPT "
     "SO_PEERCRED IPV6_RECVPKTINFO SOCK_NONBLOCK SOCK_CLOEXEC",
 }
