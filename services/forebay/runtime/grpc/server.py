@@ -126,8 +126,7 @@ def bind(server: grpc.aio.Server, settings: GrpcSettings, certificates: Certific
         check_plaintext(address, settings.insecure or settings.requires_login)
     if settings.login_listen and certificates:
         # gRPC for Python cannot make client certificates optional, so this takes a port of its own.
-        own = CertificateDirectory(certificates.path)
-        _add_port(server, parse_address(settings.login_listen), own, "grpcs", verify_clients=False)
+        _add_port(server, parse_address(settings.login_listen), certificates, "grpcs", verify_clients=False)
     elif settings.login_listen and settings.requires_login:
         _add_port(server, parse_address(settings.login_listen), None, "grpc")
     elif settings.login_listen:
@@ -143,18 +142,17 @@ def _add_port(
     *,
     verify_clients: bool = True,
 ) -> int:
-    def add(target: Address, directory: CertificateDirectory | None) -> int:
-        if directory is None:
+    def add(target: Address) -> int:
+        if certificates is None:
             return server.add_insecure_port(str(target))
-        return server.add_secure_port(str(target), server_credentials(directory, verify_clients=verify_clients))
+        return server.add_secure_port(str(target), server_credentials(certificates, verify_clients=verify_clients))
 
     try:
-        port = add(address, certificates)
+        port = add(address)
         # gRPC would log an error for an address that it cannot bind.
         if probe := localhost_socket(address.host, port):
             probe.close()
-            # Credentials give their first certificate, and each renewal, to only one listener.
-            add(Address(IPV6_LOOPBACK, port), CertificateDirectory(certificates.path) if certificates else None)
+            add(Address(IPV6_LOOPBACK, port))
     except RuntimeError as error:
         raise AddressError(
             f"cannot listen on {address}: the port is in use, or the address does not belong to this machine; "

@@ -11,16 +11,22 @@ from forebay.util.private_file import PrivateFile
 
 
 def server_credentials(directory: CertificateDirectory, *, verify_clients: bool = True) -> grpc.ServerCredentials:
-    """Return credentials that pick up renewed files without a restart. Each needs its own `directory`.
+    """Return credentials that pick up renewed files without a restart. Each listener needs its own.
 
     gRPC checks for new files at every handshake, from its own threads.
     """
+    served = directory.current
 
     def renewed() -> grpc.ServerCertificateConfiguration | None:
-        return server_configuration(directory.current) if directory.refresh() else None
+        nonlocal served
+        directory.refresh()
+        if directory.current is served:
+            return None
+        served = directory.current
+        return server_configuration(served)
 
     return grpc.dynamic_ssl_server_credentials(
-        server_configuration(directory.current),
+        server_configuration(served),
         renewed,  # type: ignore[arg-type]  # None means no change, which the stubs do not know
         require_client_authentication=verify_clients,
     )
