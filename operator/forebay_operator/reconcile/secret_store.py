@@ -88,7 +88,7 @@ class SecretStore:
     async def check(self, resource: Identity, changed: Callable[[], None]) -> None:
         """Compare a resource's Secrets with their cached copies, and call `changed` as soon as one differs.
 
-        This can run during a reconcile. It therefore stores nothing that it has read, which may be outdated by then.
+        This can run during a reconcile. What it reads may be outdated by then, so `texts` verifies it again.
         """
         names = list(self._texts.get(resource, {}))
         for start in range(0, len(names), CHECK_BATCH):

@@ -16,7 +16,7 @@ from forebay_spark.storage import Storage
 DIRECTORY = "_forebay_frontiers"
 HEARTBEAT_SECONDS = 60.0
 MAX_ATTEMPTS = 2
-"""Attempts in a row for which streams wait anew. Otherwise a source that keeps failing would hold them for ever."""
+"""Consecutive attempts that restart the wait of streams. Otherwise a failing source would block them forever."""
 
 
 class Frontier(NamedTuple):

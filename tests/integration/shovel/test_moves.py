@@ -194,7 +194,7 @@ async def test_dead_letter_returns_to_a_queue_that_got_it_as_a_copy(deployment, 
         ("/", PublishTarget(queue="jobs"), "jobs"),
     ],
 )
-async def test_replay_with_a_chosen_virtual_host_tells_it_from_the_default_one(deployment, host, target, expected):
+async def test_replay_distinguishes_a_chosen_virtual_host_from_the_default(deployment, host, target, expected):
     server = await deployment.store("source", {}, **SHOP)
     for each in ("/", "shop"):
         async with Store.connect(server.address, virtual_host=each) as store:

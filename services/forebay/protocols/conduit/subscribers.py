@@ -44,7 +44,7 @@ class CountsMissed(Protocol):
 
 
 class DurableHandler:
-    """Marks a handler whose samples are stored before they are acknowledged. Publishers are told so."""
+    """Marks a handler whose samples are stored before they are acknowledged. Publishers are notified."""
 
 
 class Subscription(NamedTuple):

@@ -16,7 +16,7 @@ from forebay.store.backing.run import Run
 ID_BYTES = 150
 """Estimated memory of the ID of a content that is in the message store."""
 SPARSE = 8
-"""Messages are read one by one if less than one in so many is wanted."""
+"""Messages are read individually if a range has more than this many positions for each requested one."""
 
 
 class Shelf:

@@ -58,7 +58,7 @@ class RetainedLists:
         """Return the first messages between two positions."""
         last = min(last, self.retained.newest)
         found = self._lists.get(selection)
-        # A list is renewed only for a session that has reached its end, so many subscribers cause few searches.
+        # A list is renewed only for a session that has reached its end, which keeps searches rare.
         if found is None or (found.newest < last and found.positions[-1] < first):
             found = self._search(selection)
         else:

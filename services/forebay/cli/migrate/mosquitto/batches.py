@@ -14,7 +14,9 @@ Entry = TypeVar("Entry", pb.LoadedSession, pb.LoadedMessage)
 
 BATCH_ENTRIES = 500
 BATCH_BYTES = 256 << 10
-MIN_RECIPIENTS, MAX_RECIPIENTS, RECIPIENT_BYTES = 32, 10_000, 64
+MIN_RECIPIENTS = 32
+MAX_RECIPIENTS = 10_000
+RECIPIENT_BYTES = 64
 """A stored message names its recipients, and counts in full towards the limit of each."""
 
 
