@@ -60,6 +60,9 @@ class PublishSettings:
     """Delays between retries. They are short because a failover takes only seconds."""
     retry_timeout: float = 300.0
     """Seconds that the store may stay unavailable before publishing fails."""
+    forwarding: bool = False
+    """Whether the messages are moved from a source that keeps them until they are confirmed. A connected MQTT
+    subscriber then counts as a destination if it is their addressee, and gets none that have to be sent again."""
 
     if TYPE_CHECKING:
         batch_octets: int = field(default=0, kw_only=True)

@@ -45,7 +45,7 @@ def opener(spec: api.Endpoint, clock: Clock) -> Callable[..., Any]:
         api.ConduitDestination: conduit.open_uri,
         api.RouterDestination: router.open_recipient,
         api.OutfeedDestination: outfeed.open_outfeed,
-        api.DeadLetterDestination: partial(store_destination.open_address, clock=clock, in_order=False),
+        api.DeadLetterDestination: partial(store_destination.open_address, clock=clock, dead_letters=True),
     }
     return openers[type(spec)]
 

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import asynccontextmanager
-from functools import lru_cache
+from functools import lru_cache, partial
 from math import ceil, inf
 
 from forebay.api.v1alpha1.shovel import StoreDestination
@@ -23,13 +23,14 @@ MAX_TTL_MS = (1 << 64) - 1
 class StoreWriter:
     """Publishes one request at a time, so that no message overtakes one that a full queue has refused."""
 
-    def __init__(self, store: Store, route: Route, publisher: str, clock: Clock, *, in_order: bool) -> None:
-        self._store = store
+    def __init__(self, store: Store, route: Route, publisher: str, clock: Clock, *, dead_letters: bool) -> None:
+        # A dead letter waits for a queue, whoever subscribes to its topic.
+        self._publish_batch = partial(store.publish_batch, forwarding=not dead_letters)
         self._clock = clock
         self._exchange, self._address = route
         self._publisher = publisher
         # With several addresses, an unrouted message is retried after later ones have been stored.
-        self._in_order = in_order and route.address is not None
+        self._in_order = not dead_letters and route.address is not None
 
     async def send(self, batch: Sequence[Envelope], on_blocked: Callable[[str], None]) -> Outcome:
         """See `Destination`."""
@@ -62,7 +63,7 @@ class StoreWriter:
             confirms = await self._publish_unless_blocked(contents, origin, on_blocked)
         else:
             contents = [_route_fields(exchange, address or each.address) + each.content for each in run]
-            confirms = await self._store.publish_batch(contents, origin, on_blocked)
+            confirms = await self._publish_batch(contents, origin, on_blocked)
         for confirm in confirms:
             self._record(outcome, confirm, run[confirm.first : confirm.first + confirm.count])
 
@@ -81,7 +82,7 @@ class StoreWriter:
 
         try:
             async with asyncio.timeout(None) as timeout:
-                return await self._store.publish_batch(contents, origin, limit_wait)
+                return await self._publish_batch(contents, origin, limit_wait)
         except TimeoutError:
             return [pb.Confirm(count=len(contents), outcome=pb.OUTCOME_REFUSED, reason=blocked)]
 
@@ -90,8 +91,8 @@ class StoreWriter:
             outcome.duplicates += len(envelopes)
         elif confirm.too_large:
             outcome.undeliverable += [(each, confirm.reason) for each in envelopes]
-        elif confirm.outcome == pb.OUTCOME_CONFIRMED or confirm.forwarded:
-            return  # An MQTT subscriber that has the message would get it again with each retry.
+        elif confirm.outcome == pb.OUTCOME_CONFIRMED:
+            return
         elif confirm.outcome != pb.OUTCOME_UNROUTED:
             outcome.retry += envelopes
             outcome.problem = confirm.reason
@@ -125,8 +126,7 @@ def _unrouted(exchange: str, address: str) -> str:
     host, name = split(exchange)
     if not name:
         return f"{describe('queue', qualify(host, address))} does not exist: create it"
-    place = "" if exchange == TOPIC_EXCHANGE else f" on {describe('exchange', exchange)}"
-    return f"no queue is bound to the address {address!r:.300}{place}: create or bind one"
+    return f"no queue is bound to the address {address!r:.300} on {describe('exchange', exchange)}: create or bind one"
 
 
 def _route_of(spec: StoreDestination) -> Route:
@@ -147,8 +147,8 @@ def ascending_runs(batch: Sequence[Envelope]) -> Iterator[Sequence[Envelope]]:
 
 @asynccontextmanager
 async def open_address(
-    spec: StoreDestination, location: Location, shovel: str, *, clock: Clock, in_order: bool = True
+    spec: StoreDestination, location: Location, shovel: str, *, clock: Clock, dead_letters: bool = False
 ) -> AsyncIterator[StoreWriter]:
-    """Connect to a Store. `in_order` is whether messages are sent in the order of their source."""
+    """Connect to a Store. `dead_letters` is whether it gets those, which are not in the order of their source."""
     async with Store.connect(*location) as store:
-        yield StoreWriter(store, _route_of(spec), shovel, clock, in_order=in_order)
+        yield StoreWriter(store, _route_of(spec), shovel, clock, dead_letters=dead_letters)

@@ -53,13 +53,17 @@ class BatchPublisher:
     is therefore deduplicated, and one with other rows is never mistaken for a duplicate.
     """
 
-    def __init__(self, connection: StoreConnection, limit: RateLimit | None = None) -> None:
+    def __init__(
+        self, connection: StoreConnection, limit: RateLimit | None = None, *, forwarding: bool = False
+    ) -> None:
+        """`forwarding` is as in `PublishSettings`."""
         self._connection = connection
         self._limit = limit
         self._settings = PublishSettings(
             batch_messages=BATCH_MESSAGES,
             window_messages=WINDOW_MESSAGES,
             retry_timeout=connection.endpoint.retry_seconds,
+            forwarding=forwarding,
         )
         self._pending: Future[None] | None = None
 

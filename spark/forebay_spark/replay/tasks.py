@@ -84,7 +84,7 @@ class Replay:
         limit = RateLimit(self.rate) if self.rate else None
         for queue, tables in queues:
             with StoreConnection(self.endpoint) as connection:
-                outcome = self._publish_queue(BatchPublisher(connection, limit), queue, tables)
+                outcome = self._publish_queue(BatchPublisher(connection, limit, forwarding=True), queue, tables)
             yield outcome
 
     def _publish_queue(self, publisher: BatchPublisher, queue: str, tables: Iterable[pa.Table]) -> Outcome:

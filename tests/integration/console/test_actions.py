@@ -3,6 +3,7 @@
 import pytest
 
 from forebay.client.store.client import Store
+from forebay.client.store.publisher import Publisher
 from forebay.console.forms import Form
 from forebay.console.kind import Call
 from forebay.console.kinds import messages
@@ -63,16 +64,16 @@ async def test_the_message_that_ends_a_replay_does_not_count_as_delivered(call, 
 
 
 async def test_a_restart_during_a_replay_duplicates_nothing(server, call, store, monkeypatch):
-    async def republish_and_restart(store, message):
-        monkeypatch.setattr(Store, "publish_message", republish)
-        await republish(store, message)
+    async def republish_and_restart(publisher, message):
+        monkeypatch.setattr(Publisher, "publish", republish)
+        await republish(publisher, message)
         await server.kill()
         await server.start()
 
     for body in (b"a", b"b"):
         await dead_letter(store, body, "jobs")
-    republish = Store.publish_message
-    monkeypatch.setattr(Store, "publish_message", republish_and_restart)
+    republish = Publisher.publish
+    monkeypatch.setattr(Publisher, "publish", republish_and_restart)
     assert (await messages.replay(call)).startswith("Replayed: 2.")
     assert await contents(store, "jobs") == [(b"a", 0), (b"b", 0)]
     assert await contents(store, "dead") == []

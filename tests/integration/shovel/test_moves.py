@@ -9,7 +9,7 @@ from forebay.cli.errors import IncompleteError
 from forebay.cli.options import Output
 from forebay.cli.store.login import logged_in
 from forebay.cli.store.replay import Replay, replay_messages
-from forebay.client import InvalidArgumentError, Message, Store
+from forebay.client import InvalidArgumentError, Message, NotStoredError, Store
 from forebay.client.store.target import PublishTarget
 from integration.shovel.conftest import bodies, depth, messages, numbered, publish, until_depth
 from support.common.eventually import eventually
@@ -108,11 +108,57 @@ async def test_clean_mqtt_session_gets_each_message_once(deployment, source):
     target.enable_mqtt()
     await target.applied()
     await publish(source, numbered(0, 5))
-    async with connect_mqtt(target.mqtt_port, "pump") as device:
+    async with connect_mqtt(target.mqtt_port) as device:
         await device.subscribe("in", 1)
         await deployment.shovel(destination={"store": {"name": "target"}})
         assert [(await device.read()).payload for _ in range(5)] == numbered(0, 5)
         await until_depth(source, "in", 0)
+
+
+async def test_shovel_waits_for_a_queue_although_a_client_observes_the_topic(deployment, source):
+    target = await deployment.store("target", {})
+    target.enable_mqtt()
+    await target.applied()
+    await publish(source, numbered(0, 5))
+    async with connect_mqtt(target.mqtt_port) as observer:
+        await observer.subscribe("#", 1)
+        shovel = await deployment.shovel(destination={"store": {"name": "target", "address": "out"}})
+        await shovel.until(lambda view: "'out' on exchange 'amq.topic' in vhost '/'" in view.destination.problem)
+        target.queue("out")
+        await target.applied()
+        assert await bodies(target, "out", 5) == numbered(0, 5)
+        assert [(await observer.read()).payload for _ in range(5)] == numbered(0, 5)
+
+
+async def test_dead_letter_of_a_shovel_waits_for_a_queue_whoever_subscribes(deployment, source):
+    target = await deployment.store("target", {})
+    target.enable_mqtt()
+    await target.applied()
+    await publish(source, [b"order"])
+    async with connect_mqtt(target.mqtt_port) as subscriber:
+        await subscriber.subscribe("dead", 1)
+        await deployment.shovel(
+            destination={"store": {"name": "target"}}, deadLetter={"name": "target", "address": "dead"}
+        )
+        await subscriber.read()
+        target.queue("dead")
+        await target.applied()
+        assert await bodies(target, "dead", 1) == [b"order"]
+
+
+async def test_replay_reaches_an_addressee_but_not_an_observer(deployment):
+    server = await deployment.store("source", {"in": {}})
+    server.enable_mqtt()
+    await server.applied()
+    await publish(server, [b"dose"])
+    async with connect_mqtt(server.mqtt_port) as client:
+        await client.subscribe("#", 1)
+        with pytest.raises(NotStoredError, match="no queue is bound"):
+            await replay(server, "in", PublishTarget(address="pump"))
+        await client.subscribe("pump", 1)
+        await replay(server, "in", PublishTarget(address="pump"))
+        assert (await client.read()).payload == b"dose"
+    assert await depth(server, "in") == 0
 
 
 @pytest.fixture

@@ -37,9 +37,9 @@ class FakeService:
 class FakeStore(FakeService):
     def writer(self):
         address = None if self.refusal == "own address unrouted" else "orders"
-        return StoreWriter(self, Route("amq.topic", address), "mover", FakeClock(), in_order=True)
+        return StoreWriter(self, Route("amq.topic", address), "mover", FakeClock(), dead_letters=False)
 
-    async def publish_batch(self, contents, origin, on_blocked):
+    async def publish_batch(self, contents, origin, on_blocked, *, forwarding):
         bodies = [pb.Message.FromString(each).body for each in contents]
         if self.refusal == "blocked" and self.subject in bodies:
             on_blocked("the disk is full")

@@ -12,9 +12,9 @@ from forebay.cli.output import print_json
 from forebay.cli.store.login import chosen_host, connect
 from forebay.cli.store.progress import showing_progress
 from forebay.cli.terminal import echo
-from forebay.client import Consumer, Delivery, Message, NotStoredError, Publisher, Store
+from forebay.client import Consumer, Delivery, Message, NotStoredError, Publisher, PublishSettings, Store
 from forebay.client.store.messages import exchange_of
-from forebay.client.store.replays import is_dead_letter, replayed_message
+from forebay.client.store.replays import check_routable, is_dead_letter, replayed_message
 from forebay.client.store.target import PublishTarget
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.util.qualified_names import DEFAULT_HOST
@@ -57,10 +57,11 @@ class Replay:
             exclusive=True,
             forwarding=True,
         )
-        async with consumer, self._store.publisher() as publisher:
+        settings = PublishSettings(retry_timeout=RETRY_SECONDS, forwarding=True)
+        async with consumer, self._store.publisher(settings=settings) as publisher:
             while self.replayed < total and (letters := await self._read(consumer)):
                 try:
-                    await self._move(letters[: total - self.replayed], source, publisher)
+                    await self._move(letters[: total - self.replayed], source, consumer, publisher)
                 finally:
                     # What was not replayed must not use up the queue's own delivery limit.
                     for letter in takewhile(lambda each: not each.settled, reversed(letters)):
@@ -79,7 +80,9 @@ class Replay:
             if not status.ready and not status.unacked:
                 return []
 
-    async def _move(self, letters: Sequence[Delivery], source: pb.QueueStatus, publisher: Publisher) -> None:
+    async def _move(
+        self, letters: Sequence[Delivery], source: pb.QueueStatus, consumer: Consumer, publisher: Publisher
+    ) -> None:
         has_target = self._target.route() is not None
         known = list(takewhile(lambda each: has_target or is_dead_letter(each.message), letters))
         batch: list[tuple[Delivery, Message]] = []
@@ -87,6 +90,7 @@ class Replay:
             message = replayed_message(
                 letter.message, source, self._target, all_queues=self._all_queues, chosen_host=self._host
             )
+            check_routable(message, consumer)
             batch.append((letter, message))
             # Nothing may overtake an unrouted message, which could then be requeued only at the cost of a delivery.
             route = exchange_of(message), message.address, message.only_queue
@@ -110,8 +114,7 @@ class Replay:
                         f"queue {message.only_queue!r} is missing, or not bound to the address {message.address!r}",
                         "Bind it, or choose another target with --to-queue, --to or --all-queues.",
                     ) from None
-                if not error.forwarded:  # A connected MQTT subscriber has it, and would get it again.
-                    raise
+                raise
             letter.ack()
             self.replayed += 1
 

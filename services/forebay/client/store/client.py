@@ -353,6 +353,8 @@ class Store(TopologyCalls, Closing):
         messages: Sequence[pb.Message | bytes],
         origin: pb.Origin | None = None,
         on_blocked: Callable[[str], None] | None = None,
+        *,
+        forwarding: bool = False,
     ) -> list[pb.Confirm]:
         """Publish messages in one request, and wait for their outcomes. Nothing is retried.
 
@@ -360,6 +362,7 @@ class Store(TopologyCalls, Closing):
             messages: The messages, which may be serialized already; at most 64 MiB in total.
             origin: Their publisher name and numbers, for deduplication. The numbers need not be consecutive.
             on_blocked: Called with the reason when an alarm blocks publishing, and with an empty string when it ends.
+            forwarding: As in `PublishSettings`.
 
         Returns:
             The outcomes, as ranges of indexes into `messages`.
@@ -369,7 +372,8 @@ class Store(TopologyCalls, Closing):
             ProtocolError: The store left messages without an outcome.
         """
         contents = [each if isinstance(each, bytes) else each.SerializeToString() for each in messages]
-        request = pb.PublishRequest(origin=origin).SerializeToString() + proto_wire.repeated(MESSAGES, contents)
+        request = pb.PublishRequest(origin=origin, forwarding=forwarding).SerializeToString()
+        request += proto_wire.repeated(MESSAGES, contents)
         return await self._publish_request(request, len(messages), on_blocked)
 
     async def migrate_batch(

@@ -361,7 +361,7 @@ class Publisher:
             self.blocked = ""
 
     async def _request_name(self, stub: Any) -> None:
-        call = stub.PublishOnce(self._name.request())
+        call = stub.PublishOnce(self._name.request(forwarding=self._settings.forwarding))
         try:
             async for response in call:
                 self._note_block(response)
@@ -411,7 +411,7 @@ class Publisher:
             raise ProtocolError(f"the store ended the stream and left {len(self._window)} messages without an outcome")
 
     async def _write(self, call: Any) -> None:
-        await call.write(self._name.request())
+        await call.write(self._name.request(forwarding=self._settings.forwarding))
         while not self._ending:
             # Messages stay here while the store would not read them, so that they can still be withdrawn.
             if self._connected_at is not None and not self.blocked and self._prepare_request():

@@ -21,10 +21,11 @@ class PublisherName:
         self._is_ahead = False
         """Whether the numbers have passed those of all earlier publishers."""
 
-    def request(self) -> bytes:
+    def request(self, *, forwarding: bool) -> bytes:
         """Return the first request of a call."""
         request = pb.PublishRequest(publisher=self.text, owner=self._owner, acquire=self.must_acquire)
         request.isolate_faults = True
+        request.forwarding = forwarding
         return request.SerializeToString()
 
     def outlasts(self, reason: str) -> bool:

@@ -5,9 +5,10 @@ import re
 import time
 from contextlib import suppress
 
+from forebay.client.settings import PublishSettings
 from forebay.client.store.client import Store
 from forebay.client.store.messages import MAX_DELAY_SECONDS, exchange_of
-from forebay.client.store.replays import is_dead_letter, replayed_message
+from forebay.client.store.replays import check_routable, is_dead_letter, replayed_message
 from forebay.client.store.tables import DEFAULT_EXCHANGE, identity
 from forebay.client.store.target import PublishTarget
 from forebay.console.formats import enum_label, format_body, format_time
@@ -128,7 +129,8 @@ async def replay(call: Call) -> str:
     deadline = time.monotonic() + REPLAY_SECONDS
     try:
         consumer = store.consume(name, prefetch=min(limit, 64), consumer="console", exclusive=True, forwarding=True)
-        async with consumer:
+        settings = PublishSettings(forwarding=True)
+        async with consumer, store.publisher(settings=settings) as publisher:
             deliveries = aiter(consumer)
             while len(replayed) < limit and time.monotonic() < deadline:
                 delivery = None
@@ -142,7 +144,9 @@ async def replay(call: Call) -> str:
                 # A message comes again if its acknowledgement was lost. A restart may reuse a transient one's position.
                 if (identity := (delivery.position, delivery.message.taken_ms)) not in replayed:
                     try:
-                        await store.publish_message(replayed_message(delivery.message, status, PublishTarget()))
+                        message = replayed_message(delivery.message, status, PublishTarget())
+                        check_routable(message, consumer)
+                        await publisher.publish(message)
                     except BaseException:
                         consumer.unread(delivery)  # Otherwise the queue's deliveryLimit could discard it.
                         raise

@@ -40,6 +40,7 @@ class CheckedBatches:
         self._session = session
         self._refused = refused
         self._isolates_faults = isolates_faults
+        self._is_forwarding: bool | None = None
 
     def __aiter__(self) -> "CheckedBatches":
         return self
@@ -48,6 +49,8 @@ class CheckedBatches:
         batch = await anext(self._batches)
         if self._isolates_faults is None:
             self._isolates_faults = batch.isolate_faults
+        if self._is_forwarding is None:
+            self._is_forwarding = batch.messages.forwarding
         try:
             must_prepare = bool(batch.messages.contents) and self._check(batch.messages)
         except (DecodeError, *MESSAGE_FAULTS) as error:
@@ -59,6 +62,7 @@ class CheckedBatches:
             await self._prepare(batch.messages)
         if batch.migration is not None:
             batch = batch._replace(messages=self._migrated(batch.migration, batch.messages), migration=None)
+        batch.messages.forwarding = self._is_forwarding
         if origin := batch.messages.origin:
             origin.publisher = self._session.publisher_name(origin.publisher)
         return batch._replace(publisher=self._session.publisher_name(batch.publisher)) if batch.publisher else batch

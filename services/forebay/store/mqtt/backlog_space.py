@@ -10,7 +10,7 @@ from forebay.store.budgets.alarms import HYSTERESIS
 from forebay.store.budgets.quotas import RESERVED_SHARE, Quota
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.feed import MESSAGE_BYTES, Feed
-from forebay.store.mqtt.feeds import Feeds
+from forebay.store.mqtt.feeds import Feeds, has_addressee
 from forebay.store.mqtt.message_log import MessageLog
 from forebay.store.mqtt.session import ClientSession
 from forebay.store.mqtt.storage_caps import StorageCaps
@@ -155,7 +155,10 @@ class BacklogSpace:
 
         @cache
         def is_heard(exchange: str, address: str) -> bool:
-            return any(feed.online for feed in self._matching(exchange, address))
+            feeds = self._matching(exchange, address)
+            if messages.forwarding:
+                return any(has_addressee(feed, swap_separators(address)) for feed in feeds)
+            return any(feed.online for feed in feeds)
 
         read = messages.read
         admission.passing = {

@@ -172,6 +172,14 @@ class Feeds:
                 self.woken[session] = None
 
 
+def has_addressee(feed: Feed[ClientSession], topic: str) -> bool:
+    """Return whether a matching topic is meant for a connected reader. Other readers of a wildcard only observe it."""
+    if "+" not in feed.key.filter and "#" not in feed.key.filter:
+        return bool(feed.online)
+    names = set(topic.split("/")) - {""}
+    return any(session.key.client_id in names or session.key.device in names for session in feed.online)
+
+
 def readers_of(session: ClientSession) -> Iterator[Reader[ClientSession]]:
     """Yield the readers of all its subscriptions."""
     for subscription in session.subscriptions.values():

@@ -7,7 +7,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class PublishOctets(_message.Message):
-    __slots__ = ("publisher", "first", "messages", "origin", "owner", "acquire", "isolate_faults", "migration")
+    __slots__ = ("publisher", "first", "messages", "origin", "owner", "acquire", "isolate_faults", "forwarding", "migration")
     PUBLISHER_FIELD_NUMBER: _ClassVar[int]
     FIRST_FIELD_NUMBER: _ClassVar[int]
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
@@ -15,6 +15,7 @@ class PublishOctets(_message.Message):
     OWNER_FIELD_NUMBER: _ClassVar[int]
     ACQUIRE_FIELD_NUMBER: _ClassVar[int]
     ISOLATE_FAULTS_FIELD_NUMBER: _ClassVar[int]
+    FORWARDING_FIELD_NUMBER: _ClassVar[int]
     MIGRATION_FIELD_NUMBER: _ClassVar[int]
     publisher: str
     first: int
@@ -23,8 +24,9 @@ class PublishOctets(_message.Message):
     owner: str
     acquire: bool
     isolate_faults: bool
+    forwarding: bool
     migration: MigrationOctets
-    def __init__(self, publisher: _Optional[str] = ..., first: _Optional[int] = ..., messages: _Optional[_Iterable[bytes]] = ..., origin: _Optional[bytes] = ..., owner: _Optional[str] = ..., acquire: _Optional[bool] = ..., isolate_faults: _Optional[bool] = ..., migration: _Optional[_Union[MigrationOctets, _Mapping]] = ...) -> None: ...
+    def __init__(self, publisher: _Optional[str] = ..., first: _Optional[int] = ..., messages: _Optional[_Iterable[bytes]] = ..., origin: _Optional[bytes] = ..., owner: _Optional[str] = ..., acquire: _Optional[bool] = ..., isolate_faults: _Optional[bool] = ..., forwarding: _Optional[bool] = ..., migration: _Optional[_Union[MigrationOctets, _Mapping]] = ...) -> None: ...
 
 class MigrationOctets(_message.Message):
     __slots__ = ("queue", "messages")

@@ -33,7 +33,7 @@ class Admission:
     passing: Set[int] = frozenset()
     """Those of `kept` that the queue only passes on to connected subscribers, so that they do not count as stored."""
     forwarded: Set[int] = frozenset()
-    """Those of `passing` that have such a subscriber."""
+    """Those of `passing` that have such a subscriber. In a move, only an addressee counts."""
     reused: Sequence[int] = ()
     """Refused because the queue has stored a different message under their number."""
 

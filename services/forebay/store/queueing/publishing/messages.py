@@ -37,6 +37,8 @@ class Messages:
         """Whether a message is a duplicate only if its content is the same too. With `runs`: whether any asks so."""
         self.stays_at_source = False
         """Whether a refused message remains in another broker, which sends it again. It is then no dead letter."""
+        self.forwarding = False
+        """As in `PublishRequest`."""
         self.faults: dict[int, Fault] = {}
         """The reasons for refusing some messages, by position. Empty messages stand in for those."""
 
@@ -101,6 +103,7 @@ def read_batch(request: bytes) -> PublishBatch:
     raw = PublishOctets.FromString(request)
     origin = pb.Origin.FromString(raw.origin) if raw.HasField("origin") else None
     messages = Messages(list(raw.messages), lambda: pb.PublishRequest.FromString(request).messages, origin)
+    messages.forwarding = raw.forwarding
     migration = raw.migration if raw.HasField("migration") else None
     return PublishBatch(
         raw.publisher, raw.first, messages, len(request), raw.owner, raw.acquire, raw.isolate_faults, migration

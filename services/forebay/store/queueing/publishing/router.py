@@ -90,8 +90,11 @@ class MessageRouter:
         targets = fanouts(shares, len(incoming.contents))
         if incoming.numbers or incoming.runs:
             self._record_numbers(incoming, admitted, _takers(targets, admitted, passing))
+        is_move = incoming.messages.forwarding
+        if passing and is_move:
+            _withhold_unmoved(admitted, targets)
         self._enter(incoming, confirm, admitted, targets)
-        if passing:
+        if passing and not is_move:
             forwarded = {at for _, admission in admitted for at in admission.forwarded}
             confirm.note_unrouted((at for at in passing if targets[at] == 1), forwarded)
         confirm.close()
@@ -453,6 +456,16 @@ def _without_refused(shares: Shares, reasons: Mapping[int, str], outcome: int, c
     for at, reason in reasons.items():
         confirm.note([at], outcome, reason)
     return [(queue, [at for at in positions if at not in reasons]) for queue, positions in shares]
+
+
+def _withhold_unmoved(admitted: Admitted, targets: Sequence[int]) -> None:
+    """Pass on nothing that stays in the source of a move, or subscribers would get it again with each retry."""
+    refused = {at for _, admission in admitted for at in admission.refused}
+    for _, admission in admitted:
+        unaddressed = admission.passing - admission.forwarded
+        withheld = (admission.passing & refused) | {at for at in unaddressed if targets[at] == 1}
+        if withheld:
+            admission.kept = [at for at in admission.kept if at not in withheld]
 
 
 def _without_passing(admission: Admission) -> Admission:
