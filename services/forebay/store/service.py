@@ -210,17 +210,17 @@ class StoreService(BaseService[Store, Selection]):
         await self._backend.select(resource, selection)
         violations = await self._apply_queues(resource, desired_queues(selection.document, resource, selection.queues))
         results = with_violations(selection.results, KIND, self._identity[0], violations)
-        suspended = self._serving.broker.binding_owners.problem if self._serving else ""
-        results = self._with_routing_problems(results, self._backend.import_reports, suspended)
+        warnings = self._serving.broker.binding_owners.warnings if self._serving else []
+        results = self._with_routing_problems(results, self._backend.import_reports, warnings)
         return with_violations(results, "StoreExchange", self._identity[0], self._backend.exchange_violations)
 
     def _with_routing_problems(
-        self, results: Sequence[ResourceResult], imports: Mapping[str, Report], suspended: str
+        self, results: Sequence[ResourceResult], imports: Mapping[str, Report], warnings: list[str]
     ) -> list[ResourceResult]:
-        """Add the problems of the StoreImports, and the Store's warning about suspended bindings."""
+        """Add the problems of the StoreImports, and the Store's warnings about bindings."""
         reports = {("StoreImport", self._identity[0], name): report for name, report in imports.items()}
-        if suspended:
-            reports[self.resource] = Report([], [suspended])
+        if warnings:
+            reports[self.resource] = Report([], warnings)
         return [
             each.with_violations(*report.violations)._replace(warnings=(*each.warnings, *report.warnings))
             if (report := reports.get(each.identity))
@@ -240,8 +240,8 @@ class StoreService(BaseService[Store, Selection]):
         if self._serving and self._serving.started:
             imports = await self._serving.imports.preview(selection.imports)
             owners = self._serving.broker.binding_owners
-            suspended = owners.preview(users.by_name | users.widened, store.spec.grants, users.configured)
-            results = self._with_routing_problems(results, imports, suspended)
+            warnings = owners.preview(users.by_name | users.widened, store.spec.grants, users.configured)
+            results = self._with_routing_problems(results, imports, warnings)
         return Plan(results, changes)
 
     async def _apply_queues(self, store: Store, desired: DesiredState) -> dict[str, FieldViolation]:

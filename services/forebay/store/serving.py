@@ -125,6 +125,10 @@ class ServingStore:
             yield Degradation("BindingsSuspended", suspended)
         if suspended := self.broker.forwarding_owners.problem:
             yield Degradation("ForwardingSuspended", suspended)
+        if orphaned := self.broker.binding_owners.orphan_problem:
+            yield Degradation("BindingsOrphaned", orphaned)
+        if orphaned := self.broker.forwarding_owners.orphan_problem:
+            yield Degradation("ForwardingOrphaned", orphaned)
 
     def protocols(self) -> dict[str, Callable[[Client], ClientProtocol]]:
         """Return the protocol of each listener."""

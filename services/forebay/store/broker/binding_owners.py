@@ -45,6 +45,8 @@ class BindingOwners:
         self._configured: Collection[str] = ()
         self._grants: dict[str, Grant] | None = None
         self._suspended: list[Binding] = []
+        self._orphaned: list[Binding] = []
+        self._existing: set[str] = set()
 
     def load(self, is_imported: Callable[[Binding], bool]) -> None:
         """Convert the records of release 0.4.0, whose fourth field says whether an owner was only presumed.
@@ -78,47 +80,67 @@ class BindingOwners:
         changed = self._changed(users)
         if not changed and (len(users), by_team, configured) == (len(self._versions), self._grants, self._configured):
             return
-        self._report_orphans({*self._versions, *self._configured}, {*users, *configured})
         self._versions = {name: (user, user.revision) for name, user in users.items()}
         self._configured = configured
         self._grants = by_team
-        existing = {*users, *configured}
+        self._existing = existing = {*users, *configured}
         before = set(self._suspended)
         self._suspended = []
+        self._orphaned = []
         for binding in self._exchanges.bindings:
             owners = self._judged(binding, changed)
             if any(not each.user and _granted(by_team.get(each.team), binding) for each in owners):
                 owners = ()
-            if owners != self._owners(binding):
-                self._store(binding, owners)
             is_revoked = _is_revoked(binding, owners, existing, by_team)
             self._topology.suspend(binding, is_revoked)
             if is_revoked:
                 self._suspended.append(binding)
+                owners = with_deleted_revoked(owners, existing)
+            elif are_deleted(owners, existing):
+                self._orphaned.append(binding)
+            if owners != self._owners(binding):
+                self._store(binding, owners)
         if problem := self._describe([each for each in self.suspended if each not in before]):
             log.warning("bindings suspended", problem=problem)
 
-    def _report_orphans(self, before: set[str], existing: set[str]) -> None:
-        """Name the bindings whose last owner has just been deleted. Suspending them would drop others' messages."""
-        deleted = before - existing
-        orphans = []
-        for binding in self._exchanges.bindings if deleted else ():
-            names = {each.user for each in self._owners(binding)}
-            if names & deleted and not names & existing:
-                orphans.append(binding)
-        if orphans:
-            remedy = "delete those that no application needs"
-            log.warning("the bindings of deleted users still route", bindings=self._named(orphans), remedy=remedy)
-
-    def preview(self, users: Mapping[str, Principal], grants: Iterable[Grant], configured: Collection[str]) -> str:
-        """Return the `problem` that `review` would leave."""
+    def preview(
+        self, users: Mapping[str, Principal], grants: Iterable[Grant], configured: Collection[str]
+    ) -> list[str]:
+        """Return the `warnings` that `review` would leave."""
         by_team = {grant.namespace: grant for grant in grants}
         changed = self._changed(users)
         existing = {*users, *configured}
         declared = (each for each in self._exchanges.bindings if self._topology.bindings[each] == 1)
-        return self._describe(
-            [each for each in declared if _is_revoked(each, self._judged(each, changed), existing, by_team)]
-        )
+        suspended = []
+        orphaned = []
+        for binding in declared:
+            owners = self._judged(binding, changed)
+            if _is_revoked(binding, owners, existing, by_team):
+                suspended.append(binding)
+            elif are_deleted(owners, existing):
+                orphaned.append(binding)
+        return list(filter(None, (self._describe(suspended), self._describe_orphans(orphaned))))
+
+    @property
+    def warnings(self) -> list[str]:
+        """`problem` and `orphan_problem`, unless they are empty."""
+        return list(filter(None, (self.problem, self.orphan_problem)))
+
+    @property
+    def orphan_problem(self) -> str:
+        """The warning that names the bindings of deleted users. Suspending those would drop others' messages."""
+        return self._describe_orphans(list(filter(self._is_orphaned, self._orphaned)))
+
+    def _is_orphaned(self, binding: Binding) -> bool:
+        is_only_declared = binding in self._exchanges.bindings and self._topology.bindings[binding] == 1
+        return is_only_declared and are_deleted(self._owners(binding), self._existing)
+
+    def _describe_orphans(self, bindings: list[Binding]) -> str:
+        if not bindings:
+            return ""
+        problem = "these bindings still route, although their users have been deleted"
+        remedy = "Bind them as another user, or run `forebay store delete-binding`"
+        return f"{problem}: {self._named(bindings)}. {remedy}"
 
     @property
     def suspended(self) -> list[Binding]:
@@ -180,6 +202,18 @@ def has_lost_access(owners: Owners, users: Collection[str], is_granted: Callable
     """Return whether all owners have lost access. Deleted users count only while there are no other owners."""
     concerned = [each for each in owners if each.user in users] or owners
     return bool(owners) and not any(each.permitted and (not each.team or is_granted(each.team)) for each in concerned)
+
+
+def are_deleted(owners: Owners, users: Collection[str]) -> bool:
+    """Return whether there are owners, and all of them are users that no longer exist."""
+    return bool(owners) and all(each.user and each.user not in users for each in owners)
+
+
+def with_deleted_revoked(owners: Owners, users: Collection[str]) -> Owners:
+    """Extend a revocation of the remaining owners to the deleted ones, so that deleting the rest cannot undo it."""
+    if not any(each.user in users for each in owners):
+        return owners
+    return tuple(each._replace(permitted=False) if are_deleted((each,), users) else each for each in owners)
 
 
 def _is_revoked(binding: Binding, owners: Owners, users: Collection[str], grants: Mapping[str, Grant]) -> bool:

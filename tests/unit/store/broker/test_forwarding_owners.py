@@ -79,3 +79,20 @@ async def test_alternate_exchange_follows_the_grant_of_a_deleted_user(core):
         core.broker.forwarding_owners.review({}, [Grant(namespace="red", names=names)])
         routes.append(core.broker.topology.route("red.x", "key"))
     assert routes == [("target",), (), ("target",)]
+
+
+async def test_route_of_a_deleted_user_is_reported_until_another_user_declares_it(core):
+    owners = core.broker.forwarding_owners
+    await declare(core, user())
+    owners.review({"other": user("other")}, [])
+    assert "from 'jobs' to 'amq.fanout'" in owners.orphan_problem
+    await declare(core, user("other"))
+    assert not owners.orphan_problem
+
+
+async def test_deleting_a_user_does_not_resume_its_suspended_route(core):
+    await declare(core, user("former"))
+    await declare(core, user())
+    revoke(core)
+    core.broker.forwarding_owners.review({}, [])
+    assert core.broker.forwarding_owners.problem

@@ -188,6 +188,40 @@ async def test_suspended_binding_is_named_by_a_dry_run_and_by_apply_until_access
         assert not (await store.apply())[0].warnings
 
 
+async def test_binding_of_a_deleted_user_is_reported_until_another_user_binds_it(store):
+    for name in ("old", "new"):
+        store.user(name, EVERYTHING)
+    async with store.running():
+        await table.populate(store)
+        await store.call("Bind", "old", binding=table.TO_QUEUE | table.NEW_KEY)
+        del store.resources["StoreUser", "old"]
+        planned = await store.plan()
+        [warning] = (await store.apply())[0].warnings
+        assert "(bound by 'old'). Bind them as another user" in warning
+        assert planned[0].warnings == (warning,)
+        assert reasons(store) == {"BindingsOrphaned"}
+        await store.call("Bind", "new", binding=table.TO_QUEUE | table.NEW_KEY)
+        assert not reasons(store)
+
+
+async def test_deleting_a_user_does_not_resume_its_suspended_binding(store):
+    for name in ("old", "new"):
+        store.user(name, EVERYTHING)
+    async with store.running():
+        await table.populate(store)
+        for name in ("old", "new"):
+            await store.call("Bind", name, binding=table.TO_QUEUE | table.NEW_KEY)
+        del store.resources["StoreUser", "old"]
+        store.user("new", {"read": "^jobs$"})
+        await store.apply()
+        del store.resources["StoreUser", "new"]
+        await store.apply()
+        assert reasons(store) == {"BindingsSuspended"}
+        store.user("old", EVERYTHING)
+        await store.apply()
+        assert not reasons(store)
+
+
 async def test_binding_of_a_team_is_suspended_outside_its_grant(store):
     grant = {"namespace": "red", "names": ["jobs"], "read": ["events"]}
     store.spec = {"grants": [grant], "virtualHosts": [{"name": "shop"}]}
