@@ -1,4 +1,4 @@
 """A seeded workload for a whole installation under `forebay up`, with a ledger of every message.
 
-It uses only commands, manifests and public clients, so that it also runs against the source of another release.
+Except for mirrors, it uses only commands, manifests and public clients, so that it also runs against another release.
 """

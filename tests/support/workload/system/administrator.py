@@ -110,8 +110,19 @@ class Administrator:
     async def back_up(self) -> None:
         await self._site.command("restore", await self._back_up("main"), "--verify-only")
 
-    async def fail_over(self) -> None:
-        """Replace the volume of every Store with its backup. `forebay up` has no mirrors that could take over."""
+    async def hand_over(self) -> None:
+        await self._site.replace_primary(kill=False)
+
+    async def kill_primary(self) -> None:
+        await self._site.replace_primary(kill=True)
+
+    async def roll_out(self) -> None:
+        """Restart one pod at a time, and the primary last, as the operator does."""
+        await self._site.replace_mirrors()
+        await self.hand_over()
+
+    async def restore(self) -> None:
+        """Replace the volume of every Store with its backup."""
         await self._set_paused(paused=True)
         backups = [await self._back_up(name) for name in self._site.names("Store")]
         await self._site.kill()

@@ -56,6 +56,8 @@ async def until(check: Callback) -> Any:
 class Installation:
     """The Store `main` comes from an import of `definitions`. The other resources come from examples."""
 
+    up_options: tuple[str, ...] = ()
+
     def __init__(self, directory: Path) -> None:
         self.directory = directory
         self.file = directory / "manifests.yaml"
@@ -150,6 +152,10 @@ class Installation:
     def address(self, name: str = "main", kind: str = "Store") -> str:
         return f"127.0.0.1:{self.spec(kind, name)['listeners']['grpc']['port']}"
 
+    def endpoints(self) -> dict[str, str]:
+        """Return the gRPC address of everything that has a status of its own, by name."""
+        return {f"{kind} {name}": self.address(name, kind) for kind in LISTENERS for name in self.names(kind)}
+
     def write(self) -> None:
         self.file.write_text("\n---\n".join(map(json.dumps, self.manifests.values())))
 
@@ -166,7 +172,7 @@ class Installation:
 
     async def start(self) -> None:
         self.write()
-        words = ["forebay", "up", "-f", self.file, "--data", self.data, "--no-console"]
+        words = ["forebay", "up", "-f", self.file, "--data", self.data, "--no-console", *self.up_options]
         self.process = await start_command(words, self._environment, self.log)
         await until(self.problems)
 
@@ -175,12 +181,11 @@ class Installation:
         if not self.process.running:
             raise RuntimeError(f"`forebay up` has exited with status {self.process.status}")
         problems = {}
-        for kind in LISTENERS:
-            for name in self.names(kind):
-                async with ConfigClient.connect(self.address(name, kind)) as client:
-                    status = await client.status()
-                assert status.ready, f"{kind} {name} is not ready"
-                problems |= {each.reason: f"{kind} {name}: {each.message}" for each in status.degradations}
+        for name, address in self.endpoints().items():
+            async with ConfigClient.connect(address) as client:
+                status = await client.status()
+            assert status.ready, f"{name} is not ready"
+            problems |= {each.reason: f"{name}: {each.message}" for each in status.degradations}
         return problems
 
     def children(self) -> list[psutil.Process]:
@@ -203,8 +208,11 @@ class Installation:
             with suppress(psutil.NoSuchProcess):
                 child.kill()
 
+    def logs(self) -> list[Path]:
+        return [self.log] if self.log.exists() else []
+
     def log_lines(self, *texts: str) -> list[str]:
-        lines = self.log.read_text(errors="replace").splitlines() if self.log.exists() else []
+        lines = [line for log in self.logs() for line in log.read_text(errors="replace").splitlines()]
         return [line for line in lines if any(text in line for text in texts)]
 
 

@@ -21,12 +21,16 @@ SHOVEL_FEATURES = (
 WITH_REDIS = {shovels.ThroughConduit, shovels.ToOutfeed}
 
 CHANGES = ("apply", "narrow", "reload_invalid", "rotate", "back_up", "pause")
-OUTAGES = ("restart", "kill", "fail_over")
-CRASHES = {"kill", "fail_over"}
+OUTAGES = ("restart", "kill", "restore")
+FAILOVERS = ("hand_over", "kill_primary", "roll_out")
+"""These need mirrors."""
+WITHOUT_MIRRORS = {"reload_invalid", "restore"}
+"""These need a Store that `forebay up` runs."""
+CRASHES = {"kill", "kill_primary", "restore"}
 """These can undo the acknowledgements of earlier steps."""
-DISCONNECTING = {"narrow", *OUTAGES}
+DISCONNECTING = {"narrow", *OUTAGES, *FAILOVERS}
 """These may end the connections of applications."""
-AFTER_BURST = {"fail_over", "backfill", "replay", "compact"}
+AFTER_BURST = {"restore", "backfill", "replay", "compact"}
 
 
 class Step(NamedTuple):
@@ -47,17 +51,24 @@ class Plan:
     features: tuple[type[Feature], ...]
     steps: tuple[Step, ...]
 
+    @property
+    def has_mirrors(self) -> bool:
+        return any(step.action in FAILOVERS for step in self.steps)
+
     def __str__(self) -> str:
         features = ", ".join(each.__name__ for each in self.features)
         return "\n".join([f"features: {features}", *(f"{number}. {step}" for number, step in enumerate(self.steps, 1))])
 
 
 def make_plan(seed: int) -> Plan:
-    """Only the seeds that end in 9 start a JVM: alternately for an archive and for a compaction."""
+    """Only the seeds that end in 9 start a JVM: alternately for an archive and for a compaction.
+
+    Those that end in 3 or 5 have mirrors.
+    """
     random = Random(seed)
     features = [*TENANT_FEATURES, *random.sample(STORE_FEATURES, 2), *random.sample(SHOVEL_FEATURES, 2)]
     # A restore rightly stops an archive.
-    outages = [each for each in OUTAGES if each != "fail_over" or seed % 20 != 9]
+    outages = [each for each in OUTAGES if each != "restore" or seed % 20 != 9]
     actions = [*random.sample(CHANGES, 2), random.choice(outages)]
     if seed % 20 == 9:
         features.append(Archive)
@@ -67,11 +78,15 @@ def make_plan(seed: int) -> Plan:
         actions.append("compact")
     else:
         actions.append(random.choice([*outages, *["kill_redis"] * 3 * len(WITH_REDIS.intersection(features))]))
+    if seed % 10 in (3, 5):
+        others = [each for each in actions if each not in WITHOUT_MIRRORS]
+        actions = random.sample(others, min(2, len(others)))
+        actions += ["kill_primary", random.choice(["hand_over", "roll_out"])]
     random.shuffle(actions)
     return Plan(seed, tuple(features), tuple(_make_step(action, random) for action in actions))
 
 
 def _make_step(action: str, random: Random) -> Step:
-    during_burst = action not in AFTER_BURST and random.random() < 0.6
+    during_burst = action in FAILOVERS or (action not in AFTER_BURST and random.random() < 0.6)
     live_consumers = action != "compact" and random.random() < 0.4
     return Step(action, during_burst, live_consumers, random.choice([12, 30]), random.choice([0, 100, 20_000]))

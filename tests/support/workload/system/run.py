@@ -20,13 +20,13 @@ from support.workload.system.installation import PATIENCE, Installation, until
 from support.workload.system.ledger import Ledger
 from support.workload.system.plan import CRASHES, DISCONNECTING, Plan, Step
 
-ABOUT_THE_MACHINE = {"DiskSlow"}
+ABOUT_THE_MACHINE = {"DiskSlow", "MirrorSlow"}
 """Degradations that are true on a busy machine."""
 
 
 async def run(plan: Plan) -> str:
     with tempfile.TemporaryDirectory(prefix="workload-", ignore_cleanup_errors=True) as directory:
-        site = Installation(Path(directory))
+        site = _installation(plan, Path(directory))
         workload = SystemWorkload(plan, site, Ledger())
         before = _cpu_seconds()
         try:
@@ -37,6 +37,15 @@ async def run(plan: Plan) -> str:
             raise cause from None
         finally:
             await site.close()
+
+
+def _installation(plan: Plan, directory: Path) -> Installation:
+    if not plan.has_mirrors:
+        return Installation(directory)
+    # Imported here, because it needs internal modules that other releases lack.
+    from support.workload.system.mirrors import MirroredInstallation
+
+    return MirroredInstallation(directory, Random(f"{plan.seed} service"))
 
 
 class SystemWorkload:
@@ -114,7 +123,7 @@ class SystemWorkload:
                 self._ledger.allow_repeats(destinations)
             if at_clients or feature.repeats:
                 self._ledger.repeating |= destinations
-        if step.action == "fail_over":
+        if step.action == "restore":
             self._lasting.add("Restored")
 
     async def _assert_settled(self) -> None:
