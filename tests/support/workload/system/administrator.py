@@ -103,9 +103,10 @@ class Administrator:
 
     async def kill_redis(self) -> None:
         """Kill the embedded servers, which `forebay up` then restarts."""
-        for child in self._site.children():
-            if "valkey" in child.name():
-                child.kill()
+        servers = [child for child in self._site.children() if "valkey" in child.name()]
+        assert servers, "`forebay up` runs no Valkey server"
+        for server in servers:
+            server.kill()
 
     async def back_up(self) -> None:
         await self._site.command("restore", await self._back_up("main"), "--verify-only")

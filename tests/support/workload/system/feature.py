@@ -15,6 +15,9 @@ from support.workload.system.ledger import Ledger
 
 PACE_SECONDS = 0.03
 """Pause between the messages of a burst that is meant to overlap an action."""
+SUSTAINED_PACE_SECONDS = 0.15
+SUSTAINED_LIMIT = 200
+"""Number of messages by which a burst may grow, so that no default limit is reached on a slow machine."""
 
 
 @dataclass
@@ -24,6 +27,8 @@ class Traffic:
     count: int = 0
     size: int = 0
     paced: bool = False
+    sustained: bool = False
+    """While it is set, the bursts of `count` messages go on slowly."""
     may_disconnect: bool = False
 
 
@@ -79,12 +84,14 @@ class Feature:
         wrap: Callable[[bytes], bytes] = bytes,
     ) -> None:
         """Publish a burst for all destinations. A message with an unknown outcome is not sent again."""
-        left = count or self.traffic.count
+        length = count or self.traffic.count
+        limit = count or length + SUSTAINED_LIMIT
+        sent = 0
 
         async def publish_rest(client: Client) -> None:
-            nonlocal left
-            while left:
-                left -= 1
+            nonlocal sent
+            while sent < (limit if self.traffic.sustained else length):
+                sent += 1
                 body = self.ledger.issue(self.destinations, self.traffic.size)
                 if await client.publish(address, wrap(body)):
                     self.ledger.confirm(self.destinations, body)
@@ -92,7 +99,8 @@ class Feature:
                     # A Store that is stopping can refuse a message that it has stored.
                     assert may_be_refused, f"a message to {address} was refused"
                     self.ledger.withdraw(self.destinations, body)
-                await asyncio.sleep(PACE_SECONDS if self.traffic.paced else 0)
+                pause = PACE_SECONDS if sent <= length else SUSTAINED_PACE_SECONDS
+                await asyncio.sleep(pause if self.traffic.paced else 0)
 
         await self._reconnecting(connect, publish_rest)
 

@@ -18,7 +18,7 @@ from support.workload.system.archive import Archive
 from support.workload.system.feature import Traffic, depth, running
 from support.workload.system.installation import PATIENCE, Installation, until
 from support.workload.system.ledger import Ledger
-from support.workload.system.plan import CRASHES, DISCONNECTING, Plan, Step
+from support.workload.system.plan import CRASHES, DISCONNECTING, FAILOVERS, Plan, Step
 
 ABOUT_THE_MACHINE = {"DiskSlow", "MirrorSlow"}
 """Degradations that are true on a busy machine."""
@@ -101,6 +101,8 @@ class SystemWorkload:
     async def _send_and_act(self, step: Step) -> None:
         act = getattr(self._administrator, step.action)
         self._traffic.paced = step.during_burst
+        # A failover takes longer than a burst, and each of its phases must meet traffic.
+        self._traffic.sustained = step.action in FAILOVERS
         under_way = self._ledger.confirmed + step.count // 2
         async with asyncio.TaskGroup() as tasks:
             sending = [tasks.create_task(each.send()) for each in self._features]
@@ -111,6 +113,7 @@ class SystemWorkload:
                 await _together(each.rest() for each in self._features)
             self._traffic.may_disconnect = step.action in DISCONNECTING
             await act()
+            self._traffic.sustained = False
 
     def _allow_repeats(self, step: Step) -> None:
         """Allow only the duplicates that the guarantees do: of an interrupted delivery, move or confirm."""
