@@ -6,11 +6,10 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from support.common.eventually import eventually
 from support.common.forwarder import Forwarder, forwarder
 from support.store.pods import StorePods
 from support.store.server import StoreServer
-from support.workload.system.installation import PATIENCE, Installation, Manifest
+from support.workload.system.installation import PATIENCE, Installation, Manifest, until
 
 PROTOCOLS = ("grpc", "amqp", "mqtt")
 
@@ -102,11 +101,12 @@ class MirroredInstallation(Installation):
         self._route()
 
     async def _rejoin(self, pod: StoreServer) -> None:
-        async def is_ready() -> bool:
-            return (await pod.page("readyz"))[0] == 200
+        async def is_ready() -> None:
+            status, text = await pod.page("readyz")
+            assert status == 200, f"the restarted pod {pod.directory.name} is not ready: {text}"
 
         await self._pods.ensure_running(pod)
-        await eventually(is_ready, within=PATIENCE)
+        await until(is_ready)
         await self._pods.wait_in_sync(within=PATIENCE)
         self._route()
 
