@@ -6,14 +6,27 @@ listing it in the annotation `IGNORE_WARNINGS`.
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
 from forebay.api import Manifests, Violation
 from forebay.api.inheritance import apply_defaults
-from forebay.api.v1alpha1 import Compaction, Outfeed, Peerfeed, Resource, Shovel, Store, StorePolicy, StoreQueue
+from forebay.api.v1alpha1 import (
+    Compaction,
+    Outfeed,
+    Peerfeed,
+    PolicyTarget,
+    Resource,
+    Shovel,
+    Store,
+    StorePolicy,
+    StoreQueue,
+)
 from forebay.api.v1alpha1.scheduledbackup import ScheduledBackup
 from forebay.api.v1alpha1.shovel import StoreDestination
-from forebay.util.qualified_names import DEFAULT_HOST
+from forebay.runtime.errors import FieldError
+from forebay.store.policies.matching import Policy, PolicyMatcher
+from forebay.util.qualified_names import DEFAULT_HOST, split
 
 IGNORE_WARNINGS = "forebay.dev/ignore-warnings"
 """Its value is a comma-separated list of fields, such as `spec.overflow`."""
@@ -69,6 +82,17 @@ class _Checker:
         self._peers: defaultdict[tuple[str, str], list[Peerfeed]] = defaultdict(list)
         for peer in manifests.of(Peerfeed):
             self._peers[peer.metadata.namespace, peer.spec.outfeed_ref.name].append(peer)
+        policies: defaultdict[tuple[str, str, str], list[Policy]] = defaultdict(list)
+        for policy in manifests.of(StorePolicy):
+            with suppress(FieldError):  # The Store does not apply it either.
+                policies[*_store_of(policy), policy.spec.virtual_host].append(Policy.of(policy))
+        self._matchers = {host: PolicyMatcher(each) for host, each in policies.items()}
+
+    def _policies_of(self, queue: StoreQueue) -> list[Policy]:
+        host, name = split(queue.qualified_name)
+        matcher = self._matchers.get((*_store_of(queue), host))
+        kind = PolicyTarget.QUORUM_QUEUES if queue.spec.always_persistent else PolicyTarget.CLASSIC_QUEUES
+        return matcher.find(name, kind) if matcher else []
 
     def check(self, resource: Resource) -> Iterator[Violation]:
         match resource:
@@ -77,10 +101,9 @@ class _Checker:
                 yield from _mqtt_limits(resource)
                 yield from _empty_start(resource)
             case StoreQueue():
-                reference = resource.spec.store_ref
-                store = self._stores.get((reference.namespace or resource.metadata.namespace, reference.name))
-                yield from _silent_limit(resource, "to DropHead")
-                yield from _transient_messages(resource, store)
+                if not any(each.spec.overflow or each.spec.dead_letter for each in self._policies_of(resource)):
+                    yield from _silent_limit(resource, "to DropHead")
+                yield from _transient_messages(resource, self._stores.get(_store_of(resource)))
             case StorePolicy():
                 # A stated DropHead could override the RejectPublish of another policy, or of a quorum queue.
                 yield from _silent_limit(resource, _how_to_ignore("overflow"))
@@ -93,6 +116,11 @@ class _Checker:
                 yield from _archive_format(resource)
             case ScheduledBackup():
                 yield from _shared_location(resource)
+
+
+def _store_of(resource: StoreQueue | StorePolicy) -> tuple[str, str]:
+    reference = resource.spec.store_ref
+    return reference.namespace or resource.metadata.namespace, reference.name
 
 
 def _lone_primary(store: Store) -> Iterator[Violation]:
