@@ -14,6 +14,11 @@ def configured_name(child: Body) -> str:
     return f"{name_of(child)}.{child['metadata']['namespace']}{TEAM_SUFFIX}" if is_foreign(child) else name_of(child)
 
 
+def configured_identity(child: Body) -> Identity:
+    """Return a resource's identity in the configuration."""
+    return child["kind"], referenced_namespace(child, "storeRef"), configured_name(child)
+
+
 def home_namespace(manifest: Body) -> str:
     """Return the namespace that a manifest of the configuration comes from; empty for the Store's own."""
     return team_of(name_of(manifest))

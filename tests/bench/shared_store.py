@@ -32,6 +32,7 @@ DEVICES_PER_FILE = 4000
 """About as many as a Secret holds."""
 SAMPLES = 15
 WRITERS = 16
+REVOKED_IN_BULK = [f"probe{number}" for number in range(8)]
 MQTT_PORT = 1883
 PATIENCE = 1800.0
 QUIET_SECONDS, QUIET_CPU = 0.5, 0.02
@@ -104,17 +105,21 @@ class SharedStore:
         self._line("operator_peak_mib", self._peak() / MIB, GOAL_MIB)
 
     async def _apply_in_bulk(self) -> float:
-        """Create the population, and return the longest of the revocations that start a third and two thirds in."""
+        """Create the population, and return the longest of the revocations that start after a tenth of it."""
         objects = [*self._fleets(), *self._users(), *self._new_queues(self._population.queues - self._queues)]
-        third = len(objects) // 3
-        async with asyncio.TaskGroup() as tasks:
-            await self._create_all(objects[:third])
-            first = tasks.create_task(self._revoke("first"))
-            await self._create_all(objects[third : 2 * third])
-            second = tasks.create_task(self._revoke("second"))
-            await self._create_all(objects[2 * third :])
+        tenth = len(objects) // 10
+        await self._create_all(objects[:tenth])
+        seconds, _ = await asyncio.gather(self._revoke_in_turn(), self._create_all(objects[tenth:]))
         await self._until_ready("StoreQueue", "StoreUser", "Store")
-        return max(first.result(), second.result())
+        return max(seconds)
+
+    async def _revoke_in_turn(self) -> list[float]:
+        seconds = []
+        for number, name in enumerate(REVOKED_IN_BULK):
+            seconds.append(await self._revoke(name))
+            # Pauses of different lengths meet a reconcile in each of its phases.
+            await asyncio.sleep(5 + number)
+        return seconds
 
     async def _revoke(self, name: str) -> float:
         """Delete a user and remove a device, and return the seconds until neither can log in."""
@@ -235,7 +240,7 @@ class SharedStore:
     def _probes(self) -> list[Placed]:
         """Return the users and devices whose access is revoked."""
         objects = []
-        for name in ("first", "second", "late"):
+        for name in (*REVOKED_IN_BULK, "late"):
             user = f"{name}-user"
             objects += fleet(f"{name}-devices", password_file([f"{name}-device", f"{name}-kept"]))
             objects += [secret(user, password=user), own_user(user, passwordFrom=source(user, "password"))]

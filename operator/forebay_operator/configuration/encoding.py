@@ -13,7 +13,7 @@ from forebay.runtime.config.document import INFLATED_LIMIT, serialized
 from forebay.runtime.config.parts import Part, encode_part
 from forebay_operator.body import Body, identity_of
 from forebay_operator.configuration.composition import Composition
-from forebay_operator.configuration.entry import PARTS
+from forebay_operator.configuration.entry import PARTS, part_of
 
 MAX_DOCUMENT_BYTES = 1024 * 1024 - 1024
 """Kubernetes limits a Secret's values to 1 MiB in total, and the revision is one of them."""
@@ -123,7 +123,7 @@ def _merged(plain: list[Body], others: list[Body]) -> list[Body]:
 def _secrets_by_label(composition: Composition) -> dict[str, dict[str, dict[str, Secret]]]:
     secrets: dict[str, dict[str, dict[str, Secret]]] = {}
     for name, values in composition.secrets.items():
-        shared = str(zlib.crc32(name.encode()) % PARTS)
+        shared = str(part_of(name))
         for key, value in values.items():
             label = f"{name}/{key}" if len(value.reveal()) > LONG_VALUE else shared
             secrets.setdefault(label, {}).setdefault(name, {})[key] = value

@@ -15,6 +15,11 @@ METADATA = ("name", "namespace", "uid", "generation")
 """The metadata that services read. Labels and annotations would only cause needless revisions."""
 
 
+def part_of(name: str) -> int:
+    """Return the number of the part that holds a manifest or a short Secret value."""
+    return zlib.crc32(name.encode()) % PARTS
+
+
 class Entry(NamedTuple):
     """One resource of a configuration. Later compositions share it until the resource changes."""
 
@@ -30,8 +35,7 @@ class Entry(NamedTuple):
         metadata = {name: body["metadata"][name] for name in METADATA if name in body["metadata"]}
         manifest = {"apiVersion": body["apiVersion"], "kind": body["kind"], "metadata": metadata}
         references = tuple((path, qualified_name(body, each), each) for path, each in references_in(body))
-        part = zlib.crc32(metadata["name"].encode()) % PARTS
-        return cls(manifest | {"spec": body.get("spec", {})}, references, part)
+        return cls(manifest | {"spec": body.get("spec", {})}, references, part_of(metadata["name"]))
 
     @classmethod
     def reused(cls, known: "Entry | None", body: Body) -> "Entry":

@@ -4,6 +4,7 @@ Pods can therefore start from the stored index at any moment, and writing the ne
 """
 
 from collections.abc import Collection, Mapping, Sequence
+from itertools import chain
 
 from forebay_operator.configuration.encoding import MAX_DOCUMENT_BYTES
 
@@ -25,9 +26,14 @@ def place(wanted: Sizes, stored: Collection[str], secrets: Sequence[Sizes]) -> t
         return new, {}
     kept = [{name: size for name, size in each.items() if name in wanted or name in stored} for each in secrets]
     free = [MAX_DOCUMENT_BYTES - sum(each.values()) for each in kept]
-    changed = {}
+    changed: dict[int, dict[str, int]] = {}
+    rest = sum(wanted[name] for name in new)
     for name in new:
-        number = next(number for number, room in enumerate(free) if room >= wanted[name])
+        # The API server rewrites a whole Secret for each change, so as few as possible are changed.
+        begun = (number for number in changed if free[number] >= wanted[name])
+        sufficient = (number for number, room in enumerate(free) if room >= rest)
+        number = next(chain(begun, sufficient), free.index(max(free)))
+        rest -= wanted[name]
         free[number] -= wanted[name]
         kept[number][name] = wanted[name]
         changed[number] = kept[number]

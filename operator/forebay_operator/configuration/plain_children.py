@@ -7,8 +7,6 @@ from forebay_operator.body import Body, Identity, identity_of
 from forebay_operator.configuration.entry import PARTS, Entry
 from forebay_operator.configuration.secrets import WITHOUT_SECRETS
 
-_QUEUE = "StoreQueue"
-
 
 @dataclass(frozen=True, eq=False)
 class PlainChildren:
@@ -22,25 +20,16 @@ class PlainChildren:
     others: dict[int, Body] = field(default_factory=dict)
     """The children that are not plain, by `id`."""
     seen: dict[int, Body] = field(default_factory=dict)
-    """All children that are not postponed, by `id`."""
-    postponed: int = 0
-    """The number of new queues that wait for the next update."""
+    """All children, by `id`."""
 
     def updated(
-        self,
-        children: Sequence[Body],
-        known: Mapping[Identity, Entry],
-        is_paused: Callable[[Body], bool],
-        max_new_queues: int | None = None,
+        self, children: Sequence[Body], known: Mapping[Identity, Entry], is_paused: Callable[[Body], bool]
     ) -> "PlainChildren":
-        """Return the state with these children. Entries that `known` has are shared with it, and are not new."""
+        """Return the state with these children. Entries that `known` has are shared with it."""
         seen = dict(zip(map(id, children), children, strict=True))
         added = [seen[number] for number in seen.keys() - self.seen.keys()]
         has_removals = len(seen) != len(self.seen) + len(added)
         added.sort(key=identity_of)
-        postponed = [] if max_new_queues is None else _excess_queues(added, children, known, max_new_queues)
-        for body in postponed:
-            del seen[id(body)]
         entries = self.entries.copy()
         manifests = self.manifests.copy()
         others = self.others.copy()
@@ -57,8 +46,6 @@ class PlainChildren:
                 del manifests[identity]
                 del part_of(entries.pop(identity))[identity]
         for body in added:
-            if id(body) not in seen:
-                continue
             if body["kind"] not in WITHOUT_SECRETS or is_paused(body):
                 others[id(body)] = body
                 continue
@@ -68,15 +55,4 @@ class PlainChildren:
         by_part = list(self.by_part)
         for number, part in changed.items():
             by_part[number] = [part[identity] for identity in sorted(part)]
-        return PlainChildren(entries, manifests, by_part, others, seen, len(postponed))
-
-
-def _excess_queues(
-    added: Sequence[Body], children: Sequence[Body], known: Mapping[Identity, Entry], limit: int
-) -> Sequence[Body]:
-    """Return the new queues beyond a limit. None may wait if a queue is deleted, since it could replace that one."""
-    excess = [each for each in added if each["kind"] == _QUEUE and identity_of(each) not in known][limit:]
-    if not excess:
-        return ()
-    gone = known.keys() - map(identity_of, children)
-    return () if any(kind == _QUEUE for kind, _, _ in gone) else excess
+        return PlainChildren(entries, manifests, by_part, others, seen)

@@ -24,6 +24,7 @@ MAX_RETRY_SECONDS = 10.0
 MERGE_PATCH = "application/merge-patch+json"
 APPLY_PATCH = "application/apply-patch+yaml"
 METADATA_ONLY = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
+ANY_VERSION = "0"
 EXPIRED = 410
 
 Verb = Literal["get", "list", "create", "patch", "delete"]
@@ -62,10 +63,15 @@ class KubeClient:
         except NotFoundError:
             return None
 
-    async def version_of(self, kind: Kind, namespace: str, name: str) -> str:
-        """Return an object's resourceVersion without its content; empty if it does not exist."""
+    async def version_of(self, kind: Kind, namespace: str, name: str, *, cached: bool = False) -> str:
+        """Return an object's resourceVersion without its content; empty if it does not exist.
+
+        A `cached` answer is as recent as a watch, and saves the API server from reading the whole object from etcd.
+        """
+        headers = {"Accept": METADATA_ONLY}
+        version = ANY_VERSION if cached else None
         try:
-            found = await self._send("get", kind, namespace, name, header_params={"Accept": METADATA_ONLY})
+            found = await self._send("get", kind, namespace, name, header_params=headers, resource_version=version)
         except NotFoundError:
             return ""
         return str(found["metadata"]["resourceVersion"])
@@ -151,6 +157,21 @@ class KubeClient:
             content_type=MERGE_PATCH,
             field_manager=FIELD_MANAGER,
         )
+
+    async def patch_quietly(self, kind: Kind, namespace: str, name: str, body: Body, subresource: str = "") -> str:
+        """Like `patch`, but receive and return only the new resourceVersion."""
+        patched = await self._send(
+            "patch",
+            kind,
+            namespace,
+            name,
+            subresource,
+            body=body,
+            content_type=MERGE_PATCH,
+            field_manager=FIELD_MANAGER,
+            header_params={"Accept": METADATA_ONLY},
+        )
+        return str(patched["metadata"]["resourceVersion"])
 
     async def delete(self, body: Body, propagation: Literal["Background", "Orphan"]) -> None:
         """Delete the object with this UID, if it still exists."""

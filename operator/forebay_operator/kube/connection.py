@@ -1,6 +1,7 @@
 """Loads the API server's address and credentials from a kubeconfig or the pod's service account."""
 
 import os
+from urllib.request import getproxies
 
 from kubernetes.aio import config
 from kubernetes.aio.client import ApiClient, Configuration
@@ -28,6 +29,8 @@ async def configuration() -> Configuration:
     loaded.connection_pool_maxsize = MAX_CONNECTIONS
     # The client's own switch for what `forebay.runtime.leases.kube_api.allow_legacy_ca` does.
     loaded.disable_strict_ssl_verification = True
+    # Otherwise aiohttp looks for a proxy and for .netrc in a thread, for every request.
+    loaded.client_session_kwargs = {"trust_env": bool(getproxies())}
     return loaded
 
 

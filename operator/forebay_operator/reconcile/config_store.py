@@ -13,7 +13,6 @@ from forebay_operator.configuration import Composition
 from forebay_operator.configuration.composition import composed
 from forebay_operator.configuration.encoding import Encoding
 from forebay_operator.configuration.placement import place
-from forebay_operator.errors import ConflictError
 from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.secret_store import SecretStore, resource_version, secret_bytes, secret_data
 from forebay_operator.resources import ServiceNames, config_secret
@@ -49,10 +48,16 @@ class PieceSecret:
     """One of the further Secrets of a Store, without its data."""
 
     name: str
-    version: str = ""
-    """Its resourceVersion; empty if it does not exist."""
+    metadata: Body = field(default_factory=dict)
+    """Empty if it does not exist."""
+    keys: frozenset[str] = frozenset()
     sizes: Mapping[str, int] = field(default_factory=dict)
     """Those of its undamaged pieces, by name."""
+
+    @property
+    def version(self) -> str:
+        """Its resourceVersion; empty if it does not exist."""
+        return str(self.metadata.get("resourceVersion", ""))
 
 
 class ConfigStore:
@@ -113,37 +118,44 @@ class ConfigStore:
         sizes = {name: len(data) for name, data in encoding.pieces.items()}
         beside, changed = place(sizes, stored.encoding.pieces, [each.sizes for each in further])
         for number, names in changed.items():
-            name = further[number].name
-            found = await self._secrets.find(key.namespace, name)
-            if _version(found) != further[number].version:
-                raise ConflictError(f"write Secret {name}", 409, "it was changed concurrently")
-            data = {each: bytes(pieces[each]) for each in names}
-            written = await self._secrets.put(pieces_secret(service, name, data), found)
-            further[number] = PieceSecret(name, _version(written), {each: len(data[each]) for each in names})
+            further[number] = await self._fill(service, further[number], {each: pieces[each] for each in names})
         self._further[key] = further
         return {name: bytes(pieces[name]) for name in beside}
 
+    async def _fill(self, service: Service, secret: PieceSecret, pieces: Mapping[str, memoryview]) -> PieceSecret:
+        """Make a further Secret hold exactly these pieces. Only those that it lacks are sent."""
+        lacking = {name: bytes(data) for name, data in pieces.items() if name not in secret.sizes}
+        body = pieces_secret(service, secret.name, lacking)
+        if secret.metadata:
+            version = await self._secrets.amend(body, {"metadata": secret.metadata}, secret.keys - pieces.keys())
+        else:
+            version = resource_version(await self._secrets.put(body, None))
+        sizes = {name: len(data) for name, data in pieces.items()}
+        return PieceSecret(secret.name, body["metadata"] | {"resourceVersion": version}, frozenset(pieces), sizes)
+
     async def _read_further(self, key: Key) -> dict[str, bytes]:
-        """Read all further Secrets one by one, which bounds the memory, and return their pieces."""
+        """Read the further Secrets that exist one by one, which bounds the memory, and return their pieces."""
+        names = ServiceNames(*key).config_parts
+        versions = await asyncio.gather(*(self._secrets.version_of(key.namespace, name) for name in names))
         further = []
         pieces: dict[str, bytes] = {}
-        for name in ServiceNames(*key).config_parts:
-            found = await self._secrets.find(key.namespace, name)
-            data = {each: value for each, value in secret_bytes(found or {}).items() if piece_name(value) == each}
-            further.append(PieceSecret(name, _version(found), {each: len(value) for each, value in data.items()}))
+        for name, version in zip(names, versions, strict=True):
+            found = await self._secrets.find(key.namespace, name) if version else None
+            if found is None:
+                further.append(PieceSecret(name))
+                continue
+            data = {each: value for each, value in secret_bytes(found).items() if piece_name(value) == each}
+            sizes = {each: len(value) for each, value in data.items()}
+            further.append(PieceSecret(name, found["metadata"], frozenset(secret_data(found)), sizes))
             pieces |= data
         self._further[key] = further
         return pieces
 
     async def _verify(self, key: Key) -> None:
-        for each in self._further[key]:
-            if each.version and await self._secrets.version_of(key.namespace, each.name) != each.version:
-                del self._further[key]
-                return
-
-
-def _version(secret: Body | None) -> str:
-    return resource_version(secret) if secret else ""
+        existing = [each for each in self._further[key] if each.version]
+        reads = (self._secrets.version_of(key.namespace, each.name, cached=True) for each in existing)
+        if await asyncio.gather(*reads) != [each.version for each in existing]:
+            del self._further[key]
 
 
 def _decoded(secret: Body, data: Mapping[str, bytes]) -> StoredConfig:

@@ -18,6 +18,7 @@ from forebay_operator.reconcile.listed_clients import ListedClients
 from forebay_operator.reconcile.objects import OwnedObjects
 from forebay_operator.reconcile.readers import Readers
 from forebay_operator.reconcile.referenced_secrets import ReferencedSecrets
+from forebay_operator.reconcile.secret_cache import SecretCache
 from forebay_operator.reconcile.secret_store import SecretStore
 from forebay_operator.reconcile.status_writer import StatusWriter
 from forebay_operator.settings import Settings
@@ -41,6 +42,7 @@ class ReconcileContext:
     now: Callable[[], datetime]
     objects: OwnedObjects
     secrets: SecretStore
+    secret_cache: SecretCache
     referenced: ReferencedSecrets
     configurations: ConfigStore
     authorities: AuthorityStore
@@ -52,6 +54,8 @@ class ReconcileContext:
     listed_clients: ListedClients
     known: set[Key] = field(default_factory=set)
     """Existing resources, and missing ones that others refer to. All are verified periodically."""
+    edited: set[Key] = field(default_factory=set)
+    """Queued resources whose inputs were not only added to, so that access may have been taken away."""
     monitoring: bool = False
     """Whether the ServiceMonitor CRD is installed."""
     versions: dict[Identity, set[str]] = field(default_factory=dict)
@@ -61,15 +65,21 @@ class ReconcileContext:
         """Return whether the operator may read the resources of a namespace and write their statuses."""
         return self.settings.cluster_wide or self.settings.manages(namespace)
 
+    def put_edited(self, key: Key) -> None:
+        """Queue a resource because one of its inputs was edited or deleted."""
+        self.edited.add(key)
+        self.put(key)
+
     def forget(self, key: Key) -> None:
         """Drop all cached state of a deleted resource."""
         self.known.discard(key)
+        self.edited.discard(key)
         self.versions.pop(key, None)
         self.dependents.forget(key)
         self.readers.forget(key)
         self.child_statuses.forget(key)
         self.objects.forget_all(key)
-        self.secrets.forget(key)
+        self.secret_cache.forget(key)
         self.referenced.forget(key)
         self.configurations.forget(key)
 
@@ -79,6 +89,7 @@ def make_context(
 ) -> ReconcileContext:
     """Create a context with empty caches. `namespace` is the namespace that the operator runs in."""
     secrets = SecretStore(kube)
+    secret_cache = SecretCache(secrets)
     return ReconcileContext(
         kube=kube,
         pods=pods,
@@ -87,7 +98,8 @@ def make_context(
         now=now,
         objects=OwnedObjects(kube),
         secrets=secrets,
-        referenced=ReferencedSecrets(secrets),
+        secret_cache=secret_cache,
+        referenced=ReferencedSecrets(secret_cache),
         configurations=ConfigStore(secrets),
         authorities=AuthorityStore(secrets, namespace, now),
         statuses=StatusWriter(kube, now),

@@ -8,7 +8,7 @@ from typing import Any
 import structlog
 
 from forebay.pb.store.v1.store_pb2 import QueueStatus
-from forebay_operator.body import referenced_name
+from forebay_operator.body import Body, referenced_name
 from forebay_operator.errors import ForbiddenError, NamespaceTerminatingError, PostponedError
 from forebay_operator.kube import Kind
 from forebay_operator.kube.index import Change
@@ -35,7 +35,7 @@ from forebay_operator.reconcile.secret_polls import SecretPolls
 from forebay_operator.reconcile.service import ServiceReconciler
 from forebay_operator.reconcile.service_kinds import ANNOUNCERS, CONDUIT_NODES, OUTFEEDS, ROUTERS, SHOVELS, STORES
 from forebay_operator.reconcile.spill import SpillReconciler
-from forebay_operator.reconcile.watch_event_mapper import WatchedObject, WatchEventMapper
+from forebay_operator.reconcile.watch_event_mapper import WatchEventMapper
 from forebay_operator.resources.names import ServiceNames
 from forebay_operator.workers import Outcome
 
@@ -63,7 +63,7 @@ class Reconciler:
         self.compactions = CompactionReconciler(context, self._largest_backlog, self._store_queues)
         self.backups = BackupReconciler(context)
         self.secret_polls = SecretPolls(
-            context.secrets, lambda: [*self.stores.states, *self.stores.paused], context.put
+            context.secret_cache, lambda: [*self.stores.states, *self.stores.paused], context.put_edited
         )
         """Of Stores, so that a password is revoked within seconds."""
         self.optional_kinds = OptionalKinds(context)
@@ -117,11 +117,15 @@ class Reconciler:
         self._context.listed_clients.forget(namespace)
         self.watches_changed.set()
 
-    def handle_event(self, kind: Kind, body: WatchedObject, *, deleted: bool) -> None:
+    def handle_event(self, kind: Kind, body: Body, *, deleted: bool) -> None:
         """Queue the resources that a watch event affects."""
         self._context.index.handle_event(kind, body, deleted=deleted)
-        for key in self._event_mapper.take(kind, body, deleted=deleted):
-            self._context.put(key)
+        self._queue_affected(Change(kind, body, deleted))
+
+    def _queue_affected(self, change: Change) -> None:
+        put = self._context.put_edited if self._event_mapper.knows(change.body) else self._context.put
+        for key in self._event_mapper.take(change.kind, change.body, deleted=change.deleted):
+            put(key)
 
     async def check_index(self) -> None:
         """Periodically find the changes that the watches have missed."""
@@ -131,12 +135,7 @@ class Reconciler:
 
     async def repair_index(self, *, everything: bool = False) -> None:
         """Queue the resources that a missed change affects. See `ChildIndex.repair`."""
-
-        def report(change: Change) -> None:
-            for key in self._event_mapper.take(change.kind, change.body, deleted=change.deleted):
-                self._context.put(key)
-
-        await self._context.index.repair(report, everything=everything)
+        await self._context.index.repair(self._queue_affected, everything=everything)
 
     async def observe(self) -> None:
         """Periodically queue a status poll of every active resource."""

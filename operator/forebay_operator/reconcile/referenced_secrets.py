@@ -12,7 +12,7 @@ from forebay_operator.body import Body, Identity, identity_of
 from forebay_operator.configuration import referenced_secrets
 from forebay_operator.configuration.secrets import WITHOUT_SECRETS
 from forebay_operator.queue import Depth
-from forebay_operator.reconcile.secret_store import SecretStore, Texts
+from forebay_operator.reconcile.secret_cache import SecretCache, Texts
 
 
 class Reading(NamedTuple):
@@ -27,7 +27,7 @@ class Reading(NamedTuple):
 class ReferencedSecrets:
     """Reads all Secrets of a resource again when its spec or one of them has changed."""
 
-    def __init__(self, secrets: SecretStore) -> None:
+    def __init__(self, secrets: SecretCache) -> None:
         self._secrets = secrets
         self._readings: dict[Identity, dict[Identity, Reading]] = {}
         """By service, then by resource."""

@@ -7,9 +7,13 @@ import structlog
 
 from forebay_operator.errors import OperatorError
 from forebay_operator.queue import Key
-from forebay_operator.reconcile.secret_store import SecretStore
+from forebay_operator.reconcile.secret_cache import SecretCache
 
-POLL_SECONDS = 5.0
+TICK_SECONDS = 0.25
+POLL_SECONDS = 2.0
+MAX_POLL_SECONDS = 5.0
+SECRETS_PER_SECOND = 200
+"""A service with many Secrets is polled less often, up to the limit above."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -17,7 +21,7 @@ log = structlog.stdlib.get_logger(__name__)
 class SecretPolls:
     """Polls the Secrets of each service on its own, so that one with thousands delays no other."""
 
-    def __init__(self, secrets: SecretStore, services: Callable[[], Iterable[Key]], put: Callable[[Key], None]) -> None:
+    def __init__(self, secrets: SecretCache, services: Callable[[], Iterable[Key]], put: Callable[[Key], None]) -> None:
         self._secrets = secrets
         self._services = services
         self._put = put
@@ -27,14 +31,18 @@ class SecretPolls:
         running: dict[Key, asyncio.Task[None]] = {}
         async with asyncio.TaskGroup() as tasks:
             while True:
-                await asyncio.sleep(POLL_SECONDS)
+                await asyncio.sleep(TICK_SECONDS)
                 running = {key: task for key, task in running.items() if not task.done()}
                 for key in set(self._services()) - running.keys():
-                    running[key] = tasks.create_task(self._poll(key), name=f"poll the Secrets of {key}")
+                    running[key] = tasks.create_task(self._poll_and_rest(key), name=f"poll the Secrets of {key}")
 
     async def poll_all(self) -> None:
         """Poll each service once."""
         await asyncio.gather(*map(self._poll, self._services()))
+
+    async def _poll_and_rest(self, key: Key) -> None:
+        period = min(MAX_POLL_SECONDS, self._secrets.count(key) / SECRETS_PER_SECOND)
+        await asyncio.gather(self._poll(key), asyncio.sleep(max(POLL_SECONDS, period)))
 
     async def _poll(self, key: Key) -> None:
         try:

@@ -17,6 +17,7 @@ from forebay_operator.conditions import ResourceIssue, RolloutStep, Workload, is
 from forebay_operator.conditions.common import violations_text
 from forebay_operator.configuration import Composition
 from forebay_operator.configuration.plain_children import PlainChildren
+from forebay_operator.errors import PostponedError
 from forebay_operator.kube.kinds import STATEFUL_SET, STORE, STORE_USER
 from forebay_operator.pods import PodClient, PodView
 from forebay_operator.queue import Depth, Key
@@ -32,6 +33,7 @@ from forebay_operator.reconcile.grace import Grace
 from forebay_operator.reconcile.holding import all_held, held_service
 from forebay_operator.reconcile.listed_clients import with_clients
 from forebay_operator.reconcile.nntp_exposure import without_early_exposure
+from forebay_operator.reconcile.pacing import Pace, Turn
 from forebay_operator.reconcile.rollout import clear_rolling_update, delete_pods
 from forebay_operator.reconcile.service_kinds import S, ServiceKind
 from forebay_operator.reconcile.shovel_access import endpoint_keys
@@ -42,9 +44,6 @@ from forebay_operator.resources.lease import with_running_accounts
 from forebay_operator.teams.admission import Admission, admit
 from forebay_operator.workers import Outcome
 
-NEW_QUEUES_PER_PASS = 500
-"""A Store applies one configuration at a time, so a revocation would otherwise wait until thousands are created."""
-
 
 @dataclass
 class ObservedService:
@@ -52,6 +51,7 @@ class ObservedService:
 
     service: Body
     children: Sequence[Body] = ()
+    """Without those that a bulk apply has postponed."""
     workload: Workload = field(default_factory=Workload)
     clients: Sequence[PodClient] = ()
     views: Sequence[PodView] = ()
@@ -69,6 +69,7 @@ class ObservedService:
     admission: Admission | None = None
     grace: Grace = field(default_factory=Grace)
     plain: PlainChildren = field(default_factory=PlainChildren)
+    pace: Pace = field(default_factory=Pace)
     stated: Composition | None = None
     """What its resources and Secrets said, from which the next reconcile takes all that is unchanged."""
 
@@ -91,6 +92,9 @@ class ServiceReconciler(Generic[S]):
             return await self._observe(key)
         if self._kind.kind is STORE and not self._context.watches(key.namespace):
             return await self.report_inaccessible(key)
+        pace = self._next_pace(key)
+        if pace.waited:  # The verification waits for the end of a bulk apply.
+            depth = Depth.RECONCILE
         # Read this before the inputs, so that a configuration stored concurrently makes our write conflict.
         stored = await self._publisher.stored(key, depth)
         body = await self._context.kube.find(self._kind.kind, key.namespace, key.name)
@@ -106,15 +110,22 @@ class ServiceReconciler(Generic[S]):
         if body is None:
             return await self._orphaned(key, children)
         self._context.known.add(key)
-        observed = replace(self._continued(key, body, children), foreign=foreign)
-        if not (is_terminating(body) or is_paused(body)):
-            return await self._present(key, observed, stored, depth)
+        observed = replace(self._continued(key, body, children), foreign=foreign, pace=pace)
+        if self._kind.kind is STORE:
+            observed.children = await self._due(key, observed, stored)
+        if is_terminating(body) or is_paused(body):
+            return await self._inactive(key, observed, stored, depth)
+        return await self._present(key, observed, stored, depth)
+
+    async def _inactive(self, key: Key, observed: ObservedService, stored: StoredConfig, depth: Depth) -> Outcome:
+        """Reconcile a service that is paused or being deleted."""
+        body = observed.service
         self.states.pop(key, None)
         await write_paused_status(self._context, body)
         if not is_terminating(body):
             self.paused[key] = observed
             await self._publish_held(observed, stored, depth)
-            if refused := [each for each in children if identity_of(each) in observed.child_issues]:
+            if refused := [each for each in observed.children if identity_of(each) in observed.child_issues]:
                 self._report_children(key, body, refused, observed.views, observed.child_issues, None)
         return Outcome.OK
 
@@ -122,15 +133,39 @@ class ServiceReconciler(Generic[S]):
         """Tell the children in other namespaces that the operator cannot read their Store."""
         return await self._orphaned(key, (await list_foreign_children(self._context, key, None, dict)).current)
 
+    def _next_pace(self, key: Key) -> Pace:
+        former = self.states.get(key) or self.paused.get(key)
+        is_edited = key in self._context.edited
+        self._context.edited.discard(key)
+        return former.pace.following(is_edited=is_edited) if former else Pace()
+
+    async def _due(self, key: Key, observed: ObservedService, stored: StoredConfig) -> Sequence[Body]:
+        """Return the children to configure now, and queue another reconcile for the rest."""
+        # A pod that is ahead of the stored configuration may already serve the children that seem new.
+        is_current = bool(observed.views) and all(view.revision <= stored.revision for view in observed.views)
+        known = stored.manifests() if is_current else {}
+        children = await asyncio.to_thread(observed.pace.select, observed.children, known)
+        if observed.pace.postponed:
+            self._context.put(key)
+        return children
+
+    def _is_overtaken(self, key: Key, pace: Pace) -> bool:
+        """Return whether an urgent reconcile waits for this one."""
+        return pace.can_be_overtaken and key in self._context.edited
+
     async def _present(self, key: Key, observed: ObservedService, stored: StoredConfig, depth: Depth) -> Outcome:
         self.states[key] = observed
         failure = None
         try:
             await self._converge(key, observed, stored, depth)
+        except PostponedError:
+            observed.pace.give_back()
+            raise
         except REPORTED_ERRORS as error:
             failure = error
             observed.issue, observed.views = to_issue(error), await poll_pods(observed.clients)
-        await self._write_status(observed)
+        if failure or not self._is_overtaken(key, observed.pace):
+            await self._write_status(observed)
         return to_outcome(failure)
 
     async def _publish_accepted(
@@ -152,6 +187,8 @@ class ServiceReconciler(Generic[S]):
         sources = await self._sources(service, body, admission, observed, stored, depth, trusted)
         if connect := self._kind.connect:
             sources = replace(sources, targets=await connect(context, service, sources.secrets))
+        if observed.pace.turn is Turn.ORDINARY and self._is_overtaken(key, observed.pace):
+            raise PostponedError(0)
         composition = await self._compose(sources, observed, stored)
         observed.child_issues |= {
             identity: missing_secret(violations) for identity, violations in composition.missing_secrets.items()
@@ -195,12 +232,7 @@ class ServiceReconciler(Generic[S]):
         """Read the inputs of the configuration. `trusted` is None for a held service, for which nothing is written."""
         known = stored.composition.entries if stored.composition else {}
         admitted = admission.children if admission else observed.children
-        # A pod that is ahead of the stored configuration may already serve the queues that seem new.
-        is_current = bool(observed.views) and all(view.revision == stored.revision > 0 for view in observed.views)
-        limit = NEW_QUEUES_PER_PASS if is_current else None
-        observed.plain = await asyncio.to_thread(observed.plain.updated, admitted, known, is_paused, limit)
-        if observed.plain.postponed:
-            self._context.put(Key(*service.identity))
+        observed.plain = await asyncio.to_thread(observed.plain.updated, admitted, known, is_paused)
         children = list(observed.plain.others.values())
         is_held = trusted is None
         sources = await gather(
@@ -216,8 +248,10 @@ class ServiceReconciler(Generic[S]):
         if not isinstance(service, Store):
             return sources
         issues = {} if is_held else observed.child_issues
-        users = UserSecrets(self._context, service, trusted, observed.user_secrets, depth, issues, stored.manifests())
+        users = UserSecrets(self._context, service, trusted, observed.user_secrets, depth, issues)
         paused = {identity_of(each) for each in children if each["kind"] == STORE_USER.kind and is_paused(each)}
+        if observed.pace.waited:
+            users.end_verification()
         return await users.provide(sources, paused)
 
     async def _compose(self, sources: ConfigSources, observed: ObservedService, stored: StoredConfig) -> Composition:
@@ -248,6 +282,8 @@ class ServiceReconciler(Generic[S]):
             with suppress(*REPORTED_ERRORS):  # the first error is the one to report
                 await self._publish_held(observed, stored, depth)
             raise
+        if self._is_overtaken(key, observed.pace):
+            return
         has_spill = referenced_name(observed.service, "spillRef")
         spill_hash = server_digest(spill_url(observed.stated)) if observed.stated and has_spill else ""
         objects = self._kind.objects(service, spill_hash, context.settings, monitoring=context.monitoring)

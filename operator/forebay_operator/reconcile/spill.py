@@ -122,7 +122,7 @@ class SpillReconciler:
             return
         name, key = spill.spec.url_from.secret_ref.name, spill.spec.url_from.secret_ref.key
         title = f"{spill.metadata.namespace}/{name}"
-        texts = await self._context.secrets.texts(spill.identity, [title], depth)
+        texts = await self._context.secret_cache.texts(spill.identity, [title], depth)
         if key not in texts.get(title, {}):
             problem = f"spec.urlFrom.secretRef: Secret {name} is missing, or has no text under key {key}: add it"
             raise MissingError("SecretMissing", problem)

@@ -88,10 +88,9 @@ class StatusWriter:
         body = {"metadata": {"resourceVersion": version}, "status": patch}
         target = kind_of(resource), metadata["namespace"], metadata["name"]
         try:
-            written = await self._kube.patch(*target, body, "status")
+            return await self._kube.patch_quietly(*target, body, "status")
         except (NotFoundError, ConflictError):
             return None
-        return str(written["metadata"]["resourceVersion"])
 
     async def _post(self, resource: Body, event: Event) -> None:
         try:

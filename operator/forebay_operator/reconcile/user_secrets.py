@@ -7,7 +7,6 @@ from functools import cached_property
 from secrets import token_hex
 from typing import NamedTuple
 
-from forebay.api.store_names import TEAM_SUFFIX
 from forebay.api.v1alpha1 import Store, StoreUser
 from forebay_operator.body import Body, Identity, identity_of, name_of
 from forebay_operator.certificates import certificates_in, renewed
@@ -37,10 +36,6 @@ MAX_PASSWORD_BYTES = 256
 WRITES_PER_PASS = 50
 """Further Secrets wait for the next pass, so that a revocation does not wait for a thousand of them."""
 CONCURRENT_WRITES = 16
-
-
-class _PostponedError(Exception):
-    """A new user enters the configuration in a later pass, with its Secret."""
 
 
 class Provided(NamedTuple):
@@ -88,8 +83,6 @@ class UserSecrets:
     """By the user's UID. It outlives the pass, so that only `Depth.VERIFY` reads all Secrets."""
     depth: Depth
     issues: dict[Identity, ResourceIssue] = field(default_factory=dict)
-    configured: Collection[Identity] = ()
-    """The resources in the stored configuration; none if that is unreadable."""
     _writes: int = field(default=0, init=False)
     _verifications: int = field(default=0, init=False)
     _retries: int = field(default=0, init=False)
@@ -116,15 +109,19 @@ class UserSecrets:
                 self.issues[identity_of(child)] = ResourceIssue(result.reason, str(result))
                 # The Store refuses its own invalid user, and thereby the certificate that it names.
                 children += [] if is_foreign(child) else [child]
-            elif not isinstance(result, _PostponedError):
+            else:
                 raise result
         for uid in self.written.keys() - {child["metadata"]["uid"] for child in users}:
             del self.written[uid]
         if max(self._writes, self._verifications) > WRITES_PER_PASS:
             self.context.put(Key(*self.store.identity))
         elif self.trusted is not None:
-            self._mark_all(is_unverified=False)  # Those that are left are paused or invalid.
+            self.end_verification()  # Those that are left are paused or invalid.
         return replace(sources, children=children, secrets=secrets)
+
+    def end_verification(self) -> None:
+        """Leave the Secrets that the current verification has not reached to the next one."""
+        self._mark_all(is_unverified=False)
 
     async def _provide_all(
         self, users: Sequence[Body], secrets: SecretValues
@@ -244,7 +241,7 @@ class UserSecrets:
         return written.password
 
     def _takes_turn(self, user: StoreUser, written: WrittenSecret, *, is_retry: bool) -> bool:
-        """Return whether to write a Secret in this pass. Raises `_PostponedError` if a new user has to wait."""
+        """Return whether to write a Secret in this pass."""
         if is_retry and written.is_unverified:
             # These have their own limit, so that no new or changed user waits for them.
             self._verifications += 1
@@ -257,11 +254,6 @@ class UserSecrets:
             return True
         if written.is_read:
             return False
-        metadata = user.metadata
-        is_own = metadata.namespace == self.store.metadata.namespace
-        name = metadata.name if is_own else f"{metadata.name}.{metadata.namespace}{TEAM_SUFFIX}"
-        if self.configured and (user.kind, self.store.metadata.namespace, name) not in self.configured:
-            raise _PostponedError
         # Its generated password is not known yet, and leaving that out would revoke it.
         return not user.spec.has_credentials
 

@@ -7,6 +7,7 @@ from forebay_operator.errors import ConflictError, ForbiddenError, InvalidError,
 from forebay_operator.kube import KubeClient, connect
 from forebay_operator.kube.client import MAX_ATTEMPTS, PAGE_SIZE
 from forebay_operator.kube.kinds import OUTFEED, POD, SECRET, SERVICE_MONITOR
+from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.kube.access import Access
 
@@ -43,6 +44,18 @@ async def test_version_of_an_object_is_read_without_its_content(client, namespac
     assert await client.version_of(SECRET, namespace, "one") == ""
     created = await client.create(secret(a="AA=="))
     assert await client.version_of(SECRET, namespace, "one") == created["metadata"]["resourceVersion"]
+
+
+async def test_cached_version_follows_a_quiet_patch(client, namespace, secret):
+    async def is_cached(version):
+        return await client.version_of(SECRET, namespace, "one", cached=True) == version
+
+    assert await is_cached("")
+    await client.create(secret(a="AA==", b="AA=="))
+    version = await client.patch_quietly(SECRET, namespace, "one", {"data": {"a": None, "c": "AQ=="}})
+    found = await client.get(SECRET, namespace, "one")
+    assert (found["data"], found["metadata"]["resourceVersion"]) == ({"b": "AA==", "c": "AQ=="}, version)
+    await eventually(lambda: is_cached(version))
 
 
 async def test_client_creates_applies_and_deletes_an_object(client, namespace, secret):

@@ -18,6 +18,8 @@ class FakeKube:
 
     def __init__(self) -> None:
         self.requests: Counter[tuple[str, str]] = Counter()
+        self.transfers: Counter[str] = Counter()
+        """The requests of `find`, which return an object's content."""
         self.objects: dict[tuple[str, str, str], Body] = {}
         self.writes: list[str] = []
         """Each write that changed something, as `patch Service news/hub`."""
@@ -42,11 +44,12 @@ class FakeKube:
 
     async def find(self, kind: Kind, namespace: str, name: str) -> Body | None:
         self._request("get", kind)
+        self.transfers[kind.plural] += 1
         found = self.objects.get((kind.kind, namespace, name))
         return transmitted(found)
 
-    async def version_of(self, kind: Kind, namespace: str, name: str) -> str:
-        self._request("get", kind, "metadata")
+    async def version_of(self, kind: Kind, namespace: str, name: str, *, cached: bool = False) -> str:
+        self._request("get", kind)
         found = self.objects.get((kind.kind, namespace, name))
         return found["metadata"]["resourceVersion"] if found else ""
 
@@ -89,6 +92,9 @@ class FakeKube:
         self._compare(found, body)
         part = {"status": body["status"]} if subresource == "status" else body
         return self._changed(merged(found, part), "patch")
+
+    async def patch_quietly(self, kind: Kind, namespace: str, name: str, body: Body, subresource: str = "") -> str:
+        return (await self.patch(kind, namespace, name, body, subresource))["metadata"]["resourceVersion"]
 
     async def delete(self, body: Body, propagation: str) -> None:
         self._request("delete", kind_of(body))

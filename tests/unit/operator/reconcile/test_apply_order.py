@@ -104,7 +104,7 @@ async def test_device_that_moves_to_another_file_keeps_its_access():
     fleet = user(devices={"passwordsFrom": [source("east"), source("west")]})
     harness = await started(store(), with_texts("east", password="meter"), with_texts("west", password="oven"), fleet)
     harness.apply(with_texts("west", password="oven\nmeter"), with_texts("east", password="pump"))
-    harness.world.secrets.expire(SHOP, ["news/east"])
+    harness.world.secret_cache.expire(SHOP, ["news/east"])
     await reconcile_now(harness)
     assert values(harness) == {"oven\nmeter", "pump"}
 

@@ -11,8 +11,6 @@ from forebay.runtime.config import parts
 from forebay_operator.configuration import encoding, placement
 from forebay_operator.kube.kinds import POD, SECRET, STATEFUL_SET, STORE, STORE_QUEUE, STORE_USER
 from forebay_operator.pods import PodView
-from forebay_operator.reconcile import service as service_reconciler
-from forebay_operator.reconcile import user_secrets
 from forebay_operator.reconcile.secret_store import secret_bytes
 from support.common.eventually import eventually
 from support.kube.fake_pods import FakeService
@@ -183,23 +181,6 @@ async def test_paused_store_loses_devices_and_gains_none(env):
     assert not env.kube.writes
 
 
-@pytest.mark.parametrize(("replaces_a_queue", "created"), [(False, 2), (True, 5)])
-async def test_revocation_is_published_before_most_queues_of_a_bulk_apply(env, monkeypatch, replaces_a_queue, created):
-    monkeypatch.setattr(service_reconciler, "NEW_QUEUES_PER_PASS", 2)
-    env.apply(resource("StoreQueue", "old", storeRef={"name": "shop"}))
-    await env.settle()
-    new = set(numbered("new", 5))
-    env.apply(*(resource("StoreQueue", name, storeRef={"name": "shop"}) for name in new))
-    env.delete(STORE_USER, "ovens")
-    if replaces_a_queue:
-        env.delete(STORE_QUEUE, "old")
-    env.clock.advance(env.queue.wait())
-    await env.reconcile(*env.queue.take())
-    assert (env.pod.children("StoreUser"), len(env.pod.children("StoreQueue") & new)) == ({"meters"}, created)
-    await env.settle()
-    assert env.pod.children("StoreQueue") >= new
-
-
 async def test_secrets_of_new_users_are_written_concurrently(env, monkeypatch):
     async def find(kind, namespace, name):
         if name in ("u0-storeuser", "u1-storeuser"):
@@ -215,15 +196,17 @@ async def test_secrets_of_new_users_are_written_concurrently(env, monkeypatch):
     assert env.pod.children("StoreUser") >= {"u0", "u1"}
 
 
-async def test_revocation_is_published_before_most_secrets_of_a_bulk_apply_are_written(env, monkeypatch):
-    monkeypatch.setattr(user_secrets, "WRITES_PER_PASS", 2)
-    env.apply(*(resource("StoreUser", name, storeRef={"name": "shop"}) for name in numbered("u", 5)))
-    env.delete(STORE_USER, "ovens")
-    env.clock.advance(env.queue.wait())
-    await env.reconcile(*env.queue.take())
-    assert env.pod.children("StoreUser") == {"meters", "u0", "u1"}
-    await env.settle()
-    before = env.pod.document
-    env.restart()
-    await env.applied()
-    assert (len(env.pod.children("StoreUser")), env.pod.document) == (6, before)
+async def test_new_pieces_are_added_to_a_secret_without_reading_it(env, monkeypatch):
+    await env.applied(password_file("meters", numbered("m", 500)))
+    read = []
+    original = env.kube.find
+    monkeypatch.setattr(env.kube, "find", lambda *target: read.append(target[2]) or original(*target))
+    await env.applied(password_file("ovens", numbered("o", 30)))
+    assert env.mounted() == env.pod.document
+    assert not [name for name in read if name.startswith(f"{CONFIG}-")]
+
+
+def test_new_pieces_are_not_scattered_over_the_gaps_of_full_secrets():
+    full = encoding.MAX_DOCUMENT_BYTES - 50_000
+    wanted = {"a": full, "b": full, "c": 40_000, "d": 40_000}
+    assert placement.place(wanted, ["a", "b"], [{"a": full}, {"b": full}, {}]) == ([], {2: ["c", "d"]})

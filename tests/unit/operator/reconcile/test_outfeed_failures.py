@@ -158,4 +158,4 @@ async def test_deleting_all_resources_clears_the_reconciler_caches(running):
     context = running.world
     assert context.known == set()
     assert running.reconciler.outfeeds.states == running.reconciler.spills.states == {}
-    assert context.objects._applied == context.secrets._texts == context.dependents._needs == {}
+    assert context.objects._applied == context.secret_cache._cached == context.dependents._needs == {}

@@ -2,10 +2,8 @@ import pytest
 
 from forebay_operator.errors import ConflictError, NameTakenError
 from forebay_operator.kube.kinds import SECRET
-from forebay_operator.queue import Depth
 from forebay_operator.reconcile.secret_store import SecretStore
 from support.kube.fake_kube import FakeKube
-from support.kube.operator_harness import HUB
 from support.kube.operator_objects import secrets
 
 WANTED = secrets()[0]
@@ -87,53 +85,3 @@ async def test_writing_over_a_foreign_secret_raises_name_taken(kube, store):
     foreign = kube.put(user_secret(WANTED["metadata"]["name"], key="AA=="))
     with pytest.raises(NameTakenError):
         await store.put(wanted(), foreign)
-
-
-async def test_user_secret_is_cached_after_the_first_read(kube, store):
-    kube.put(user_secret("login", password="cGFzcw=="))
-    for _ in range(2):
-        assert await store.texts(HUB, ["news/login"], Depth.RECONCILE) == {"news/login": {"password": "pass"}}
-    assert kube.requests["get", "secrets"] == 1
-
-
-async def test_missing_user_secret_is_not_cached(kube, store):
-    assert await store.texts(HUB, ["news/login"], Depth.RECONCILE) == {}
-    kube.put(user_secret("login", password="cGFzcw=="))
-    assert "news/login" in await store.texts(HUB, ["news/login"], Depth.RECONCILE)
-
-
-async def test_verification_rereads_cached_user_secrets(kube, store):
-    kube.put(user_secret("login", password="cGFzcw=="))
-    await store.texts(HUB, ["news/login"], Depth.RECONCILE)
-    kube.put(user_secret("login", password="bmV3"))
-    assert await store.texts(HUB, ["news/login"], Depth.VERIFY) == {"news/login": {"password": "new"}}
-    kube.remove("Secret", "news", "login")
-    assert await store.texts(HUB, ["news/login"], Depth.VERIFY) == {}
-
-
-async def test_large_secret_is_transferred_again_only_after_a_change(kube, store):
-    kube.put(user_secret("fleet", passwords="AAAA" * 10_000))
-    for _ in range(2):
-        await store.texts(HUB, ["news/fleet"], Depth.VERIFY)
-        await store.check(HUB, pytest.fail)
-    assert kube.requests["get", "secrets"] == 1
-    kube.put(user_secret("fleet", passwords="bmV3"))
-    assert await store.texts(HUB, ["news/fleet"], Depth.VERIFY) == {"news/fleet": {"passwords": "new"}}
-
-
-async def test_cached_secrets_of_a_deleted_resource_are_evicted(kube, store):
-    kube.put(user_secret("login", password="cGFzcw=="))
-    await store.texts(HUB, ["news/login"], Depth.RECONCILE)
-    store.forget(HUB)
-    kube.requests.clear()
-    await store.texts(HUB, ["news/login"], Depth.RECONCILE)
-    assert kube.requests["get", "secrets"] == 1
-
-
-async def test_cached_secret_is_evicted_when_no_longer_referenced(kube, store):
-    kube.put(user_secret("login", password="cGFzcw=="))
-    await store.texts(HUB, ["news/login"], Depth.RECONCILE)
-    await store.texts(HUB, [], Depth.RECONCILE)
-    kube.requests.clear()
-    await store.texts(HUB, ["news/login"], Depth.RECONCILE)
-    assert kube.requests["get", "secrets"] == 1

@@ -10,7 +10,7 @@ from forebay.api.password_file import parse_password_file
 from forebay_operator.configuration import secret_texts
 from forebay_operator.kube.kinds import SECRET, STORE, STORE_EXCHANGE, STORE_USER
 from forebay_operator.queue import Depth
-from forebay_operator.reconcile import secret_store
+from forebay_operator.reconcile import secret_cache
 from support.kube.operator_harness import SHOP, resource, secret, store, storequeue
 
 
@@ -73,7 +73,7 @@ async def test_deleted_and_recreated_secret_each_reach_the_pod_with_the_next_pol
 
 
 async def test_one_poll_reads_all_secrets(deployed, monkeypatch):
-    monkeypatch.setattr(secret_store, "CHECK_BATCH", 1)
+    monkeypatch.setattr(secret_cache, "CHECK_BATCH", 1)
     deployed.apply(user("web"), password("web", "one"))
     await deployed.settle()
     deployed.apply(password("app", "two"), password("web", "two"))
@@ -82,18 +82,18 @@ async def test_one_poll_reads_all_secrets(deployed, monkeypatch):
 
 
 async def test_slow_poll_neither_delays_nor_undoes_a_change(deployed, monkeypatch):
-    find = deployed.world.secrets.find
+    version_of = deployed.world.secrets.version_of
     has_read = asyncio.Event()
     may_answer = asyncio.Event()
 
-    async def slow_find(namespace, name):
+    async def slow_version_of(namespace, name, **options):
         monkeypatch.undo()
-        found = await find(namespace, name)
+        found = await version_of(namespace, name, **options)
         has_read.set()
         await may_answer.wait()
         return found
 
-    monkeypatch.setattr(deployed.world.secrets, "find", slow_find)
+    monkeypatch.setattr(deployed.world.secrets, "version_of", slow_version_of)
     slow = asyncio.create_task(poll(deployed))
     await has_read.wait()
     deployed.apply(password("app", "two"))

@@ -1,0 +1,120 @@
+"""Caches the Secrets that resources refer to. They are not watched, and each peer or user may have its own."""
+
+import asyncio
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Mapping
+from contextlib import AbstractContextManager, nullcontext, suppress
+from dataclasses import dataclass, field
+from itertools import islice
+from typing import NamedTuple
+
+from forebay_operator.body import Identity
+from forebay_operator.configuration import secret_texts
+from forebay_operator.errors import ForbiddenError
+from forebay_operator.queue import Depth
+from forebay_operator.reconcile.secret_store import SecretStore, resource_version
+
+Texts = Mapping[str, str]
+CHECK_BATCH = 16
+"""Number of Secrets that a check asks for at a time, so that other requests do not queue behind a thousand."""
+LARGE_BYTES = 16 << 10
+"""A larger Secret, such as a password file, is transferred again only if its version has changed."""
+
+
+class Copy(NamedTuple):
+    """A Secret as it was last read. Both fields are empty for a missing one."""
+
+    version: str = ""
+    texts: Texts | None = None
+
+    @property
+    def is_large(self) -> bool:
+        """Whether it is worth a request to find out that it is unchanged."""
+        return self.texts is not None and sum(map(len, self.texts.values())) > LARGE_BYTES
+
+
+@dataclass
+class Cached:
+    """The Secrets of one resource, by `namespace/name`."""
+
+    copies: dict[str, Copy] = field(default_factory=dict)
+    expired: set[str] = field(default_factory=set)
+    is_checked: bool = False
+    """Whether a check has completed since the last verification."""
+
+
+class SecretCache:
+    """Reads a Secret again only if its version has changed, if it has been expired, or if it was missing."""
+
+    def __init__(self, secrets: SecretStore) -> None:
+        self._secrets = secrets
+        self._cached: defaultdict[Identity, Cached] = defaultdict(Cached)
+
+    async def texts(self, resource: Identity, names: Collection[str], depth: Depth) -> dict[str, Texts]:
+        """Return the values of the named Secrets that exist, by `namespace/name`.
+
+        Unchanged values are the same objects as before. At `Depth.VERIFY`, it runs a `check` unless a poll has.
+        """
+        cached = self._cached[resource]
+        if depth >= Depth.VERIFY:
+            if not cached.is_checked:
+                await self.check(resource, lambda: None)
+            cached.is_checked = False
+        copies = {name: cached.copies.get(name, Copy()) for name in names}
+        due = [name for name, copy in copies.items() if copy.texts is None or name in cached.expired]
+        read = await asyncio.gather(*(self._read(resource, name, copies[name]) for name in due))
+        cached.copies = copies | dict(zip(due, read, strict=True))
+        cached.expired = (cached.expired & copies.keys()) - set(due)
+        return {name: copy.texts for name, copy in cached.copies.items() if copy.texts is not None}
+
+    async def check(self, resource: Identity, changed: Callable[[], None]) -> None:
+        """Expire a resource's Secrets that have another version, and call `changed` as soon as there is one.
+
+        This can run during a reconcile.
+        """
+        cached = self._cached.get(resource, Cached())
+        rest = iter(list(cached.copies))
+        while batch := list(islice(rest, CHECK_BATCH)):
+            versions = await asyncio.gather(*(self._version(resource, name) for name in batch))
+            different = {
+                name
+                for name, version in zip(batch, versions, strict=True)
+                if name in cached.copies and cached.copies[name].version != version
+            }
+            if different - cached.expired:
+                cached.expired |= different
+                changed()
+        cached.is_checked = True
+
+    def count(self, resource: Identity) -> int:
+        """Return the number of Secrets that a check asks for."""
+        return len(self._cached.get(resource, Cached()).copies)
+
+    def expire(self, resource: Identity, names: Iterable[str]) -> None:
+        """Have `texts` read these Secrets again."""
+        self._cached[resource].expired.update(names)
+
+    def forget(self, resource: Identity) -> None:
+        """Drop the Secrets of a deleted resource."""
+        self._cached.pop(resource, None)
+
+    async def _version(self, resource: Identity, name: str) -> str:
+        namespace, _, short = name.partition("/")
+        with _missing_if_forbidden(resource, namespace):
+            return await self._secrets.version_of(namespace, short, cached=True)
+        return ""
+
+    async def _read(self, resource: Identity, name: str, known: Copy) -> Copy:
+        namespace, _, short = name.partition("/")
+        with _missing_if_forbidden(resource, namespace):
+            if known.is_large and known.version == await self._secrets.version_of(namespace, short):
+                return known
+            if found := await self._secrets.find(namespace, short):
+                texts = secret_texts(found)
+                return Copy(resource_version(found), known.texts if texts == known.texts else texts)
+        return Copy()
+
+
+def _missing_if_forbidden(resource: Identity, namespace: str) -> AbstractContextManager[None]:
+    """The administrator of another namespace must not be able to block a resource."""
+    return nullcontext() if namespace == resource[1] else suppress(ForbiddenError)

@@ -1,0 +1,128 @@
+"""A bulk apply is divided among reconciles, and a revocation overtakes it."""
+
+import pytest
+
+from forebay_operator.kube.kinds import STORE_QUEUE, STORE_USER
+from forebay_operator.reconcile import pacing
+from support.kube.operator_harness import OperatorHarness, resource, secret, store, storequeue
+
+
+class PacedHarness(OperatorHarness):
+    def configured(self, kind):
+        return self.service("shop", "store").children(kind)
+
+    async def reconcile_once(self):
+        self.clock.advance(self.queue.wait())
+        await self.reconcile(*self.queue.take())
+
+
+def user(name, **spec):
+    return resource("StoreUser", name, storeRef={"name": "shop"}, **spec)
+
+
+def fleet(name):
+    return user(name, devices={"passwordsFrom": [{"secretRef": {"name": "passwords", "key": "passwords"}}]})
+
+
+def many(build, count=5):
+    return [build(f"new{number}") for number in range(count)]
+
+
+@pytest.fixture
+async def env(monkeypatch):
+    monkeypatch.setattr(pacing, "NEW_QUEUES_PER_PASS", 2)
+    monkeypatch.setattr(pacing, "NEW_USERS_PER_PASS", 3)
+    harness = PacedHarness()
+    harness.apply(store(), storequeue("old"), user("leaver"), user("other"))
+    harness.apply(secret("passwords") | {"data": {"passwords": ""}})
+    await harness.settle()
+    return harness
+
+
+@pytest.mark.parametrize(
+    ("build", "kind", "batch"), [(storequeue, "StoreQueue", 2), (user, "StoreUser", 3), (fleet, "StoreUser", 2)]
+)
+async def test_bulk_apply_is_published_in_batches(env, build, kind, batch):
+    before = env.configured(kind)
+    env.apply(*many(build))
+    await env.reconcile_once()
+    assert len(env.configured(kind) - before) == batch
+    await env.settle()
+    assert len(env.configured(kind) - before) == 5
+    assert all(env.kube.objects[kind, "news", name].get("status") for name in env.configured(kind))
+
+
+async def test_revocation_is_published_without_another_batch(env):
+    env.apply(*many(storequeue), *many(user))
+    await env.reconcile_once()
+    queues, users = env.configured("StoreQueue"), env.configured("StoreUser")
+    env.delete(STORE_USER, "leaver")
+    await env.reconcile_once()
+    assert (env.configured("StoreQueue"), env.configured("StoreUser")) == (queues, users - {"leaver"})
+
+
+async def test_running_batch_gives_way_to_a_revocation(env, monkeypatch):
+    async def create(body):
+        monkeypatch.setattr(env.kube, "create", original)
+        env.delete(STORE_USER, "leaver")
+        return await original(body)
+
+    original = env.kube.create
+    monkeypatch.setattr(env.kube, "create", create)
+    env.apply(*many(storequeue), user("new"))
+    await env.reconcile_once()
+    await env.reconcile_once()
+    assert (env.configured("StoreQueue"), "leaver" in env.configured("StoreUser")) == ({"old"}, False)
+    await env.settle()
+    assert (len(env.configured("StoreQueue")), env.configured("StoreUser")) == (6, {"other", "new"})
+
+
+async def test_stream_of_edits_does_not_stop_a_bulk_apply(env):
+    env.apply(*many(storequeue))
+    for number in range(6):
+        env.apply(user("other", username=f"other{number}"))
+        await env.reconcile_once()
+    assert len(env.configured("StoreQueue")) == 6
+
+
+async def test_small_apply_overtakes_a_bulk_apply(env):
+    env.apply(*many(storequeue, 20))
+    await env.reconcile_once()
+    env.apply(storequeue("lone"))
+    await env.reconcile_once()
+    assert "lone" in env.configured("StoreQueue")
+
+
+@pytest.mark.parametrize("is_deleted", [True, False])
+async def test_queues_that_could_take_over_bindings_do_not_wait(env, is_deleted):
+    env.apply(*many(storequeue))
+    if is_deleted:
+        env.delete(STORE_QUEUE, "old")
+    else:
+        env.apply(storequeue("old", bindings=["nothing"]))
+    await env.reconcile_once()
+    assert len(env.configured("StoreQueue") - {"old"}) == 5
+
+
+async def test_renamed_user_never_loses_its_access(env):
+    env.apply(*many(user), user("renamed", username="leaver"))
+    env.delete(STORE_USER, "leaver")
+    await env.reconcile_once()
+    assert env.configured("StoreUser") & {"leaver", "renamed"} == {"renamed"}
+
+
+async def test_paused_users_do_not_hold_up_the_others(env):
+    env.apply(*many(user), user("zed"))
+    for each in many(user):
+        env.annotate(STORE_USER, each["metadata"]["name"], **{"forebay.dev/paused": "true"})
+    await env.settle()
+    assert "zed" in env.configured("StoreUser")
+
+
+async def test_restart_postpones_nothing_that_is_configured(env):
+    env.apply(*many(storequeue), *many(user))
+    await env.settle()
+    before = env.service("shop", "store").document
+    env.restart()
+    await env.verify()
+    assert env.service("shop", "store").document == before

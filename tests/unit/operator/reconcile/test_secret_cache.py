@@ -1,0 +1,82 @@
+import pytest
+
+from forebay_operator.queue import Depth
+from forebay_operator.reconcile.secret_cache import SecretCache
+from forebay_operator.reconcile.secret_store import SecretStore
+from support.kube.fake_kube import FakeKube
+from support.kube.operator_harness import HUB
+
+
+@pytest.fixture
+def kube():
+    return FakeKube()
+
+
+@pytest.fixture
+def cache(kube):
+    return SecretCache(SecretStore(kube))
+
+
+def user_secret(name, **data):
+    return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name, "namespace": "news"}, "data": data}
+
+
+async def test_user_secret_is_cached_after_the_first_read(kube, cache):
+    kube.put(user_secret("login", password="cGFzcw=="))
+    for _ in range(2):
+        assert await cache.texts(HUB, ["news/login"], Depth.RECONCILE) == {"news/login": {"password": "pass"}}
+    assert kube.requests["get", "secrets"] == 1
+
+
+async def test_missing_user_secret_is_not_cached(kube, cache):
+    assert await cache.texts(HUB, ["news/login"], Depth.RECONCILE) == {}
+    kube.put(user_secret("login", password="cGFzcw=="))
+    assert "news/login" in await cache.texts(HUB, ["news/login"], Depth.RECONCILE)
+
+
+async def test_verification_rereads_cached_user_secrets(kube, cache):
+    kube.put(user_secret("login", password="cGFzcw=="))
+    await cache.texts(HUB, ["news/login"], Depth.RECONCILE)
+    kube.put(user_secret("login", password="bmV3"))
+    assert await cache.texts(HUB, ["news/login"], Depth.VERIFY) == {"news/login": {"password": "new"}}
+    kube.remove("Secret", "news", "login")
+    assert await cache.texts(HUB, ["news/login"], Depth.VERIFY) == {}
+
+
+async def test_large_secret_is_transferred_again_only_after_a_change(kube, cache):
+    kube.put(user_secret("fleet", passwords="AAAA" * 10_000))
+    for _ in range(2):
+        await cache.texts(HUB, ["news/fleet"], Depth.VERIFY)
+        await cache.check(HUB, pytest.fail)
+        cache.expire(HUB, ["news/fleet"])
+    await cache.texts(HUB, ["news/fleet"], Depth.VERIFY)
+    assert kube.transfers["secrets"] == 1
+    kube.put(user_secret("fleet", passwords="bmV3"))
+    assert await cache.texts(HUB, ["news/fleet"], Depth.VERIFY) == {"news/fleet": {"passwords": "new"}}
+
+
+async def test_cached_secrets_of_a_deleted_resource_are_evicted(kube, cache):
+    kube.put(user_secret("login", password="cGFzcw=="))
+    await cache.texts(HUB, ["news/login"], Depth.RECONCILE)
+    cache.forget(HUB)
+    kube.requests.clear()
+    await cache.texts(HUB, ["news/login"], Depth.RECONCILE)
+    assert kube.requests["get", "secrets"] == 1
+
+
+async def test_cached_secret_is_evicted_when_no_longer_referenced(kube, cache):
+    kube.put(user_secret("login", password="cGFzcw=="))
+    await cache.texts(HUB, ["news/login"], Depth.RECONCILE)
+    await cache.texts(HUB, [], Depth.RECONCILE)
+    kube.requests.clear()
+    await cache.texts(HUB, ["news/login"], Depth.RECONCILE)
+    assert kube.requests["get", "secrets"] == 1
+
+
+async def test_verification_leaves_polled_secrets_to_the_poll(kube, cache):
+    kube.put(user_secret("login", password="cGFzcw=="))
+    await cache.texts(HUB, ["news/login"], Depth.RECONCILE)
+    await cache.check(HUB, pytest.fail)
+    kube.requests.clear()
+    await cache.texts(HUB, ["news/login"], Depth.VERIFY)
+    assert not kube.requests
