@@ -163,7 +163,8 @@ async def ship_orders() -> None:
             done.set()
 
     async with Store.connect(STORE) as store, store.worker("shipping", ship, concurrency=4):
-        await asyncio.wait_for(done.wait(), TIMEOUT)
+        async with asyncio.timeout(TIMEOUT):
+            await done.wait()
     reconcile("Express orders", {"published": 2 * EXPRESS, "handled": len(shipped)})
 
 

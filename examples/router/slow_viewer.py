@@ -28,7 +28,8 @@ async def main(router: str) -> None:
         seen = 0
         with suppress(TimeoutError):
             while seen < FRAMES:
-                await asyncio.wait_for(frames.get(), 20)
+                async with asyncio.timeout(20):
+                    await frames.get()
                 seen += 1
         print(f"the viewer got {seen}")
 

@@ -46,7 +46,8 @@ class Monitor:
             self._running = asyncio.create_task(self._run(), name="console")
         if (remaining := self._wait_until - self._requested) > 0:
             with suppress(TimeoutError):
-                await asyncio.wait_for(self._first_results(), remaining)
+                async with asyncio.timeout(remaining):
+                    await self._first_results()
         watchers = self.watchers.values()
         return build_snapshot(
             self._kinds,

@@ -1,3 +1,4 @@
+import asyncio
 import os
 import shutil
 import signal
@@ -9,6 +10,7 @@ from structlog.testing import capture_logs
 
 from forebay.api.v1alpha1 import API_VERSION, Spill
 from forebay.cli.errors import InputError, ValkeyError
+from forebay.cli.hosting import embedded_valkey
 from forebay.cli.hosting.embedded_valkey import EmbeddedValkey
 from forebay.cli.hosting.managed_spills import EmbeddedValkeys
 from forebay.cli.spill.location import embedded_url
@@ -101,6 +103,37 @@ async def test_stopping_valkey_ends_its_process_and_removes_its_socket(tmp_path)
 
 def contents(directory):
     return {file.name: file.read_bytes() for file in directory.iterdir()}
+
+
+@pytest.mark.parametrize("iterations", range(16))
+async def test_stop_ends_the_server_at_any_step_of_a_health_probe(valkey, monkeypatch, iterations):
+    probing = asyncio.Event()
+    ping = Redis.ping
+
+    def noticed_ping(client):
+        if valkey.ready.is_set():
+            probing.set()
+        return ping(client)
+
+    monkeypatch.setattr(Redis, "ping", noticed_ping)
+    monkeypatch.setattr(embedded_valkey, "PROBE_SECONDS", 0.02)
+    await probing.wait()
+    for _ in range(iterations):
+        await asyncio.sleep(0)
+    stopping = asyncio.ensure_future(valkey.stop())
+    await eventually(stopping.done)
+    assert not valkey.socket.exists()
+
+
+async def test_stop_kills_a_server_that_does_not_exit(valkey, monkeypatch):
+    monkeypatch.setattr(embedded_valkey, "STOP_SECONDS", 0.1)
+    await valkey.wait_ready()
+    async with Redis(unix_socket_path=str(valkey.socket), protocol=2) as client:
+        pid = (await client.info("server"))["process_id"]
+    os.kill(pid, signal.SIGSTOP)
+    await valkey.stop()
+    with pytest.raises(ProcessLookupError):
+        os.kill(pid, signal.SIGKILL)
 
 
 async def damaged(valkey, pattern, change):

@@ -2,6 +2,7 @@
 
 import asyncio
 import ipaddress
+import socket
 import sys
 from argparse import ArgumentParser
 from contextlib import asynccontextmanager
@@ -12,7 +13,10 @@ from cryptography import x509
 
 from forebay.runtime.errors import FieldError
 from forebay.spill import Kind, SpillCheckError, SpillUnavailableError
+from forebay.spill.redis.address import parse_url
+from forebay.spill.redis.topology import _find_master
 from forebay.spill.resource import resolve_url
+from forebay.spill.settings import SpillSettings
 from forebay_operator.resources.purge import server
 from forebay_spark.compaction.spill_location import SpillLocation, add_location_arguments, parse_locations
 from integration.spill.conftest import connect, drain
@@ -98,6 +102,25 @@ async def test_wrong_sentinel_password_is_reported_redacted_and_can_be_corrected
             assert "hush" not in spill.problem + str(caught.value)
             spill.authenticate(url + "right")
             await eventually(lambda: spill.available)
+
+
+async def test_asking_a_sentinel_can_be_cancelled_at_any_step(valkey):
+    async with sentinel_of(valkey.port) as port:
+        url = f"redis+sentinel://127.0.0.1:{port}/main"
+        for iterations in range(50):
+            asking = asyncio.ensure_future(_find_master(parse_url(url), SpillSettings(url, connect_timeout=60)))
+            for _ in range(iterations):
+                await asyncio.sleep(0)
+            if asking.cancel():
+                await asyncio.wait([asking])
+                assert asking.cancelled(), f"lost after {iterations} iterations"
+
+
+async def test_silent_sentinel_is_given_up():
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        url = f"redis+sentinel://127.0.0.1:{silent.getsockname()[1]}/main"
+        with pytest.raises(SpillUnavailableError, match="no Sentinel reports"):
+            await _find_master(parse_url(url), SpillSettings(url, connect_timeout=0.1))
 
 
 async def test_clients_connect_to_sentinel_and_master_over_mutual_tls(valkey, secret):

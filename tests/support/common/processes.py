@@ -87,8 +87,9 @@ class Running:
         self.send(signal.SIGTERM)
         try:
             return self.wait(within)
-        except subprocess.TimeoutExpired:
+        except subprocess.TimeoutExpired as error:
             self.kill()
+            error.add_note(f"The log ends with:\n{self.tail(40)}")
             raise
 
     def tail(self, lines: int = 20) -> str:

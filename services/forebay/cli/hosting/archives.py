@@ -182,7 +182,8 @@ async def _terminate(process: asyncio.subprocess.Process) -> None:
     try:
         with suppress(ProcessLookupError, TimeoutError):
             process.terminate()
-            await asyncio.wait_for(process.wait(), STOP_SECONDS)
+            async with asyncio.timeout(STOP_SECONDS):
+                await process.wait()
     finally:
         if process.returncode is None:
             with suppress(ProcessLookupError):

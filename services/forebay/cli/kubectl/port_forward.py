@@ -13,6 +13,7 @@ from contextlib import asynccontextmanager
 from random import Random
 from typing import Any, Self
 
+from forebay.cli.child_process import wait_or_kill
 from forebay.cli.kubectl.errors import ClusterError, KubectlError, parse_failure
 from forebay.runtime import Backoff, BackoffSettings, SystemClock
 
@@ -77,12 +78,7 @@ class PortForward:
         """Stop the process."""
         if self._process.returncode is None:
             self._process.terminate()
-        try:
-            async with asyncio.timeout(STOP_SECONDS):
-                await self._process.wait()
-        except TimeoutError:
-            self._process.kill()
-            await self._process.wait()
+        await wait_or_kill(self._process, STOP_SECONDS)
         self._reading.cancel()
         await asyncio.gather(self._reading, return_exceptions=True)
 

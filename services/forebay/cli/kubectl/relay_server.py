@@ -44,7 +44,8 @@ class Relay:
         with suppress(TimeoutError):
             while True:
                 self._changed.clear()
-                await asyncio.wait_for(self._changed.wait(), None if self._connections else seconds)
+                async with asyncio.timeout(None if self._connections else seconds):
+                    await self._changed.wait()
 
     def _count(self, change: int) -> None:
         self._connections += change

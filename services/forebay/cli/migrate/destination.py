@@ -56,7 +56,8 @@ class QueueWriter:
     async def check(self) -> None:
         """Raise `ServiceError` if the Store would refuse every message, before any is taken from its source."""
         with suppress(TimeoutError, *TEMPORARY_ERRORS):
-            await asyncio.wait_for(self._store.migrate_batch(self._queue, []), SLOW_SECONDS)
+            async with asyncio.timeout(SLOW_SECONDS):
+                await self._store.migrate_batch(self._queue, [])
 
     async def send(self, contents: dict[int, bytes], on_wait: Callable[[str], None]) -> Outcome:
         """Publish serialized messages, given by ascending number. `on_wait` gets the reason for a delay.

@@ -82,8 +82,8 @@ def _from_manifests(files: Sequence[Path]) -> dict[str, str]:
 
 async def _ask(name: str, address: str, tls: Path | None) -> ServiceStatus:
     try:
-        async with ConfigClient.connect(address, tls) as client:
-            return summarize(name, address, await asyncio.wait_for(client.status(), TIMEOUT))
+        async with ConfigClient.connect(address, tls) as client, asyncio.timeout(TIMEOUT):
+            return summarize(name, address, await client.status())
     except TimeoutError:
         return ServiceStatus(name, address, UNREACHABLE, problems=[f"no answer within {TIMEOUT:g} s"])
     except ServiceError as error:

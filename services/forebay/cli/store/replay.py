@@ -75,7 +75,8 @@ class Replay:
     async def _read(self, consumer: Consumer) -> list[Delivery]:
         while True:
             with suppress(TimeoutError):
-                return await asyncio.wait_for(consumer.read(), IDLE_SECONDS)
+                async with asyncio.timeout(IDLE_SECONDS):
+                    return await consumer.read()
             status = (await self._store.queue(self._queue)).status
             if not status.ready and not status.unacked:
                 return []
@@ -122,8 +123,10 @@ class Replay:
         try:
             outcomes = await asyncio.shield(moving)
         except asyncio.CancelledError:
-            with suppress(TimeoutError):
-                await asyncio.wait_for(moving, INTERRUPT_SECONDS)
+            # Before Python 3.11.3, a timeout in a cancelled task raises `CancelledError`.
+            with suppress(TimeoutError, asyncio.CancelledError):
+                async with asyncio.timeout(INTERRUPT_SECONDS):
+                    await moving
             if unknown := sum(not letter.settled for letter, _ in batch):
                 echo(f"Warning: {unknown} messages that remain in {self._queue} may have been published.", err=True)
             raise

@@ -38,7 +38,8 @@ class Sampler(Closing):
         """Call the service. A failure becomes one of the `problems`."""
         items: Sequence[Item] = ()
         try:
-            items = await asyncio.wait_for(self._observe(), TIMEOUT)
+            async with asyncio.timeout(TIMEOUT):
+                items = await self._observe()
         except TimeoutError:
             self.problems = [f"no answer within {TIMEOUT:g} s"]
         except ServiceError as error:

@@ -278,12 +278,8 @@ class Consumer(Closing):
         if running is None:
             return
         if not running.done() and not self._settlements.lost:
-            try:
-                async with asyncio.timeout(CLOSE_SECONDS):
-                    self._end_stream()
-                    await asyncio.wait([running])
-            except TimeoutError:
-                pass
+            self._end_stream()
+            await asyncio.wait([running], timeout=CLOSE_SECONDS)
         running.cancel()
         await asyncio.gather(running, return_exceptions=True)
 

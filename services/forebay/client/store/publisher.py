@@ -215,7 +215,11 @@ class Publisher:
         single = SingleMessage(message.SerializeToString(), outcome)
         self._submit(single)
         try:
-            confirm = await (outcome if seconds == math.inf else asyncio.wait_for(outcome, seconds))
+            if seconds == math.inf:
+                confirm = await outcome
+            else:
+                async with asyncio.timeout(seconds):
+                    confirm = await outcome
         except asyncio.CancelledError:
             self._withdraw(single)
             raise

@@ -135,7 +135,8 @@ async def replay(call: Call) -> str:
             while len(replayed) < limit and time.monotonic() < deadline:
                 delivery = None
                 with suppress(TimeoutError):
-                    delivery = await asyncio.wait_for(anext(deliveries), DELIVERY_SECONDS)
+                    async with asyncio.timeout(DELIVERY_SECONDS):
+                        delivery = await anext(deliveries)
                 if delivery is None:
                     break
                 if not is_dead_letter(delivery.message):

@@ -119,7 +119,8 @@ class Subscriber:
                     await self._wakeup.wait()
                 elif thread.load or self._unacknowledged or self._has_backlog():
                     with suppress(TimeoutError):
-                        await asyncio.wait_for(self._wakeup.wait(), DRAIN_POLL_SECONDS)
+                        async with asyncio.timeout(DRAIN_POLL_SECONDS):
+                            await self._wakeup.wait()
                 else:
                     return
             if not reading.done():

@@ -14,6 +14,7 @@ from redis.backoff import NoBackoff
 from redis.exceptions import NoPermissionError, RedisError, ResponseError
 
 from forebay.runtime import Supervisor
+from forebay.runtime.tasks import finished
 from forebay.spill.errors import SpillCheckError, SpillUnavailableError
 from forebay.spill.redis.address import Address, Deployment, Endpoint
 from forebay.spill.redis.connection import new_connection, sentinel_arguments
@@ -219,9 +220,7 @@ async def _find_master(address: Address, settings: SpillSettings) -> Endpoint:
     for arguments in sentinel_arguments(address, settings.tls, settings.connect_timeout):
         asked = Endpoint(arguments["host"], arguments["port"])
         try:
-            async with Redis(retry=Retry(NoBackoff(), 0), **arguments) as sentinel:
-                sentinel.connection_pool.connection_class = TlsConnection if arguments.get("ssl") else TcpConnection
-                masters: Any = await sentinel.sentinel_masters()
+            masters = await _ask_sentinel(arguments, settings.connect_timeout)
         except (RedisError, OSError) as error:
             problems.setdefault(asked, str(error))
             continue
@@ -231,3 +230,18 @@ async def _find_master(address: Address, settings: SpillSettings) -> Endpoint:
         problems[asked] = f"{address.service} is {'down' if master else 'unknown'}"
     details = "; ".join(f"{endpoint}: {problem}" for endpoint, problem in problems.items())
     raise SpillUnavailableError(f"no Sentinel reports an available master: {details}")
+
+
+async def _ask_sentinel(arguments: dict[str, Any], connect_timeout: float) -> Any:
+    """Return the masters that a Sentinel monitors. Raises `RedisError` or `OSError`."""
+    # With `socket_timeout`, redis-py can lose a cancellation on Python 3.11.
+    sentinel = Redis(retry=Retry(NoBackoff(), 0), **arguments | {"socket_timeout": None})
+    sentinel.connection_pool.connection_class = TlsConnection if arguments.get("ssl") else TcpConnection
+    seconds = 2 * connect_timeout  # to connect, and to answer
+    try:
+        async with asyncio.timeout(seconds):
+            return await sentinel.sentinel_masters()
+    except TimeoutError:
+        raise TimeoutError(f"no answer within {seconds:g} s") from None
+    finally:
+        await finished(sentinel.aclose())

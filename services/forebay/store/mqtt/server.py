@@ -125,7 +125,8 @@ class MqttServer:
         self._use()
         if not self.ready.is_set():
             with suppress(TimeoutError):
-                await asyncio.wait_for(self.ready.wait(), OPEN_SECONDS)
+                async with asyncio.timeout(OPEN_SECONDS):
+                    await self.ready.wait()
         if not self.ready.is_set():
             problem = "the MQTT sessions are not available yet: try again, and check the Store's status"
             raise UnavailableError(problem, reason="QUEUE_RECOVERING", retry_after=1.0)
@@ -225,7 +226,8 @@ class MqttServer:
         """Store the last changes."""
         self.stop()
         with suppress(TimeoutError):
-            await asyncio.wait_for(self.context.table.flush(), CLOSE_SECONDS if self._running else 0)
+            async with asyncio.timeout(CLOSE_SECONDS if self._running else 0):
+                await self.context.table.flush()
         for task in self._running:
             task.cancel()
         await asyncio.gather(*self._running, return_exceptions=True)

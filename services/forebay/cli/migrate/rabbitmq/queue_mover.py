@@ -44,7 +44,8 @@ class Shared:
     async def pause(self, seconds: float) -> None:
         """Wait, unless the run is stopping."""
         with suppress(TimeoutError):
-            await asyncio.wait_for(self.stopping.wait(), seconds)
+            async with asyncio.timeout(seconds):
+                await self.stopping.wait()
 
 
 class GivenUpError(Exception):

@@ -123,7 +123,8 @@ def _risks(survey: Survey) -> list[str]:
 async def _queues_if_running(store: Store) -> dict[str, pb.QueueStatus] | None:
     """A plan needs no Store, since it comes before the manifests."""
     try:
-        return {each.name: each for each in await asyncio.wait_for(store.queues(), STORE_PROBE_SECONDS)}
+        async with asyncio.timeout(STORE_PROBE_SECONDS):
+            return {each.name: each for each in await store.queues()}
     except (ServiceError, TimeoutError):
         return None
 
