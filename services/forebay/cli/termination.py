@@ -41,6 +41,16 @@ def always_cleaning_up(cleanup: Callable[[], None]) -> Iterator[None]:
             signal.signal(number, handler)
 
 
+@contextmanager
+def on_exit_now(cleanup: Callable[[], None]) -> Iterator[None]:
+    """Call `cleanup` if `exit_now` ends the process during the block. That can happen in any thread."""
+    _cleanups.append(cleanup)
+    try:
+        yield
+    finally:
+        _cleanups.remove(cleanup)
+
+
 def exit_now(status: int) -> NoReturn:
     """End the process without unwinding its threads, which may be blocked."""
     try:

@@ -1,7 +1,7 @@
 """Runs services in a process: start-up, configuration, signal handling and graceful shutdown."""
 
 import asyncio
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import chain
@@ -251,9 +251,12 @@ async def run(
     await serve([Host(service, settings, document)], reload)
 
 
-async def serve(hosts: Sequence[Host], reload: Reload | None = None) -> None:
+async def serve(
+    hosts: Sequence[Host], reload: Reload | None = None, on_stop: Callable[[float], None] | None = None
+) -> None:
     """Run services together until SIGTERM or SIGINT, then drain them all. SIGHUP calls `reload`.
 
+    `on_stop` is called with the drain timeout when the shutdown begins, for whatever reason.
     Raises any start-up error, `TaskCrashedError` if a service fails later, or `DrainTimeoutError`.
     """
     for host in hosts:
@@ -264,6 +267,8 @@ async def serve(hosts: Sequence[Host], reload: Reload | None = None) -> None:
         try:
             await asyncio.wait({running, stop_requested}, return_when=asyncio.FIRST_COMPLETED)
         finally:
+            if on_stop:
+                on_stop(max((host.settings.drain.total for host in hosts), default=0.0))
             failures = await cancel_and_wait(running, stop_requested)
             failures += await asyncio.gather(*(host.stop() for host in hosts), return_exceptions=True)
         for failure in failures:

@@ -177,7 +177,10 @@ CallsOption = Annotated[
     float,
     duration_option("--drain-calls", "At shutdown: time to wait for active calls."),
 ]
-TotalOption = Annotated[float, duration_option("--drain-total", "Timeout for the whole shutdown.")]
+TotalOption = Annotated[
+    float,
+    duration_option("--drain-total", "Timeout for the shutdown. Whatever hangs, the process exits at most 4 s later."),
+]
 
 
 @serve.callback()

@@ -23,6 +23,7 @@ from forebay.cli.hosting.drain_timeout import exit_on_drain_timeout
 from forebay.cli.hosting.host_options import HostOptions
 from forebay.cli.hosting.replicas import conduit_pod, router_pod_environment, store_cluster
 from forebay.cli.hosting.service_kind import ServiceKind, service_kind
+from forebay.cli.hosting.shutdown_limit import limit_shutdown
 from forebay.msgstore import RealDisk, replace
 from forebay.outfeed import OutfeedEnvironment
 from forebay.runtime import (
@@ -105,7 +106,7 @@ async def run(hosting: HostOptions, resource: ServiceResource, directory: Path, 
             "the mounted configuration is older than the last applied one", revision=document.revision, last=last
         )
         host.tasks.spawn("mounted configuration watcher", lambda: watch_mounted_config(host, directory, last))
-    await serve([host])
+    await serve([host], on_stop=limit_shutdown)
 
 
 def make_pod(

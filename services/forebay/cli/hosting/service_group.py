@@ -20,6 +20,7 @@ from forebay.cli.hosting.host_options import HostOptions
 from forebay.cli.hosting.managed_spills import EmbeddedValkeys
 from forebay.cli.hosting.revocations import read_stated
 from forebay.cli.hosting.service_kind import service_kind, service_resources
+from forebay.cli.hosting.shutdown_limit import limit_shutdown
 from forebay.cli.hosting.summary import print_summary, warn_if_refused
 from forebay.cli.manifests.defaults import Risk, summarize, unchosen_defaults
 from forebay.cli.manifests.documents import build_document, next_revision
@@ -119,7 +120,7 @@ class ServiceGroup:
         in_order = sorted(self.hosts.values(), key=lambda host: (not host.released.is_set(), host.start_at))
         listing = asyncio.ensure_future(self._report_start(summary, console))
         try:
-            await serve(in_order, self.reload)
+            await serve(in_order, self.reload, limit_shutdown)
         finally:
             listing.cancel()
 

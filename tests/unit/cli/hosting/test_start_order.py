@@ -33,7 +33,7 @@ def served(monkeypatch):
     """Record the hosts that are run, in order."""
     hosts = []
 
-    async def serve(given, reload):
+    async def serve(given, reload, on_stop):
         hosts.extend(given)
 
     monkeypatch.setattr(ensemble, "serve", serve)
