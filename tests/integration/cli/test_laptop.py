@@ -74,11 +74,11 @@ async def test_manifests_run_with_tls_and_a_tracker_and_the_token_of_a_public_co
     options = "-f", tmp_path / "all.yaml", "--tls", tls, "--insecure", "--console", f"0.0.0.0:{free_port()}"
     async with up(tmp_path, *options) as process, aiohttp.ClientSession() as http:
         assert "BEGIN CERTIFICATE" in ssl.get_server_certificate(("127.0.0.1", ports["amqps"]))
-        async with http.get(f"http://127.0.0.1:{ports['http']}/scrape?info_hash={'a' * 20}") as response:
+        async with http.get(f"http://[::1]:{ports['http']}/scrape?info_hash={'a' * 20}") as response:
             assert (await response.read()).startswith(b"d5:files")
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
+        with socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as client:
             client.settimeout(60)
-            client.sendto(TRACKER_CONNECT, ("127.0.0.1", ports["udp"]))
+            client.sendto(TRACKER_CONNECT, ("::1", ports["udp"]))
             assert client.recv(16)[:8] == TRACKER_CONNECT[8:]
         assert "token=" not in process.log.read_text()
         assert "token=" in (tmp_path / "data" / "console-url").read_text()

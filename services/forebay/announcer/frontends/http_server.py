@@ -14,7 +14,8 @@ from forebay.announcer.frontends.http_connection import HttpConnection
 from forebay.announcer.frontends.http_server_protocol import HttpServerProtocol
 from forebay.announcer.wire.addresses import packed
 from forebay.runtime.errors import AddressError
-from forebay.runtime.network.acceptor import Acceptor, bind_in_thread
+from forebay.runtime.network.acceptor import BACKLOG, Acceptor, bind_in_thread
+from forebay.runtime.network.dual_stack import localhost_socket
 
 if TYPE_CHECKING:
     import socket
@@ -56,6 +57,9 @@ class HttpServer:
             listeners = await bind_in_thread(address)
         except OSError as error:
             raise AddressError(f"cannot listen on {address} for HTTP announces: {error.strerror}") from error
+        host, port, *_ = listeners[0].getsockname()
+        if other := localhost_socket(host, port, BACKLOG):
+            listeners.append(other)
         self._acceptor = Acceptor(listeners, self._accept, self._refusals.record)
         self._reaper = asyncio.create_task(self._close_idle())
         return self._acceptor.port

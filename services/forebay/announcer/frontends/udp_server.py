@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -12,6 +13,7 @@ import structlog
 from forebay.announcer.frontends.datagram_batch import IS_AVAILABLE, DatagramBatch
 from forebay.announcer.frontends.single_datagrams import SingleDatagrams
 from forebay.runtime.errors import AddressError
+from forebay.runtime.network.dual_stack import IPV4_LOCALHOST, IPV6_LOOPBACK
 
 if TYPE_CHECKING:
     from forebay.announcer.frontends.udp_handler import UdpHandler
@@ -26,29 +28,41 @@ Datagrams = DatagramBatch | SingleDatagrams
 
 
 class UdpServer:
-    """Reads its socket directly, because an asyncio transport costs more per packet than handling the request."""
+    """Reads its sockets directly, because an asyncio transport costs more per packet than handling the request."""
 
     def __init__(self, handler: UdpHandler, clock: Clock) -> None:
         self.handler = handler
         self._clock = clock
-        self._socket: socket.socket | None = None
+        self._sockets: list[socket.socket] = []
 
     async def start(self, address: Address) -> int:
         """Start listening and return the port. `::` also accepts IPv4. Raises `AddressError` if binding fails."""
         try:
-            sock, batch = await _bind(address)
+            found = await asyncio.get_running_loop().getaddrinfo(address.host, address.port, type=socket.SOCK_DGRAM)
+            family, _, _, _, bind_address = found[0]
+            host, port = self._listen(family, bind_address)
         except OSError as error:
             raise AddressError(f"cannot listen on {address} for UDP announces: {error.strerror}") from error
-        self._socket = sock
-        asyncio.get_running_loop().add_reader(sock, self._read, batch)
-        return int(sock.getsockname()[1])
+        if other := _other_loopback(address.host, host):
+            # IPv6 may be turned off, or the port may be in use there.
+            with suppress(OSError):
+                self._listen(socket.AF_INET6 if other == IPV6_LOOPBACK else socket.AF_INET, (other, port))
+        return port
 
     def stop(self) -> None:
         """Stop listening."""
-        if self._socket is not None:
-            asyncio.get_running_loop().remove_reader(self._socket)
-            self._socket.close()
-            self._socket = None
+        for sock in self._sockets:
+            asyncio.get_running_loop().remove_reader(sock)
+            sock.close()
+        self._sockets.clear()
+
+    def _listen(self, family: int, bind_address: tuple[Any, ...]) -> tuple[str, int]:
+        """Serve one address, and return the bound host and port. Raises `OSError`."""
+        sock, batch = _bind(family, bind_address)
+        self._sockets.append(sock)
+        asyncio.get_running_loop().add_reader(sock, self._read, batch)
+        host, port, *_ = sock.getsockname()
+        return host, port
 
     def _read(self, batch: Datagrams) -> None:
         """Answer a batch of received packets."""
@@ -79,15 +93,20 @@ class UdpServer:
         self.handler.counters.ignored += batch.respond_later(return_path, response.result())
 
 
-async def _bind(address: Address) -> tuple[socket.socket, Datagrams]:
-    found = await asyncio.get_running_loop().getaddrinfo(address.host, address.port, type=socket.SOCK_DGRAM)
-    family, kind, protocol, _, bind_address = found[0]
-    sock = socket.socket(family, kind, protocol)
+def _other_loopback(configured: str, bound: str) -> str:
+    """Return the address of `localhost` that a listener also needs, or "". UDP clients try only one of the two."""
+    if bound in IPV4_LOCALHOST:
+        return IPV6_LOOPBACK
+    return "127.0.0.1" if configured == "localhost" else ""
+
+
+def _bind(family: int, bind_address: tuple[Any, ...]) -> tuple[socket.socket, Datagrams]:
+    sock = socket.socket(family, socket.SOCK_DGRAM)
     try:
         sock.setblocking(False)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, RECEIVE_BUFFER_BYTES)
         if family == socket.AF_INET6:
-            sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, address.host != "::")
+            sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, bind_address[0] != "::")
         batch = DatagramBatch(sock, str(bind_address[0])) if IS_AVAILABLE else SingleDatagrams(sock)
         sock.bind(bind_address)
     except OSError:

@@ -121,3 +121,12 @@ async def test_burst_of_udp_requests_is_answered_completely(client):
 async def test_udp_server_start_fails_when_the_port_is_in_use(udp, clock):
     with pytest.raises(AddressError, match="UDP announces"):
         await UdpServer(udp.handler, clock).start(Address("::", udp.port))
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
+async def test_listener_on_localhost_answers_on_both_of_its_addresses(udp, client, host):
+    udp.stop()
+    udp.port = await udp.start(Address(host, 0))
+    for each in ("127.0.0.1", "::1"):
+        peer = await client(each)
+        assert (await peer.announce(await peer.connect(), 1001))[3] == 1
