@@ -6,6 +6,7 @@ from aiohttp import web
 from prometheus_client import CollectorRegistry
 
 from forebay.runtime import Address, AddressError, Clock
+from forebay.runtime.monitoring.http_runner import HttpRunner
 from forebay.runtime.monitoring.metrics import rendered
 from forebay.runtime.network.dual_stack import dualstack_socket
 
@@ -39,7 +40,7 @@ class HealthServer:
         self._registry = registry
         application = web.Application()
         application.add_routes([web.get("/healthz", self.healthz), web.get("/metrics", self.metrics)])
-        self._runner = web.AppRunner(application, access_log=None, shutdown_timeout=2.0)
+        self._runner = HttpRunner(application, "health", shutdown_timeout=2.0)
 
     async def start(self, address: Address) -> None:
         """Start listening. Raises `AddressError` if the address cannot be bound."""

@@ -10,6 +10,7 @@ from aiohttp import web
 from forebay.console.guard import HEADERS, Guard
 from forebay.runtime.closing import Closing
 from forebay.runtime.errors import AddressError
+from forebay.runtime.monitoring.http_runner import HttpRunner
 from forebay.runtime.network.address import Address
 from forebay.runtime.network.dual_stack import localhost_socket
 
@@ -35,7 +36,7 @@ class ConsoleServer(Closing):
         application.router.add_route("*", "/{path:(?s:.*)}", self._handle)  # A name may have a line feed.
         application.on_response_prepare.append(_add_headers)
         # An access log would contain the token.
-        self._runner = web.AppRunner(application, access_log=None, shutdown_timeout=1.0)
+        self._runner = HttpRunner(application, "console", shutdown_timeout=1.0)
 
     async def start(self, reserved: Collection[int] = ()) -> str:
         """Listen, and return the URL with the token. If the port is busy or `reserved`, a free one is used.

@@ -75,7 +75,10 @@ def make_registry() -> CollectorRegistry:
 
 def rendered(registry: CollectorRegistry, accept: str) -> tuple[bytes, str]:
     """Return a scrape's body and content type for an Accept header. Must be called on the event loop."""
-    encode, content_type = choose_encoder(accept)
+    try:
+        encode, content_type = choose_encoder(accept)
+    except TypeError:  # The header has a version that is not a number.
+        encode, content_type = choose_encoder("")
 
     def encoded(*metrics: Metric) -> bytes:
         return encode(LoopCollector(lambda: metrics))

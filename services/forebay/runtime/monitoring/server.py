@@ -8,6 +8,7 @@ from aiohttp.typedefs import Handler
 from prometheus_client import CollectorRegistry
 
 from forebay.runtime.errors import AddressError
+from forebay.runtime.monitoring.http_runner import HttpRunner
 from forebay.runtime.monitoring.metrics import rendered
 from forebay.runtime.network.address import Address
 from forebay.runtime.network.dual_stack import dualstack_socket, localhost_socket
@@ -28,7 +29,7 @@ class MonitoringServer:
             **extra_pages,
         }
         application.add_routes([web.get(path, handler) for path, handler in pages.items()])
-        self._runner = web.AppRunner(application, access_log=None, shutdown_timeout=2.0)
+        self._runner = HttpRunner(application, "health", shutdown_timeout=2.0)
 
     async def start(self, address: Address) -> int:
         """Start listening and return the port. Raises `AddressError` if the address cannot be bound."""

@@ -16,6 +16,7 @@ from aiohttp.typedefs import Handler
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import errors
 from forebay.runtime.grpc.interceptor import to_service_error
+from forebay.runtime.monitoring.http_runner import HttpRunner
 from forebay.store.access.principal import Principal
 from forebay.store.broker.arguments import MAX_BRACKETS
 from forebay.store.broker.broker import Broker
@@ -59,7 +60,7 @@ class ManagementServer:
                 application.router.add_route(route.method, form, partial(_answer, broker, route))
         application.router.add_get("/", _start_page)
         application.on_response_prepare.append(_close_after)
-        self._runner = web.AppRunner(application, shutdown_timeout=CLOSE_SECONDS)
+        self._runner = HttpRunner(application, "management", shutdown_timeout=CLOSE_SECONDS)
 
     async def open(self) -> None:
         """Prepare for connections."""
