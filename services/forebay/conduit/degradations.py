@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from forebay.api.v1alpha1.conduitnode import SampleDurability
+from forebay.protocols.conduit.audience import describe_absence
 from forebay.runtime.service import Degradation
 
 if TYPE_CHECKING:
@@ -22,6 +23,7 @@ def degradations(node: ServiceNode, resource: ConduitNode) -> list[Degradation]:
     ]
     found += [*node.losses.degradations(), *_blocked_subscriptions(node), *_not_persistent(node, resource)]
     found += node.peer_problems.degradations()
+    found += _absent_subscriptions(node)
     spill = resource.spec.spill_ref
     if spill is None:
         return found
@@ -37,6 +39,13 @@ def degradations(node: ServiceNode, resource: ConduitNode) -> list[Degradation]:
         problem = f"samples cannot be spilled ({spill_error}); publishers that spill are blocked"
         found.append(Degradation("SpillUnavailable", problem, "Spill", spill.name))
     return found
+
+
+def _absent_subscriptions(node: ServiceNode) -> Iterator[Degradation]:
+    if absent := node.absent_peers():
+        peer_id, uri = next(iter(absent.items()))
+        problem = f"samples of {uri} wait or are lost, because {describe_absence(peer_id)}"
+        yield Degradation("SubscriptionUnreachable", problem)
 
 
 def _blocked_subscriptions(node: ServiceNode) -> Iterator[Degradation]:

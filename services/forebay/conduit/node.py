@@ -180,6 +180,12 @@ class ServiceNode(Listener):
         """Return the URI and reason of each configured resource that was refused."""
         return [(each.uri, each.reason) for each in self._resources.values() if each.status]
 
+    def absent_peers(self) -> dict[bytes, str]:
+        """Return the IDs of the peers whose durable subscriptions a publisher misses, each with one of the URIs."""
+        own = self.runtime.core.declarations.own
+        targets = (own.targets(rid) for rid in own.published)
+        return {each.absent.peer_id: each.uri for each in targets if each.absent}
+
     def spill(self, publisher: int, samples: Sequence[bytes]) -> None:
         """Append samples to a publisher's spill queue."""
         if self.spill_manager and (spill_queue := self.spill_manager.find_queue(publisher)):

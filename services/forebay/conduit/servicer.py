@@ -159,7 +159,8 @@ class ConduitServicer(GeneratedServicer):
             matched=audience.matched,
             lost=handle.lost,
             durable=audience.durable,
-            durable_absent=audience.durable_absent,
+            absent_peer=audience.absent_peer,
+            skipped=audience.skipped,
             unreliable=not handle.settings.reliable,
         )
 
@@ -264,7 +265,7 @@ class ConduitServicer(GeneratedServicer):
                 yield known
 
     async def CloseSession(self, request: pb.CloseSessionRequest, context: Context) -> pb.CloseSessionResponse:
-        """Close the session with a peer."""
+        """Close the session with a peer, and stop waiting for its absent durable subscriptions."""
         node = self._node()
         peers, reason = node.runtime.peers, request.reason or DEFAULT_CLOSE_REASON
         match request.WhichOneof("peer"):
@@ -275,6 +276,9 @@ class ConduitServicer(GeneratedServicer):
                 found = next((peer for peer in peers if peer.address == address), None)
             case _:
                 raise invalid_field("peer", "is missing: specify peer_id or address")
+        was_awaited = node.runtime.core.declarations.routing.forget_absent(request.peer_id)
+        if found is None and was_awaited:
+            return pb.CloseSessionResponse(peer_id=request.peer_id)
         if found is None:
             who = request.address or f"ID {request.peer_id.hex()}"
             raise NotFoundError(f"no session with peer {who}: call GetNode or WatchPeers to list the peers")

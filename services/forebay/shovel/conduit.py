@@ -64,14 +64,15 @@ async def open_subscription(spec: ConduitSource, location: Location, _: str) -> 
 class SampleWriter:
     """Publishes reliable samples, and waits until their subscribers have acknowledged them."""
 
-    def __init__(self, publisher: Publisher) -> None:
+    def __init__(self, publisher: Publisher, *, durable: bool = False) -> None:
         self._publisher = publisher
+        self._durable = durable
 
     async def send(self, batch: Sequence[Envelope], on_blocked: Callable[[str], None]) -> Outcome:
         """See `Destination`."""
         publisher = self._publisher
         # Unlike `Publisher.deliver`, this returns after one attempt, so that the shovel can report why it waits.
-        if obstacle := await publisher.obstacle():
+        if obstacle := await publisher.obstacle(durable=self._durable):
             return Outcome(list(batch), obstacle)
         unmatched = publisher.unmatched
         result = await publisher.publish([envelope.message.body for envelope in batch])
@@ -98,4 +99,4 @@ async def open_uri(spec: ConduitDestination, location: Location, shovel: str) ->
     """Attach to a node, and declare a publisher that waits for window space indefinitely."""
     async with ConduitClient.connect(*location) as client, client.attach(shovel, retry_timeout=0) as attachment:
         publisher = await attachment.publisher(spec.uri, reliable=True, congestion=pb.CONGESTION_BLOCK, deadline=0)
-        yield SampleWriter(publisher)
+        yield SampleWriter(publisher, durable=spec.durable)

@@ -73,7 +73,7 @@ class FakeConduitPublisher(FakeService):
     def writer(self):
         return SampleWriter(self)
 
-    async def obstacle(self):
+    async def obstacle(self, durable):
         return self.refusal if self.refusal == "no subscriber" else ""
 
     async def publish(self, samples):

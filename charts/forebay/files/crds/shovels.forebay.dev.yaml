@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:1e1a6d04c2e7b68d859b4afb73e940017f6adcd7aa8917f228ca3dc7f1a76811
+    forebay.dev/checksum: sha256:f4ecce3531a0ab423ca1df351f6960979ce5fc6fdf1c97a7867f36c0644d120f
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1524,6 +1524,10 @@ spec:
                         x-kubernetes-validations:
                         - rule: self.matches("^/[A-Za-z0-9_/-]*[A-Za-z0-9_-]$")
                           message: expected a URI without wildcards, e.g. /plant/oven-1/setpoint
+                      durable:
+                        description: Whether a durable subscription must store the samples. Otherwise, any subscriber is enough.
+                        type: boolean
+                        default: false
                     required:
                     - name
                     - uri

@@ -188,6 +188,8 @@ class ConduitDestination(Model):
     """Name of the ConduitNode."""
     uri: ExactUri
     """URI to publish reliable samples to. The shovel waits while it has no subscriber."""
+    durable: bool = False
+    """Whether a durable subscription must store the samples. Otherwise, any subscriber is enough."""
 
     @property
     def target(self) -> str:

@@ -372,7 +372,10 @@ def close(
     address: ConduitAddressOption = DEFAULT_CONDUIT,
     tls: TlsOption = None,
 ) -> None:
-    """Close the session with a peer. A peer that is still looking for nodes reconnects soon afterwards."""
+    """Close the session with a peer. A peer that is still looking for nodes reconnects soon afterwards.
+
+    With the ID of a peer that is gone for good, publishers stop waiting for its durable subscriptions.
+    """
     from forebay.cli.conduit.views import close_session
 
     _run(close_session(peer, reason, address, tls))

@@ -27,6 +27,7 @@ from forebay.protocols.conduit.settings import NodeSettings
 from forebay.protocols.conduit.transport.discovery import Discovery
 from forebay.protocols.conduit.transport.incarnation_counter import INCARNATIONS
 from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
+from forebay.protocols.conduit.unmatched import UnmatchedWarning
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.protocols.conduit.wire.properties import DEFAULT_NUMBER_BITS
 
@@ -78,6 +79,9 @@ class Node:
         self._listener.on_subscriber = self._unspill_all
         self._reported = 0
         """Lost samples for which `drained` has raised an error."""
+        self._unmatched_before = 0
+        """Unmatched samples of the publishers that are closed."""
+        self._unmatched_warning = UnmatchedWarning()
         self._discovery: Discovery
         core = core_settings(settings, self.peer_id, all_declarations=on_declaration is not None)
         self._runtime = NodeRuntime(core, settings.transport, self._listener)
@@ -183,6 +187,8 @@ class Node:
     async def drained(self) -> None:
         """Wait until all peers have acknowledged everything written so far. Spilled samples wait for a subscriber.
 
+        Other samples without one only cause a warning in the log. To know that samples are stored, use `deliver`.
+
         Raises:
             SamplesLostError: Since the previous call, samples were lost, or missed a durable subscription that is away.
             NodeClosedError: The node is not open.
@@ -192,6 +198,8 @@ class Node:
         await self.until(lambda: not (self._open and any(each.aside for each in self._publishers.values())))
         self._check_open()
         await self._runtime.engine.drained()
+        unmatched = sum(each.unmatched for each in self._publishers.values())
+        self._unmatched_warning.check(self._unmatched_before + unmatched)
         self._reported = self.lost_samples
         if self._reported > reported:
             raise SamplesLostError(self._reported - reported, self._listener.reason)
@@ -381,6 +389,8 @@ class Node:
     def close_session(self, reason: str, *, peer_id: bytes | None = None, address: Any = None) -> None:
         """Close the session with a peer.
 
+        With `peer_id`, publishers also stop waiting for the peer's absent durable subscriptions. That needs no session.
+
         Args:
             reason: Text for the peer event.
             peer_id: The peer's ID.
@@ -430,7 +440,8 @@ class Node:
         self._check_open()
         counters, publisher = self._runtime.core.publisher(number), self._publishers[number]
         await self.until(lambda: not (self._open and publisher.aside))
-        await self._runtime.engine.drained()
+        if not counters.removed:
+            await self._runtime.engine.settled(self._runtime.core.receipt(number))
         self._check_open()
         # Closing the publisher gives up its spilled samples.
         if counters.removed:
@@ -456,7 +467,7 @@ class Node:
         if number in self._publishers:
             self._report_spilled(self._publishers[number], "the publisher closed")
         self._runtime.participant.forget_publisher(number, time.monotonic())
-        del self._publishers[number]
+        self._unmatched_before += self._publishers.pop(number).unmatched
         self._listener.changes.wake()
         self.advance()
 

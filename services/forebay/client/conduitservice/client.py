@@ -137,6 +137,8 @@ class ConduitClient(ServiceClient):
     async def close_session(self, *, peer_id: bytes = b"", address: str = "", reason: str = "") -> bytes:
         """Close the session with a peer.
 
+        With `peer_id`, publishers also stop waiting for the peer's absent durable subscriptions. That needs no session.
+
         Args:
             peer_id: The peer's ID. Used if `address` is empty.
             address: The peer's address, as `udp/host:port`.

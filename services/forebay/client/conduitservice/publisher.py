@@ -16,6 +16,7 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.protocols.conduit.audience import POLL_INTERVAL, UNRELIABLE, Audience
 from forebay.protocols.conduit.errors import SamplesLostError
+from forebay.protocols.conduit.unmatched import UnmatchedWarning
 from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
 from forebay.util.library_log import LibraryLogger
 
@@ -80,6 +81,7 @@ class Publisher:
         """The part of `lost_samples` from earlier attachments."""
         self._accepted = self._drained = self._unknown = self._reported = 0
         """Samples accepted, confirmed by `drained`, left unconfirmed by a lost service, and raised as lost."""
+        self._unmatched_warning = UnmatchedWarning()
         self._stub: ConduitServiceStub
         self._request = request
         self._forget = forget
@@ -197,6 +199,8 @@ class Publisher:
     async def drained(self) -> None:
         """Wait until the subscribers have acknowledged all samples sent so far, including those in the Spill.
 
+        Samples without a subscriber only cause a warning in the log. To know that samples are stored, use `deliver`.
+
         Raises:
             SamplesLostError: Since the previous call, a subscriber's session ended or the connection to the service
                 was lost, while accepted samples were not known to be acknowledged. Also if samples missed a durable
@@ -206,6 +210,7 @@ class Publisher:
         """
         reported = self._reported
         await self._until_drained()
+        self._unmatched_warning.check(self.unmatched)
         self._reported = self.lost_samples + self._unknown
         if self._reported > reported:
             raise SamplesLostError(self._reported - reported, "a subscriber was away, or the attachment ended")
@@ -391,7 +396,7 @@ class Publisher:
 
 
 def _obstacle(status: pb.GetPublisherResponse, *, durable: bool) -> str:
-    return Audience(status.matched, status.durable, status.durable_absent).obstacle(durable=durable)
+    return Audience(status.matched, status.durable, status.absent_peer, status.skipped).obstacle(durable=durable)
 
 
 def _to_result(batch: _PendingBatch, result: pb.BatchResult) -> PublishResult:

@@ -4,9 +4,7 @@ from typing import NamedTuple
 
 NO_SUBSCRIBER = "the URI has no subscriber: start one, or create a durable subscription"
 NO_DURABLE = "the URI has no durable subscription: create one, on a node of release 0.5.0 or later"
-DURABLE_ABSENT = (
-    "the durable subscription is unreachable: start its node or, if that is gone for good, restart the publishing node"
-)
+SKIPPED_PEER = "a subscribing peer has not confirmed the resource, because it is unreachable or has refused it"
 UNRELIABLE = "the publisher is unreliable, so nothing acknowledges its samples: declare it with reliable=True"
 POLL_INTERVAL = 0.2
 """Seconds between two checks of a publisher that waits for subscribers."""
@@ -19,13 +17,26 @@ class Audience(NamedTuple):
     """Whether there is any."""
     durable: bool = False
     """Whether one is a durable subscription."""
-    durable_absent: bool = False
-    """Whether none is, although a peer has declared one and not deleted it."""
+    absent_peer: bytes = b""
+    """If none is, the ID of a peer that has declared one and not deleted it."""
+    skipped: bool = False
+    """Whether a subscriber would miss the samples although its session exists."""
 
     def obstacle(self, *, durable: bool) -> str:
         """Return why samples should wait, or "". With `durable`, they need a durable subscription."""
-        if self.durable_absent:
-            return DURABLE_ABSENT
+        if self.absent_peer:
+            return describe_absence(self.absent_peer)
+        if self.skipped:
+            return SKIPPED_PEER
         if durable and not self.durable:
             return NO_DURABLE
         return "" if self.matched else NO_SUBSCRIBER
+
+
+def describe_absence(peer_id: bytes) -> str:
+    """Return the reason for waiting for a peer's durable subscription, with the remedies."""
+    return (
+        f"the durable subscription of peer {peer_id.hex()} is unreachable: start that node, or create the subscription "
+        f"on another. If it is gone for good, run `forebay conduit close {peer_id.hex()}` against the publishing node, "
+        "or call its close_session"
+    )

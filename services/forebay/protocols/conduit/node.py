@@ -14,7 +14,7 @@ from forebay.protocols.conduit.conduits.transmit_manager import TransmitManager
 from forebay.protocols.conduit.datagram_dispatcher import AddressedDatagram, DatagramDispatcher
 from forebay.protocols.conduit.datagram_receiver import DatagramReceiver
 from forebay.protocols.conduit.declarations.declaration_registry import DeclarationRegistry
-from forebay.protocols.conduit.errors import SettingError
+from forebay.protocols.conduit.errors import SettingError, UnknownPeerError
 from forebay.protocols.conduit.publisher_manager import PublisherManager
 from forebay.protocols.conduit.session.problems import ProblemKind
 from forebay.protocols.conduit.session.session_housekeeper import SessionHousekeeper
@@ -244,8 +244,16 @@ class Node:
         self.wake()
 
     def close_session(self, reason: str, *, peer_id: bytes | None = None, address: Hashable = None) -> None:
-        """Close the session with the peer that has this ID or address. Raises `UnknownPeerError`."""
-        self.sessions.close(reason, peer_id=peer_id, address=address)
+        """Close the session with the peer that has this ID or address. Raises `UnknownPeerError`.
+
+        With an ID, this also stops waiting for the peer's absent durable subscriptions, and then needs no session.
+        """
+        was_awaited = peer_id is not None and self.declarations.routing.forget_absent(peer_id)
+        try:
+            self.sessions.close(reason, peer_id=peer_id, address=address)
+        except UnknownPeerError:
+            if not was_awaited:
+                raise
         self.wake()
 
     def connection_lost(self, address: Hashable, reason: str) -> None:

@@ -225,7 +225,10 @@ class Participant:
         if not found.named:
             return Audience()
         targets = self._declarations.own.targets(found.settings.rid)
-        return Audience(targets.matched or targets.catching_up, targets.durable, targets.absent is not None)
+        absent_peer = targets.absent.peer_id if targets.absent else b""
+        # While a peer catches up, writes wait for it and skip nobody.
+        skipped = bool(targets.skipped) and not targets.catching_up and found.settings.conduit >= 0
+        return Audience(targets.matched or targets.catching_up, targets.durable, absent_peer, skipped)
 
     def write(self, publisher: int, samples: Sequence[bytes], now: float) -> Write:
         """Write samples: see `Node.write`."""

@@ -7,7 +7,7 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
 
-from forebay.protocols.conduit.audience import DURABLE_ABSENT
+from forebay.protocols.conduit.audience import describe_absence
 from forebay.protocols.conduit.conduits.fan_out import FanOut
 from forebay.protocols.conduit.conduits.item_encoder import MESSAGE_ENCODER, SampleEncoder
 from forebay.protocols.conduit.conduits.publisher import Congestion, Publisher, Write
@@ -315,7 +315,8 @@ class PublisherManager:
                 self._transmission.record_loss(publisher, targets.uri, peer, len(samples), reason)
                 self._wake()
         if targets.absent and samples and settings.reliable and settings.conduit >= 0:
-            self._transmission.record_loss(publisher, targets.uri, targets.absent, len(samples), DURABLE_ABSENT)
+            reason = describe_absence(targets.absent.peer_id)
+            self._transmission.record_loss(publisher, targets.uri, targets.absent, len(samples), reason)
             self._wake()
         if targets.own:
             look_up = partial(self._declarations.own.targets, rid)

@@ -1,13 +1,17 @@
 """Publishers of both clients know whether a durable subscription has stored their samples."""
 
 import asyncio
+from functools import partial
 from inspect import isawaitable
 from types import SimpleNamespace
 
 import pytest
 
+from forebay.api.v1alpha1.shovel import ConduitDestination
 from forebay.client.conduitservice import SamplesLostError
-from forebay.protocols.conduit.audience import DURABLE_ABSENT, NO_DURABLE, NO_SUBSCRIBER
+from forebay.protocols.conduit.audience import NO_DURABLE, NO_SUBSCRIBER, describe_absence
+from forebay.shovel.conduit import open_uri
+from forebay.shovel.endpoints import Outcome
 from integration.conduit.service.waiting import numbered, wait_for_recovery
 from support.common.eventually import eventually
 
@@ -23,17 +27,33 @@ async def gateway(make_node, valkey):
 
 
 @pytest.fixture(params=["embedded", "grpc"])
-async def device(request, gateway, make_node, attach, outside):
+async def device(request, gateway, make_node, attach, outside, stack):
     """A publisher on a peer of the gateway, with the calls that differ between the clients."""
     if request.param == "embedded":
         node = await outside(gateway.locator)
         publisher = node.publisher(URI)
-        return SimpleNamespace(publisher=publisher, write=publisher.write, drained=node.drained, node=node)
+        return SimpleNamespace(
+            publisher=publisher,
+            write=publisher.write,
+            drained=node.drained,
+            node=node,
+            close_session=partial(node.close_session, "retired"),
+            locator="udp/{}:{}".format(*node.address),
+        )
     press = make_node(peers=[gateway.locator])
     await press.start()
     attachment = await attach(press)
     publisher = await attachment.publisher(URI)
-    return SimpleNamespace(publisher=publisher, write=publisher.publish, drained=publisher.drained, node=attachment)
+    client = await stack.enter_async_context(press.client())
+    return SimpleNamespace(
+        publisher=publisher,
+        write=publisher.publish,
+        drained=publisher.drained,
+        node=attachment,
+        close_session=client.close_session,
+        locator=press.locator,
+        server=press,
+    )
 
 
 async def result(value):
@@ -53,6 +73,24 @@ async def create(gateway):
         await client.create_subscription("archive", "/plant/**")
 
 
+async def delete(gateway):
+    async with gateway.client() as client:
+        await client.delete_subscription("archive")
+
+
+async def identify(gateway):
+    async with gateway.client() as client:
+        return (await client.node()).peer_id
+
+
+async def stop(gateway, device):
+    """Stop a gateway, wait until the device misses its subscription, and return its ID."""
+    peer_id = await identify(gateway)
+    await gateway.stop()
+    await until_obstacle(device, describe_absence(peer_id))
+    return peer_id
+
+
 async def stored(gateway):
     async with gateway.client() as client:
         return (await client.subscription("archive")).samples
@@ -64,8 +102,7 @@ async def test_restart_of_the_gateway_fails_drained_and_delays_deliver(gateway, 
     if bystander:
         await result(device.node.subscribe(URI))
     assert await device.publisher.deliver(numbered(2), durable=True) == 1
-    await gateway.stop()
-    await until_obstacle(device, DURABLE_ABSENT)
+    await stop(gateway, device)
     await device.write(numbered(3))
     with pytest.raises(SamplesLostError, match="3 samples"):
         await device.drained()
@@ -86,11 +123,113 @@ async def test_durable_delivery_is_not_satisfied_by_an_ordinary_subscriber(gatew
 async def test_deleted_subscription_is_not_missed(gateway, device):
     await create(gateway)
     await until_obstacle(device, "", durable=True)
-    async with gateway.client() as client:
-        await client.delete_subscription("archive")
+    await delete(gateway)
     await until_obstacle(device, NO_SUBSCRIBER)
     await device.write(numbered(3))
     await device.drained()
+
+
+async def test_closing_a_retired_gateway_ends_the_wait_for_it(gateway, device):
+    await create(gateway)
+    await result(device.node.subscribe(URI))
+    await until_obstacle(device, "", durable=True)
+    peer_id = await stop(gateway, device)
+    delivering = asyncio.ensure_future(device.publisher.deliver(numbered(5)))
+    await result(device.close_session(peer_id=peer_id))
+    assert await delivering == 1
+    await device.drained()
+
+
+async def test_closing_a_running_gateway_does_not_retire_it(gateway, device):
+    await create(gateway)
+    await until_obstacle(device, "", durable=True)
+    await result(device.close_session(peer_id=await identify(gateway)))
+    await stop(gateway, device)
+
+
+@pytest.mark.parametrize("device", ["grpc"], indirect=True)
+async def test_publishing_node_reports_the_wait_and_its_remedy(gateway, device):
+    await create(gateway)
+    await until_obstacle(device, "", durable=True)
+    peer_id = await stop(gateway, device)
+    [found] = device.server.service.degradations()
+    assert found.reason == "SubscriptionUnreachable"
+    assert f"forebay conduit close {peer_id.hex()}" in found.message
+    await device.close_session(peer_id=peer_id)
+    assert not device.server.service.degradations()
+
+
+async def test_replacement_takes_over_from_a_gateway(gateway, device, make_node, valkey):
+    await create(gateway)
+    await until_obstacle(device, "", durable=True)
+    await stop(gateway, device)
+    delivering = asyncio.ensure_future(device.publisher.deliver(numbered(5)))
+    replacement = make_node("replacement", redis=valkey.url, peers=[device.locator])
+    await replacement.start()
+    await create(replacement)
+    assert (await delivering, await stored(replacement)) == (1, 5)
+    await delete(replacement)
+    await until_obstacle(device, NO_SUBSCRIBER)
+
+
+async def test_deletion_at_the_old_gateway_keeps_the_wait_for_its_replacement(gateway, device, make_node, valkey):
+    await create(gateway)
+    await until_obstacle(device, "", durable=True)
+    replacement = make_node("replacement", redis=valkey.url, peers=[device.locator])
+    await replacement.start()
+    await create(replacement)
+
+    async def reaches_replacement():
+        await device.publisher.deliver(numbered(1))
+        return await stored(replacement)
+
+    await eventually(reaches_replacement)
+    peer_id = await identify(replacement)
+    await replacement.stop()
+    await delete(gateway)
+    await until_obstacle(device, describe_absence(peer_id))
+
+
+async def test_drained_warns_once_of_samples_that_nobody_received(device, caplog):
+    for _ in range(2):
+        await device.write(numbered(3))
+        await device.drained()
+    [warning] = [each for each in caplog.messages if "had no subscriber" in each]
+    assert "samples=3" in warning
+    assert "durable=True" in warning
+
+
+async def test_first_write_warns_of_a_gateway_that_has_never_answered(gateway, outside, caplog):
+    await gateway.stop()
+    node = await outside(gateway.locator, discovery_timeout=0.05)
+    node.subscribe(URI)
+    await node.publisher(URI).write(numbered(3))
+    assert "peers that have not answered: connected=0 configured=1" in caplog.text
+
+
+@pytest.mark.parametrize("device", ["grpc"], indirect=True)
+async def test_durable_shovel_is_not_satisfied_by_an_ordinary_subscriber(gateway, device):
+    await device.node.subscribe(URI)
+    spec = ConduitDestination(name="press", uri=URI, durable=True)
+    batch = [SimpleNamespace(message=SimpleNamespace(body=b"sample"))]
+    async with open_uri(spec, (device.server.address, None), "mover") as writer:
+        assert await writer.send(batch, print) == Outcome(batch, NO_DURABLE)
+        await create(gateway)
+        await until_obstacle(device, "", durable=True)
+        assert not (await writer.send(batch, print)).retry
+    assert await stored(gateway) == 1
+
+
+async def test_deliver_does_not_wait_for_the_subscribers_of_other_publishers(outside):
+    stuck, healthy = await outside(queue_samples=1), await outside()
+    stuck.subscribe("/other")
+    healthy.subscribe(URI)
+    node = await outside(*("udp/{}:{}".format(*each.address) for each in (stuck, healthy)), close_timeout=0)
+    other = node.publisher("/other")
+    await node.until(lambda: other.matched)
+    await other.write(numbered(50))
+    async with asyncio.timeout(60):
+        assert await node.publisher(URI).deliver(numbered(5)) == 1
 
 
 async def test_deliver_repeats_samples_whose_outcome_is_unknown(outside):

@@ -320,18 +320,20 @@ class GetPublisherRequest(_message.Message):
     def __init__(self, client: _Optional[bytes] = ..., publisher: _Optional[int] = ...) -> None: ...
 
 class GetPublisherResponse(_message.Message):
-    __slots__ = ("matched", "lost", "durable", "durable_absent", "unreliable")
+    __slots__ = ("matched", "lost", "durable", "absent_peer", "unreliable", "skipped")
     MATCHED_FIELD_NUMBER: _ClassVar[int]
     LOST_FIELD_NUMBER: _ClassVar[int]
     DURABLE_FIELD_NUMBER: _ClassVar[int]
-    DURABLE_ABSENT_FIELD_NUMBER: _ClassVar[int]
+    ABSENT_PEER_FIELD_NUMBER: _ClassVar[int]
     UNRELIABLE_FIELD_NUMBER: _ClassVar[int]
+    SKIPPED_FIELD_NUMBER: _ClassVar[int]
     matched: bool
     lost: int
     durable: bool
-    durable_absent: bool
+    absent_peer: bytes
     unreliable: bool
-    def __init__(self, matched: _Optional[bool] = ..., lost: _Optional[int] = ..., durable: _Optional[bool] = ..., durable_absent: _Optional[bool] = ..., unreliable: _Optional[bool] = ...) -> None: ...
+    skipped: bool
+    def __init__(self, matched: _Optional[bool] = ..., lost: _Optional[int] = ..., durable: _Optional[bool] = ..., absent_peer: _Optional[bytes] = ..., unreliable: _Optional[bool] = ..., skipped: _Optional[bool] = ...) -> None: ...
 
 class DrainPublisherRequest(_message.Message):
     __slots__ = ("client", "publisher")

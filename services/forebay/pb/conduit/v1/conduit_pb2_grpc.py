@@ -278,6 +278,7 @@ class ConduitServiceServicer:
 
     def CloseSession(self, request, context):
         """Closes the session with a peer, or fails with NOT_FOUND. A peer that is still scouting reconnects soon afterwards.
+        With `peer_id`, the node also stops waiting for the peer's absent durable subscriptions, and then needs no session.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -136,7 +136,6 @@ class DeclarationReceiver:
     def remove_peer(self, remote: PeerDeclarations) -> None:
         """Withdraw all declarations of a peer, in time proportional to their number."""
         for rid in list(remote.subscriptions):
-            # Another peer may have deleted its subscription to the same pattern.
             self._remember_durable(remote, rid)
             self._forget_subscriber(remote, rid)
         for rid in list(remote.publishers):
@@ -243,7 +242,8 @@ class DeclarationReceiver:
             self._forget_durable(remote, rid)
             self._remove(remote, again)
         remote.subscriptions[rid] = subscription
-        self._remember_durable(remote, rid)
+        if subscription.durable:
+            self._routing.durable.take_over(uri)
         self._use(remote, DeclarationKind.SUBSCRIBER, rid, ResourceSpec(uri, qos))
         self._histories.begin(subscription, again)
         self._routing.add_remote(subscription, uri)
@@ -309,7 +309,7 @@ class DeclarationReceiver:
     def _forget_durable(self, remote: PeerDeclarations, rid: int) -> None:
         subscription = remote.subscriptions.get(rid)
         if subscription and subscription.durable:
-            self._routing.durable.forget(self._routing.names.uri(rid, remote.ids))
+            self._routing.durable.forget(self._routing.names.uri(rid, remote.ids), remote.peer.peer_id)
 
     def _remove(self, remote: PeerDeclarations, subscription: RemoteSubscription) -> None:
         self._routing.uses.remove(subscription.rid, QosUser(remote.peer.index, DeclarationKind.SUBSCRIBER))

@@ -14,27 +14,44 @@ MAX_PATTERNS = 4096
 
 
 class DurablePatterns:
-    """The URIs and patterns of the durable subscriptions that peers have declared and not deleted."""
+    """The URIs and patterns of the durable subscriptions whose sessions have ended."""
 
     def __init__(self) -> None:
-        self._peers: dict[str, Peer] = {}
+        self._peers: dict[str, dict[bytes, Peer]] = {}
+        """The peers that had each pattern, by ID."""
         self._index: UriIndex[str] = UriIndex()
 
     def remember(self, pattern: str, peer: Peer) -> None:
-        """Record a peer's subscription. An empty pattern is that of an undefined ID, and is ignored."""
+        """Record a subscription whose session has ended. An empty pattern is that of an undefined ID."""
         if not pattern:
             return
-        self.forget(pattern)
-        self._peers[pattern] = peer
-        self._index.add(pattern, pattern)
+        if pattern not in self._peers:
+            self._peers[pattern] = {}
+            self._index.add(pattern, pattern)
+        self._peers[pattern][peer.peer_id] = peer
         if len(self._peers) > MAX_PATTERNS:
-            self.forget(next(iter(self._peers)))
+            self.take_over(next(iter(self._peers)))
 
-    def forget(self, pattern: str) -> None:
-        """Record that a subscription was deleted."""
+    def take_over(self, pattern: str) -> None:
+        """Forget the subscriptions to a pattern, because another has been declared."""
         if self._peers.pop(pattern, None) is not None:
             self._index.remove(pattern, pattern)
 
+    def forget(self, pattern: str, peer_id: bytes) -> None:
+        """Forget one peer's subscription."""
+        peers = self._peers.get(pattern, {})
+        peers.pop(peer_id, None)
+        if not peers:
+            self.take_over(pattern)
+
+    def forget_peer(self, peer_id: bytes) -> bool:
+        """Forget all subscriptions of a peer, and return whether it had any."""
+        patterns = [pattern for pattern, peers in self._peers.items() if peer_id in peers]
+        for pattern in patterns:
+            self.forget(pattern, peer_id)
+        return bool(patterns)
+
     def owner(self, uri: str) -> Peer | None:
-        """Return a peer that has declared a matching subscription, or None."""
-        return next((self._peers[each] for each in self._index.matching(uri)), None) if self._peers and uri else None
+        """Return a peer that had a matching subscription, or None."""
+        patterns = self._index.matching(uri) if self._peers and uri else ()
+        return next((peer for pattern in patterns for peer in self._peers[pattern].values()), None)

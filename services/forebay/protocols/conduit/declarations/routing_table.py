@@ -190,6 +190,13 @@ class RoutingTable:
         self._remote.remove(subscription, self.names.resources.uri(subscription.rid))
         self.changed()
 
+    def forget_absent(self, peer_id: bytes) -> bool:
+        """Stop waiting for the durable subscriptions of a peer's earlier sessions, and return whether it had any."""
+        with self.lock:
+            found = self.durable.forget_peer(peer_id)
+            self.changed()
+        return found
+
     def add_own(self, subscription: Subscription, uri: str, *, settled: bool = True) -> None:
         """Add a local subscription. If its ID is not settled, it is matched by URI only."""
         self._own.add(subscription, uri, peer_local=not settled)
@@ -259,7 +266,7 @@ class RoutingTable:
         # A replay that an outage has interrupted must not hold up the other subscribers.
         found = [each for each in found if not (each.catching_up and each.peer.suspended)]
         joining = not found and any(rid not in self.remotes[each.peer.index].refused for each in subscribed)
-        owner = self.durable.owner(uri)
+        owner = next((each.peer for each in subscribed if each.durable), None) or self.durable.owner(uri)
         for holder in [
             self.unicast_slots[each] for each in (rid, *self.names.resources.exactly(uri)) if each in self.unicast_slots
         ][:1]:

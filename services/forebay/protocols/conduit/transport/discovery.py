@@ -9,7 +9,9 @@ from math import inf
 from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.conduits.publisher import Congestion
+from forebay.protocols.conduit.unmatched import REMEDY
 from forebay.protocols.conduit.wire.extras import NO_EXTRAS
+from forebay.util.library_log import LibraryLogger
 
 if TYPE_CHECKING:
     from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
@@ -17,6 +19,8 @@ if TYPE_CHECKING:
 POLL_INTERVAL = 0.005
 SETTLE_TIME = 0.25
 """Seconds allowed for what cannot be confirmed: the declarations of a zhe peer, and further members of a group."""
+
+log = LibraryLogger(__name__)
 
 
 class Discovery:
@@ -42,8 +46,18 @@ class Discovery:
                     await asyncio.sleep(POLL_INTERVAL)
 
     def _is_over(self, now: float) -> bool:
-        self.finished = self.finished or now >= self._end or self._is_complete(now)
+        if not self.finished and now >= self._end:
+            self.finished = True
+            self._warn_of_missing_peers()
+        self.finished = self.finished or self._is_complete(now)
         return self.finished
+
+    def _warn_of_missing_peers(self) -> None:
+        """Their subscriptions are unknown, so no count and no error will show the samples that miss them."""
+        connected, configured = len(self._runtime.peers), len(self._runtime.settings.peers)
+        if connected < configured:
+            event = "samples will miss the peers that have not answered"
+            log.warning(event, connected=connected, configured=configured, remedy=REMEDY)
 
     def _is_complete(self, now: float) -> bool:
         runtime = self._runtime

@@ -18,6 +18,7 @@ from forebay.protocols.conduit.wire.locators import Locator
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterable, Sequence
 
+    from forebay.protocols.conduit.conduits.publisher_route import Receipt
     from forebay.protocols.conduit.datagram_dispatcher import AddressedDatagram
     from forebay.protocols.conduit.node import Node as Core
     from forebay.protocols.conduit.transport.settings import TransportSettings
@@ -113,6 +114,14 @@ class SocketEngine:
         while self._sockets and not barrier.passed():
             await self._acknowledged.wait()
         # Samples that were lost as they were written have nothing to wait for.
+        self.core.report_losses()
+
+    async def settled(self, receipt: Receipt) -> None:
+        """Like `drained`, for the samples of one publisher, so that the subscribers of others do not delay it."""
+        self.core.flush(time.monotonic())
+        self.advance()
+        while self._sockets and not receipt.settled:
+            await self._acknowledged.wait()
         self.core.report_losses()
 
     def received(self, datagrams: list[tuple[bytes, Hashable]]) -> None:

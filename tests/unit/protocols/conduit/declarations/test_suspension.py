@@ -2,6 +2,7 @@
 
 import pytest
 
+from forebay.protocols.conduit.audience import SKIPPED_PEER
 from forebay.protocols.conduit.declarations.events import DeclarationKind
 from support.conduit.simulated_network import SimNet
 from unit.protocols.conduit.declarations.programs import Program, connect_all
@@ -87,6 +88,20 @@ def test_samples_that_skip_a_suspended_peer_are_reported_as_lost(net):
     assert (near.received, far.received) == ({"/new": [b"1", b"2", b"3"]}, {"/new": [b"3"]})
     (loss,) = hub.sim.listener.failures
     assert (loss.publisher, loss.uri, loss.peer_id, loss.count) == (publisher, "/new", far.sim.peer_id, 2)
+
+
+def test_peer_that_would_be_skipped_is_an_obstacle_to_delivery(net):
+    hub, near, far = star(net)
+    near.subscribe("/*")
+    far.subscribe("/*")
+    net.run(0.1)
+    cut(net)
+    publisher = hub.publish("/new")
+    net.run(0.1)
+    assert hub.participant.audience(publisher).obstacle(durable=False) == SKIPPED_PEER
+    net.heal()
+    net.run(5.0)
+    assert hub.participant.audience(publisher).obstacle(durable=False) == ""
 
 
 def test_samples_that_skip_a_peer_suspended_after_its_history_was_sent_are_reported_as_lost(net):
