@@ -12,8 +12,8 @@ from support.common.processes import die_with_parent
 from support.workload.system import plan
 from support.workload.system.ledger import Ledger
 
-SYSTEM_SEEDS = (1, 7, 12, 28)
-"""Together they have every feature and action that needs no JVM."""
+SYSTEM_SEEDS = (1, 7, 12, 15, 28)
+"""Together they have every feature and action that needs no JVM. The rollout includes a handover."""
 
 
 def run_workload(module, *arguments):
@@ -43,7 +43,7 @@ def test_the_system_seeds_cover_every_feature_and_action_without_a_jvm():
     features = {feature for each in plans for feature in each.features}
     actions = {step.action for each in plans for step in each.steps}
     assert features == {*plan.TENANT_FEATURES, *plan.STORE_FEATURES, *plan.SHOVEL_FEATURES}
-    assert actions == {*plan.CHANGES, *plan.OUTAGES, "kill_redis"}
+    assert actions == {*plan.CHANGES, *plan.OUTAGES, "kill_redis", "kill_primary", "roll_out"}
 
 
 def test_the_ledger_names_a_missing_message_unless_a_limit_has_counted_it():
