@@ -4,11 +4,14 @@ A Store applies one configuration at a time, so a revocation would otherwise wai
 created. Only new queues and users wait, and none that could take over from an edited or deleted resource.
 """
 
-from collections.abc import Container, Mapping, Sequence, Set
+from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 
-from forebay_operator.body import Body, Identity, name_of
+from forebay.api.store_names import NAME_FIELDS
+from forebay.util.qualified_names import DEFAULT_HOST
+from forebay_operator.body import Body, Identity, is_terminating, name_of
+from forebay_operator.conditions import is_paused
 from forebay_operator.configuration.entry import part_of
 from forebay_operator.kube.kinds import STORE_QUEUE, STORE_USER
 from forebay_operator.team_names import configured_identity, configured_name
@@ -16,6 +19,9 @@ from forebay_operator.team_names import configured_identity, configured_name
 NEW_QUEUES_PER_PASS = 150
 NEW_USERS_PER_PASS = 16
 NEW_PASSWORD_FILES_PER_PASS = 2
+
+Role = tuple[str, ...]
+"""Something that one resource can take over from another."""
 
 
 class Turn(Enum):
@@ -36,18 +42,20 @@ class Pace:
     turn: Turn = Turn.ORDINARY
     earlier: Mapping[int, Body] | None = None
     """The children that the previous reconcile took; None if there was none."""
-    waited: Set[int] = frozenset()
+    waited: Mapping[int, Body] = field(default_factory=dict)
     """Those that it postponed."""
+    vacated: set[Role] = field(default_factory=set)
+    """The roles of the children that were edited or deleted since a selection was last published."""
     taken: Mapping[int, Body] | None = None
     """None until `select` has run, and after `give_back`."""
-    postponed: set[int] = field(default_factory=set)
+    postponed: dict[int, Body] = field(default_factory=dict)
 
     def following(self, *, is_edited: bool) -> "Pace":
         """Return the pace of the next reconcile."""
         turn = Turn.PROTECTED if self.turn is Turn.URGENT else Turn.ORDINARY
         if is_edited and self.can_be_overtaken:
             turn = Turn.URGENT
-        return Pace(turn, self.earlier if self.taken is None else self.taken, self.postponed)
+        return Pace(turn, self.earlier if self.taken is None else self.taken, self.postponed, set(self.vacated))
 
     @property
     def can_be_overtaken(self) -> bool:
@@ -69,21 +77,29 @@ class Pace:
         """Record that the selection was not published."""
         self.taken = None
 
+    def mark_published(self) -> None:
+        """Record that the selection was published, which a paused or blocked Store does not do."""
+        self.vacated.clear()
+
     def _new(self, children: Mapping[int, Body], stored: Container[Identity]) -> list[Body]:
         """Return the children that could wait."""
         if self.earlier is None:
             return []
-        added = [children[number] for number in children.keys() - self.earlier.keys()]
+        added = {_uid(children[number]): children[number] for number in children.keys() - self.earlier.keys()}
         has_removals = len(children) != len(self.earlier) + len(added)
-        removed = self.earlier.keys() - children.keys() if has_removals else ()
-        vacated = {_role(self.earlier[number]) for number in removed}
-        return [each for each in added if _role(each) not in vacated and configured_identity(each) not in stored]
+        for number in self.earlier.keys() - children.keys() if has_removals else ():
+            former = self.earlier[number]
+            edited = added.pop(_uid(former), None)
+            if edited is None or _effect(edited) != _effect(former):
+                self.vacated.update(_roles(former))
+        new = (each for each in added.values() if configured_identity(each) not in stored)
+        return [each for each in new if not self.vacated or self.vacated.isdisjoint(_roles(each))]
 
     def _postpone_queues(self, new: list[Body]) -> None:
         limit = 0 if self.turn is Turn.URGENT else NEW_QUEUES_PER_PASS
         # A small apply overtakes the rest of a large one, and each batch changes few parts of the configuration.
         new.sort(key=lambda each: (id(each) in self.waited, part_of(configured_name(each))))
-        self.postponed.update(map(id, new[limit:]))
+        self.postponed.update((id(each), each) for each in new[limit:])
 
     def _postpone_users(self, new: list[Body]) -> None:
         users = 0
@@ -93,16 +109,29 @@ class Pace:
             needed = len(user["spec"].get("devices", {}).get("passwordsFrom", ()))
             is_full = users >= NEW_USERS_PER_PASS or (needed and files >= NEW_PASSWORD_FILES_PER_PASS)
             if is_full or (self.turn is Turn.URGENT and id(user) in self.waited):
-                self.postponed.add(id(user))
+                self.postponed[id(user)] = user
             else:
                 users += 1
                 files += needed
 
 
-def _role(child: Body) -> tuple[str, ...]:
-    """Return what another resource could take over from this one."""
-    if child["kind"] != STORE_USER.kind:
-        return "routes", child["metadata"]["namespace"]
-    if "devices" in child["spec"]:
-        return "devices", child["metadata"]["namespace"]
-    return "login", child["spec"].get("username") or name_of(child)
+def _uid(child: Body) -> str:
+    return str(child["metadata"]["uid"])
+
+
+def _effect(child: Body) -> tuple[Body, bool, bool]:
+    """Return what decides a child's place in the configuration. A tool such as Helm relabels all at each upgrade."""
+    return child["spec"], is_paused(child), is_terminating(child)
+
+
+def _roles(child: Body) -> Iterator[Role]:
+    kind = child["kind"]
+    spec = child["spec"]
+    if kind in NAME_FIELDS:
+        yield kind, spec.get("virtualHost", DEFAULT_HOST), spec.get(NAME_FIELDS[kind]) or name_of(child)
+    if kind != STORE_USER.kind:
+        yield "routes", child["metadata"]["namespace"]
+    if "devices" in spec:
+        yield "devices", child["metadata"]["namespace"]
+    if "certificateName" in spec:
+        yield "certificate", spec["certificateName"]

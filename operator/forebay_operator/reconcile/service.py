@@ -121,12 +121,15 @@ class ServiceReconciler(Generic[S]):
         """Reconcile a service that is paused or being deleted."""
         body = observed.service
         self.states.pop(key, None)
-        await write_paused_status(self._context, body)
-        if not is_terminating(body):
-            self.paused[key] = observed
+        if is_terminating(body):
+            return Outcome.OK
+        self.paused[key] = observed
+        try:
             await self._publish_held(observed, stored, depth)
-            if refused := [each for each in observed.children if identity_of(each) in observed.child_issues]:
-                self._report_children(key, body, refused, observed.views, observed.child_issues, None)
+        finally:  # The status comes last, so that no revocation depends on it.
+            await write_paused_status(self._context, body)
+        if refused := [each for each in observed.children if identity_of(each) in observed.child_issues]:
+            self._report_children(key, body, refused, observed.views, observed.child_issues, None)
         return Outcome.OK
 
     async def report_inaccessible(self, key: Key) -> Outcome:
@@ -194,6 +197,7 @@ class ServiceReconciler(Generic[S]):
             identity: missing_secret(violations) for identity, violations in composition.missing_secrets.items()
         }
         warnings = await self._publish(service, observed, stored, composition, is_held=False)
+        observed.pace.mark_published()
         return service, warnings + (admission.warnings if admission else [])
 
     async def _publish_held(self, observed: ObservedService, stored: StoredConfig, depth: Depth) -> None:

@@ -2,7 +2,8 @@
 
 import pytest
 
-from forebay_operator.kube.kinds import STORE_QUEUE, STORE_USER
+from forebay_operator.errors import UnavailableError
+from forebay_operator.kube.kinds import STORE, STORE_QUEUE, STORE_USER
 from forebay_operator.reconcile import pacing
 from support.kube.operator_harness import OperatorHarness, resource, secret, store, storequeue
 
@@ -126,3 +127,62 @@ async def test_restart_postpones_nothing_that_is_configured(env):
     env.restart()
     await env.verify()
     assert env.service("shop", "store").document == before
+
+
+async def test_relabelled_queue_does_not_end_the_batches(env):
+    relabelled = storequeue("old")
+    relabelled["metadata"]["labels"] = {"helm.sh/chart": "shop-2"}
+    env.apply(relabelled, *many(storequeue))
+    await env.reconcile_once()
+    assert len(env.configured("StoreQueue")) == 3
+    assert "old" in env.configured("StoreQueue")
+
+
+async def test_deletion_during_a_pause_is_published_with_its_replacements(env):
+    env.annotate(STORE, "shop", **{"forebay.dev/paused": "true"})
+    env.delete(STORE_QUEUE, "old")
+    await env.settle()
+    env.apply(*many(storequeue))
+    env.annotate(STORE, "shop", **{"forebay.dev/paused": None})
+    await env.reconcile_once()
+    assert env.configured("StoreQueue") == {f"new{number}" for number in range(5)}
+
+
+async def test_batches_resume_once_a_deletion_is_published(env):
+    env.delete(STORE_QUEUE, "old")
+    await env.settle()
+    env.apply(*many(storequeue))
+    await env.reconcile_once()
+    assert len(env.configured("StoreQueue")) == 2
+
+
+async def test_certificate_that_moves_to_a_new_user_never_loses_its_access(env):
+    env.apply(user("leaver", certificateName="till.example"))
+    await env.settle()
+    env.apply(*many(user), user("successor", certificateName="till.example"))
+    env.delete(STORE_USER, "leaver")
+    await env.reconcile_once()
+    assert env.configured("StoreUser") & {"leaver", "successor"} == {"successor"}
+
+
+async def test_queue_that_the_owner_hands_to_a_team_does_not_wait(monkeypatch):
+    monkeypatch.setattr(pacing, "NEW_QUEUES_PER_PASS", 1)
+    env = PacedHarness(namespaces=["news", "red"])
+    env.apply(store(grants=[{"namespace": "red", "names": ["*"]}]), storequeue("old"))
+    await env.settle()
+    reference = {"name": "shop", "namespace": "news"}
+    env.apply(*many(lambda name: resource("StoreQueue", name, "red", storeRef=reference)))
+    await env.reconcile_once()
+    env.apply(resource("StoreQueue", "old", "red", storeRef=reference))
+    env.delete(STORE_QUEUE, "old")
+    await env.reconcile_once()
+    assert env.configured("StoreQueue") & {"old", "old.red.forebay-team"} == {"old.red.forebay-team"}
+
+
+async def test_paused_store_applies_a_revocation_although_its_status_cannot_be_written(env):
+    env.annotate(STORE, "shop", **{"forebay.dev/paused": "true"})
+    env.delete(STORE_USER, "leaver")
+    env.kube.fail("patch", STORE, UnavailableError, 503)
+    with pytest.raises(UnavailableError):
+        await env.reconcile_once()
+    assert env.configured("StoreUser") == {"other"}

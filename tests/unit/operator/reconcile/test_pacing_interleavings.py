@@ -1,0 +1,154 @@
+"""Random changes, faults and restarts between single reconciles of a Store whose bulk applies are divided."""
+
+from base64 import b64encode
+from random import Random
+
+import pytest
+
+from forebay.runtime.config import parts
+from forebay_operator.configuration import encoding, placement
+from forebay_operator.errors import ConflictError, KubeError, UnavailableError
+from forebay_operator.kube.kinds import SECRET, STORE, STORE_QUEUE, STORE_USER
+from forebay_operator.queue import Depth
+from forebay_operator.reconcile import pacing
+from forebay_operator.reconcile.secret_store import secret_bytes
+from forebay_operator.team_names import configured_name
+from support.kube.fake_kube import key_of
+from support.kube.operator_harness import SHOP, OperatorHarness, resource, secret, store
+
+CONFIG = "shop-store-config"
+KINDS = STORE_QUEUE.kind, STORE_USER.kind
+STEPS = 40
+REVOCATION_PASSES = 2
+
+
+class Scenario(OperatorHarness):
+    def __init__(self, seed):
+        super().__init__(namespaces=["news", "red"])
+        self.random = Random(seed)
+        self.names = 0
+        self.passwords = {}
+        """By user."""
+        self.revoked = {}
+        """The number of successful reconciles since a password was revoked."""
+
+    @property
+    def pod(self):
+        return self.service("shop", "store")
+
+    def existing(self):
+        return [body for key, body in self.kube.objects.items() if key[0] in KINDS]
+
+    def configured(self):
+        return {each["metadata"]["uid"] for each in self.pod.document.manifests if each["kind"] in KINDS}
+
+    def deliver_event(self, body, deleted=False):
+        super().deliver_event(body, deleted)
+        if body["kind"] == SECRET.kind and body["metadata"]["name"].startswith(CONFIG):
+            self.check_pieces()
+
+    def check_pieces(self):
+        """A pod can start after every single write."""
+        secrets = (body for key, body in self.kube.objects.items() if key[2].startswith(CONFIG))
+        data = {name: value for each in secrets for name, value in secret_bytes(each).items()}
+        if parts.INDEX in data:
+            parts.read_parts(data[parts.INDEX], data.get)
+
+    def create(self, kind, namespace, name):
+        spec = {"storeRef": {"name": "shop", "namespace": "news"}}
+        if kind == STORE_USER.kind:
+            self.set_password(namespace, name)
+            spec["passwordFrom"] = {"secretRef": {"name": name, "key": "password"}}
+        self.apply(resource(kind, name, namespace, **spec))
+
+    def set_password(self, namespace, name):
+        self.revoke(name)
+        self.passwords[name] = self.random.randbytes(8).hex()
+        data = {"password": b64encode(self.passwords[name].encode()).decode()}
+        self.apply(secret(name) | {"metadata": {"name": name, "namespace": namespace}, "data": data})
+
+    def revoke(self, name):
+        if name in self.passwords:
+            self.revoked[self.passwords.pop(name)] = 0
+
+    def add_many(self):
+        for _ in range(self.random.randint(1, 8)):
+            self.names += 1
+            self.create(self.random.choice(KINDS), self.random.choice(["news", "red"]), f"n{self.names}")
+
+    async def change_one(self):
+        if not self.existing():
+            return
+        body = self.random.choice(self.existing())
+        kind, namespace, name = key_of(body)
+        change = self.random.choice(["delete", "recreate", "relabel", "edit"])
+        if change == "relabel":
+            self.apply(body | {"metadata": body["metadata"] | {"labels": {"version": str(self.kube.version)}}})
+        elif change == "edit" and kind == STORE_QUEUE.kind:
+            self.apply(resource(kind, name, namespace, bindings=[f"a{self.kube.version}"]))
+        elif change == "edit":
+            self.set_password(namespace, name)
+        else:
+            self.kube.remove(kind, namespace, name)
+            self.revoke(name)
+        if change == "recreate":
+            self.create(kind, namespace, name)
+        await self.reconciler.secret_polls.poll_all()
+
+    async def disturb(self):
+        event = self.random.choice(["add", "add", "change", "change", "change", "fault", "pause", "other"])
+        if event == "add":
+            self.add_many()
+        elif event == "change":
+            await self.change_one()
+        elif event == "fault":
+            fault = self.random.choice([(ConflictError, 409), (UnavailableError, 503)])
+            self.kube.fail(self.random.choice(["patch", "create"]), SECRET, *fault)
+        elif event == "pause":
+            self.annotate(STORE, "shop", **{"forebay.dev/paused": self.random.choice(["true", None, None])})
+        elif self.random.random() < 0.3:
+            self.restart()
+        else:
+            await self.reconciler.repair_index(everything=True)
+            self.queue.put(SHOP, Depth.VERIFY)
+
+    async def reconcile_once(self):
+        if (wait := self.queue.wait()) is None:
+            return
+        before = self.configured()
+        self.clock.advance(wait + 0.001)
+        try:
+            await self.reconcile(*self.queue.take())
+        except KubeError:
+            pass
+        else:
+            self.revoked = {password: passes + 1 for password, passes in self.revoked.items()}
+        assert before & {each["metadata"]["uid"] for each in self.existing()} <= self.configured()
+        overdue = {password for password, passes in self.revoked.items() if passes >= REVOCATION_PASSES}
+        assert not overdue & self.accepted_passwords()
+
+    def accepted_passwords(self):
+        return {value.reveal() for keys in self.pod.document.secrets.values() for value in keys.values()}
+
+
+@pytest.mark.parametrize("seed", range(6))
+async def test_nothing_configured_drops_out_and_everything_gets_its_turn(monkeypatch, seed):
+    monkeypatch.setattr(pacing, "NEW_QUEUES_PER_PASS", 1)
+    monkeypatch.setattr(pacing, "NEW_USERS_PER_PASS", 1)
+    monkeypatch.setattr(encoding, "SMALL_RESOURCES", 5)
+    monkeypatch.setattr(placement, "BESIDE_INDEX_BYTES", 600)
+    monkeypatch.setattr(placement, "MAX_DOCUMENT_BYTES", 4000)
+    env = Scenario(seed)
+    env.apply(store(grants=[{"namespace": "red", "names": ["*"]}]))
+    await env.settle()
+    for _ in range(STEPS):
+        await env.disturb()
+        if env.random.random() < 0.8:
+            await env.reconcile_once()
+    env.annotate(STORE, "shop", **{"forebay.dev/paused": None})
+    for _ in range(STEPS * 3):
+        await env.reconcile_once()
+    assert env.queue.wait() is None
+    assert env.configured() == {each["metadata"]["uid"] for each in env.existing()}
+    assert env.accepted_passwords() == set(env.passwords.values())
+    assert [configured_name(each) for each in env.existing() if "status" not in each] == []
