@@ -19,6 +19,8 @@ from forebay_operator.team_names import configured_identity, configured_name
 NEW_QUEUES_PER_PASS = 150
 NEW_USERS_PER_PASS = 16
 NEW_PASSWORD_FILES_PER_PASS = 2
+MAX_UNVERIFIED_PASSES = 500
+"""A bulk apply suspends the periodic verification for this many reconciles, so that an endless one cannot stop it."""
 
 Role = tuple[str, ...]
 """Something that one resource can take over from another."""
@@ -46,6 +48,8 @@ class Pace:
     """Those that it postponed."""
     vacated: set[Role] = field(default_factory=set)
     """The roles of the children that were edited or deleted since a selection was last published."""
+    passes: int = 0
+    """The number of consecutive reconciles before this one that postponed children."""
     taken: Mapping[int, Body] | None = None
     """None until `select` has run, and after `give_back`."""
     postponed: dict[int, Body] = field(default_factory=dict)
@@ -55,7 +59,14 @@ class Pace:
         turn = Turn.PROTECTED if self.turn is Turn.URGENT else Turn.ORDINARY
         if is_edited and self.can_be_overtaken:
             turn = Turn.URGENT
-        return Pace(turn, self.earlier if self.taken is None else self.taken, self.postponed, set(self.vacated))
+        earlier = self.earlier if self.taken is None else self.taken
+        passes = self.passes + 1 if self.postponed else 0
+        return Pace(turn, earlier, self.postponed, set(self.vacated), passes)
+
+    @property
+    def suspends_verification(self) -> bool:
+        """Whether the periodic verification has to wait for the end of a bulk apply."""
+        return 0 < self.passes <= MAX_UNVERIFIED_PASSES
 
     @property
     def can_be_overtaken(self) -> bool:

@@ -93,7 +93,7 @@ class ServiceReconciler(Generic[S]):
         if self._kind.kind is STORE and not self._context.watches(key.namespace):
             return await self.report_inaccessible(key)
         pace = self._next_pace(key)
-        if pace.waited:  # The verification waits for the end of a bulk apply.
+        if pace.suspends_verification:
             depth = Depth.RECONCILE
         # Read this before the inputs, so that a configuration stored concurrently makes our write conflict.
         stored = await self._publisher.stored(key, depth)
@@ -254,7 +254,7 @@ class ServiceReconciler(Generic[S]):
         issues = {} if is_held else observed.child_issues
         users = UserSecrets(self._context, service, trusted, observed.user_secrets, depth, issues)
         paused = {identity_of(each) for each in children if each["kind"] == STORE_USER.kind and is_paused(each)}
-        if observed.pace.waited:
+        if observed.pace.suspends_verification:
             users.end_verification()
         return await users.provide(sources, paused)
 

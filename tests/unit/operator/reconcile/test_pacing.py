@@ -3,9 +3,10 @@
 import pytest
 
 from forebay_operator.errors import UnavailableError
-from forebay_operator.kube.kinds import STORE, STORE_QUEUE, STORE_USER
+from forebay_operator.kube.kinds import SECRET, STORE, STORE_QUEUE, STORE_USER
+from forebay_operator.queue import Depth
 from forebay_operator.reconcile import pacing
-from support.kube.operator_harness import OperatorHarness, resource, secret, store, storequeue
+from support.kube.operator_harness import SHOP, OperatorHarness, resource, secret, store, storequeue
 
 
 class PacedHarness(OperatorHarness):
@@ -186,3 +187,16 @@ async def test_paused_store_applies_a_revocation_although_its_status_cannot_be_w
     with pytest.raises(UnavailableError):
         await env.reconcile_once()
     assert env.configured("StoreUser") == {"other"}
+
+
+async def test_long_bulk_apply_does_not_stop_the_verification(env, monkeypatch):
+    monkeypatch.setattr(pacing, "MAX_UNVERIFIED_PASSES", 2)
+    env.apply(*many(storequeue, 20))
+    await env.reconcile_once()
+    env.delete(SECRET, "leaver-storeuser")
+    restored = []
+    for _ in range(3):
+        env.queue.put(SHOP, Depth.VERIFY)
+        await env.reconcile_once()
+        restored.append(("Secret", "news", "leaver-storeuser") in env.kube.objects)
+    assert restored == [False, False, True]
