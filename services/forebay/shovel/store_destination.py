@@ -126,7 +126,9 @@ def _unrouted(exchange: str, address: str) -> str:
     host, name = split(exchange)
     if not name:
         return f"{describe('queue', qualify(host, address))} does not exist: create it"
-    return f"no queue is bound to the address {address!r:.300} on {describe('exchange', exchange)}: create or bind one"
+    problem = f"no queue is bound to the address {address!r:.300} on {describe('exchange', exchange)}"
+    observers = ", or give MQTT subscribers with wildcards persistent sessions" if name == TOPIC_EXCHANGE else ""
+    return f"{problem}: create or bind one{observers}"
 
 
 def _route_of(spec: StoreDestination) -> Route:
