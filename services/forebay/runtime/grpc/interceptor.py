@@ -122,7 +122,8 @@ class CallGuard:
             except AbortError:
                 raise
             except Exception as error:  # noqa: BLE001 unexpected errors must not reach the client
-                with suppress(grpc.aio.InternalError):  # the connection has closed, so there is no recipient
+                # The connection has closed, perhaps during the handler's own abort, so there is no recipient.
+                with suppress(grpc.aio.InternalError, grpc.aio.UsageError):
                     await context.abort_with_status(as_status(to_service_error(error), request_id))
                 if not started:  # The handler must not run, and gRPC logs no error for a cancelled call.
                     raise asyncio.CancelledError from None
