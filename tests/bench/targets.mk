@@ -4,14 +4,17 @@ BENCH := cd tests && $(abspath $(BIN))/python -m
 .PHONY: bench
 bench: venv ## Install the rivals and measure the figures of docs/performance.md (Debian 12, root, micromamba)
 	tests/bench/install.sh outfeed store announcer
-	$(BENCH) bench.store_bench --seconds 2 --rows everyday
-	$(BENCH) bench.store_bench --seconds 2 --rows store-rabbitmq4 mqtt-1 mqtt-subscriber mqtt-memory connections
+	$(BENCH) bench.store_bench --seconds 2 --rows everyday grpc
+	$(BENCH) bench.store_bench --seconds 2 --rows store-rabbitmq4 store-jetstream confirm-1-jetstream
+	$(BENCH) bench.store_bench --seconds 2 --rows mqtt-1 mqtt-subscriber mqtt-memory connections
 	$(BENCH) bench.failover_bench --rounds 1
 	$(BENCH) bench.queues_bench --rounds 1 --rows memory
 	$(BENCH) bench.outfeed_bench --rows relay backlog
 	$(BENCH) bench.announcer_bench --seconds 2 --rivals opentracker --rows announcer http-close udp-swarms
 	$(BENCH) bench.router_bench --rows request router
 	$(BENCH) bench.conduit_bench --rows defaults fleet
+	$(BENCH) bench.shovel_bench
+	$(BENCH) bench.pipeline_bench
 	$(BENCH) bench.archive_memory
 
 .PHONY: bench-outfeed
