@@ -147,31 +147,17 @@ class KubeClient:
 
     async def patch(self, kind: Kind, namespace: str, name: str, body: Body, subresource: str = "") -> Body:
         """Apply a merge patch and return the resulting object."""
-        return await self._send(
-            "patch",
-            kind,
-            namespace,
-            name,
-            subresource,
-            body=body,
-            content_type=MERGE_PATCH,
-            field_manager=FIELD_MANAGER,
-        )
+        return await self._merge(kind, namespace, name, subresource, body=body)
 
     async def patch_quietly(self, kind: Kind, namespace: str, name: str, body: Body, subresource: str = "") -> str:
         """Like `patch`, but receive and return only the new resourceVersion."""
-        patched = await self._send(
-            "patch",
-            kind,
-            namespace,
-            name,
-            subresource,
-            body=body,
-            content_type=MERGE_PATCH,
-            field_manager=FIELD_MANAGER,
-            header_params={"Accept": METADATA_ONLY},
-        )
+        headers = {"Accept": METADATA_ONLY}
+        patched = await self._merge(kind, namespace, name, subresource, body=body, header_params=headers)
         return str(patched["metadata"]["resourceVersion"])
+
+    async def _merge(self, kind: Kind, namespace: str, name: str, subresource: str, **options: Any) -> Body:
+        options |= {"content_type": MERGE_PATCH, "field_manager": FIELD_MANAGER}
+        return await self._send("patch", kind, namespace, name, subresource, **options)
 
     async def delete(self, body: Body, propagation: Literal["Background", "Orphan"]) -> None:
         """Delete the object with this UID, if it still exists."""
