@@ -1,6 +1,6 @@
 """The names under which a Store knows the resources of other namespaces: it serves only those of its own."""
 
-from forebay.api.store_names import TEAM_SUFFIX, team_of
+from forebay.api.store_names import NAME_FIELDS, TEAM_SUFFIX, team_of
 from forebay_operator.body import Body, Identity, name_of, referenced_namespace
 
 
@@ -12,6 +12,11 @@ def is_foreign(child: Body) -> bool:
 def configured_name(child: Body) -> str:
     """Return a resource's name in the configuration. It is unique, because a namespace has no dots."""
     return f"{name_of(child)}.{child['metadata']['namespace']}{TEAM_SUFFIX}" if is_foreign(child) else name_of(child)
+
+
+def client_name(child: Body) -> str:
+    """Return the name by which clients know a queue, exchange, user or policy."""
+    return str(child["spec"].get(NAME_FIELDS[child["kind"]]) or name_of(child))
 
 
 def configured_identity(child: Body) -> Identity:

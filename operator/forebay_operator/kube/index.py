@@ -5,7 +5,7 @@ empty namespace from one that has not been listed yet. The first would keep a re
 """
 
 import asyncio
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
@@ -50,6 +50,8 @@ class Collection:
     """By namespace and reference to the parent, then by name."""
     arrived: list[Change] | None = None
     """The events since the start of a running list."""
+    deletions: dict[object, set[str]] = field(default_factory=dict)
+    """For each running `catch_up`, the UIDs of the resources that were deleted since its start."""
     listing: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     def take(self, change: Change) -> None:
@@ -61,6 +63,8 @@ class Collection:
         body = change.body
         held = self.bodies.get(_key(body))
         if change.deleted:
+            for uids in self.deletions.values():
+                uids.add(body["metadata"]["uid"])
             if held and held["metadata"]["uid"] == body["metadata"]["uid"]:
                 self._remove(held)
         elif _version(body) >= (_version(held) if held else self.listed_version + 1):
@@ -68,13 +72,15 @@ class Collection:
         else:
             self.is_doubted = True
 
-    def update(self, body: Body) -> bool:
-        """Take a newer copy of a resource that is still present, and return whether more than its status changed."""
-        held = self.bodies.get(_key(body))
-        if held is None or _version(body) <= _version(held):
-            return False
-        self.take(Change(self.kind, body, deleted=False))
-        return self.bodies[_key(body)] is not held
+    async def catch_up(self, snapshot: Awaitable[tuple[list[Body], str]]) -> bool:
+        """Take the new and newer resources of a partial list, and return whether more than a status changed."""
+        deleted = self.deletions[snapshot] = set()
+        try:
+            bodies, _ = await snapshot
+        finally:
+            del self.deletions[snapshot]
+        changes = [self._update(body) for body in bodies if body["metadata"]["uid"] not in deleted]
+        return any(changes)
 
     def replace(self, bodies: list[Body], version: int) -> list[Change]:
         """Take the result of a list and the events that overtook it, and return what the watch had not shown."""
@@ -90,6 +96,13 @@ class Collection:
             self.take(change)
         self.is_doubted = False
         return changes
+
+    def _update(self, body: Body) -> bool:
+        held = self.bodies.get(_key(body))
+        if _version(body) <= (_version(held) if held else self.listed_version or 0):
+            return False
+        self.take(Change(self.kind, body, deleted=False))
+        return self.bodies.get(_key(body)) is not held
 
     def _put(self, body: Body) -> bool:
         """Store a resource, and return whether more than its status changed."""
@@ -149,16 +162,18 @@ class ChildIndex:
             collection.is_doubted = True
 
     async def catch_up(self, resources: Iterable[Identity]) -> bool:
-        """Read these resources again, and return whether a watch is behind. Without a quick answer, it is not."""
+        """List the kinds of these resources in their namespaces, and return whether a watch is behind.
+
+        Without a quick answer, it is not.
+        """
         changed = False
 
         async def read(kind: str, namespace: str) -> None:
             nonlocal changed
             if collection := self._collections.get((kind, self._scope(namespace))):
                 with suppress(KubeError):
-                    bodies, _ = await self._kube.snapshot(collection.kind, namespace, trimmed)
-                    for body in bodies:
-                        changed |= collection.update(body)
+                    if await collection.catch_up(self._kube.snapshot(collection.kind, namespace, trimmed)):
+                        changed = True
 
         with suppress(TimeoutError):
             async with asyncio.timeout(CATCH_UP_SECONDS):

@@ -49,11 +49,12 @@ async def gather(
     *,
     has_secrets: bool,
     needs_spill: bool = True,
+    waiting: Sequence[Body] = (),
 ) -> ConfigSources:
     """Read the Spill, target Outfeeds and Secrets of a service. Paused resources keep their stored form.
 
-    `has_secrets` is whether the service or its children can refer to Secrets; a Spill always can. Raises
-    `MissingError` until the service's Spill is ready.
+    `has_secrets` is whether the service or its children can refer to Secrets; a Spill always can. The Secrets of the
+    `waiting` children are read too. Raises `MissingError` until the service's Spill is ready.
     """
     key, spill_name = Key(*identity_of(body)), referenced_name(body, "spillRef") if needs_spill else ""
     spill = (
@@ -67,7 +68,7 @@ async def gather(
     targets = [frozen(each, stored) for each in outfeeds if name_of(each) in names]
     if spill is None and not has_secrets:
         return ConfigSources(body, None, children, targets, {})
-    secrets = await context.referenced.texts(key, [*filter(None, (body, spill)), *children], depth)
+    secrets = await context.referenced.texts(key, [*filter(None, (body, spill)), *children, *waiting], depth)
     return ConfigSources(body, spill, children, targets, secrets)
 
 

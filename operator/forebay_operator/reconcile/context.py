@@ -89,7 +89,7 @@ def make_context(
 ) -> ReconcileContext:
     """Create a context with empty caches. `namespace` is the namespace that the operator runs in."""
     secrets = SecretStore(kube)
-    secret_cache = SecretCache(secrets)
+    secret_cache = SecretCache(secrets, now)
     return ReconcileContext(
         kube=kube,
         pods=pods,

@@ -1,10 +1,10 @@
 """Divides a bulk apply among several reconciles of a Store.
 
 A Store applies one configuration at a time, so a revocation would otherwise wait until thousands of resources are
-created. Only new queues and users wait, and none that could take over from an edited or deleted resource.
+created. Only new queues and users wait, and none that could take over from something that was edited or deleted.
 """
 
-from collections.abc import Container, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 
@@ -14,7 +14,7 @@ from forebay_operator.body import Body, Identity, is_terminating, name_of
 from forebay_operator.conditions import is_paused
 from forebay_operator.configuration.entry import part_of
 from forebay_operator.kube.kinds import STORE_QUEUE, STORE_USER
-from forebay_operator.team_names import configured_identity, configured_name
+from forebay_operator.team_names import client_name, configured_identity, configured_name, is_foreign
 
 NEW_QUEUES_PER_PASS = 150
 NEW_USERS_PER_PASS = 16
@@ -47,26 +47,30 @@ class Pace:
     waited: Mapping[int, Body] = field(default_factory=dict)
     """Those that it postponed."""
     vacated: set[Role] = field(default_factory=set)
-    """The roles of the children that were edited or deleted since a selection was last published."""
+    """The roles that were given up since a selection was last published. No child with one of them waits."""
     passes: int = 0
     """The number of consecutive reconciles before this one that postponed children."""
     taken: Mapping[int, Body] | None = None
     """None until `select` has run, and after `give_back`."""
     postponed: dict[int, Body] = field(default_factory=dict)
+    postponed_users: list[Body] = field(default_factory=list)
+    """The users of the Store's own namespace among them."""
 
     def following(self, *, is_edited: bool) -> "Pace":
         """Return the pace of the next reconcile."""
-        turn = Turn.PROTECTED if self.turn is Turn.URGENT else Turn.ORDINARY
-        if is_edited and self.can_be_overtaken:
-            turn = Turn.URGENT
         earlier = self.earlier if self.taken is None else self.taken
         passes = self.passes + 1 if self.postponed else 0
-        return Pace(turn, earlier, self.postponed, set(self.vacated), passes)
+        return Pace(self._next_turn(is_edited=is_edited), earlier, self.postponed, set(self.vacated), passes)
 
     @property
     def suspends_verification(self) -> bool:
         """Whether the periodic verification has to wait for the end of a bulk apply."""
         return 0 < self.passes <= MAX_UNVERIFIED_PASSES
+
+    @property
+    def postponed_fleets(self) -> list[Body]:
+        """The postponed users that have password files."""
+        return list(filter(_password_files, self.postponed_users))
 
     @property
     def can_be_overtaken(self) -> bool:
@@ -88,9 +92,20 @@ class Pace:
         """Record that the selection was not published."""
         self.taken = None
 
+    def advance(self, users: Iterable[Body]) -> None:
+        """Have the next selection take these postponed users."""
+        self.vacated.update(("uid", _uid(each)) for each in users)
+
     def mark_published(self) -> None:
         """Record that the selection was published, which a paused or blocked Store does not do."""
         self.vacated.clear()
+
+    def _next_turn(self, *, is_edited: bool) -> Turn:
+        if self.taken is None and self.turn is not Turn.ORDINARY:
+            return self.turn  # It has yet to publish.
+        if is_edited and self.can_be_overtaken:
+            return Turn.URGENT
+        return Turn.PROTECTED if self.turn is Turn.URGENT else Turn.ORDINARY
 
     def _new(self, children: Mapping[int, Body], stored: Container[Identity]) -> list[Body]:
         """Return the children that could wait."""
@@ -117,13 +132,19 @@ class Pace:
         files = 0
         new.sort(key=lambda each: (id(each) in self.waited, name_of(each)))
         for user in new:
-            needed = len(user["spec"].get("devices", {}).get("passwordsFrom", ()))
+            needed = _password_files(user)
             is_full = users >= NEW_USERS_PER_PASS or (needed and files >= NEW_PASSWORD_FILES_PER_PASS)
             if is_full or (self.turn is Turn.URGENT and id(user) in self.waited):
                 self.postponed[id(user)] = user
+                if not is_foreign(user):
+                    self.postponed_users.append(user)
             else:
                 users += 1
                 files += needed
+
+
+def _password_files(user: Body) -> int:
+    return len(user["spec"].get("devices", {}).get("passwordsFrom", ()))
 
 
 def _uid(child: Body) -> str:
@@ -138,11 +159,12 @@ def _effect(child: Body) -> tuple[Body, bool, bool]:
 def _roles(child: Body) -> Iterator[Role]:
     kind = child["kind"]
     spec = child["spec"]
+    yield "uid", _uid(child)
     if kind in NAME_FIELDS:
-        yield kind, spec.get("virtualHost", DEFAULT_HOST), spec.get(NAME_FIELDS[kind]) or name_of(child)
+        yield kind, spec.get("virtualHost", DEFAULT_HOST), client_name(child)
     if kind != STORE_USER.kind:
         yield "routes", child["metadata"]["namespace"]
-    if "devices" in spec:
+    if "caFrom" in spec.get("devices", {}):
         yield "devices", child["metadata"]["namespace"]
     if "certificateName" in spec:
         yield "certificate", spec["certificateName"]

@@ -5,6 +5,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import dataclass, field
+from datetime import datetime
 from itertools import islice
 from typing import NamedTuple
 
@@ -38,7 +39,10 @@ class Cached:
     """The Secrets of one resource, by `namespace/name`."""
 
     copies: dict[str, Copy] = field(default_factory=dict)
-    expired: set[str] = field(default_factory=set)
+    expired: dict[str, datetime] = field(default_factory=dict)
+    """Those to read again, and since when."""
+    edited_at: datetime | None = None
+    """When the latest edit or deletion among the copies was noticed."""
     is_checked: bool = False
     """Whether a check has completed since the last verification."""
 
@@ -46,8 +50,9 @@ class Cached:
 class SecretCache:
     """Reads a Secret again only if its version has changed, if it has been expired, or if it was missing."""
 
-    def __init__(self, secrets: SecretStore) -> None:
+    def __init__(self, secrets: SecretStore, now: Callable[[], datetime]) -> None:
         self._secrets = secrets
+        self._now = now
         self._cached: defaultdict[Identity, Cached] = defaultdict(Cached)
 
     async def texts(self, resource: Identity, names: Collection[str], depth: Depth) -> dict[str, Texts]:
@@ -64,8 +69,21 @@ class SecretCache:
         due = [name for name, copy in copies.items() if copy.texts is None or name in cached.expired]
         read = await asyncio.gather(*(self._read(resource, name, copies[name]) for name in due))
         cached.copies = copies | dict(zip(due, read, strict=True))
-        cached.expired = (cached.expired & copies.keys()) - set(due)
-        return {name: copy.texts for name, copy in cached.copies.items() if copy.texts is not None}
+        noticed = {name: cached.expired.pop(name) for name in due if name in cached.expired}
+        edits = (
+            time for name, time in noticed.items() if copies[name].version not in ("", cached.copies[name].version)
+        )
+        cached.edited_at = max(edits, default=cached.edited_at)
+        cached.expired = {name: time for name, time in cached.expired.items() if name in copies}
+        return self.known(resource)
+
+    def known(self, resource: Identity) -> dict[str, Texts]:
+        """Return the last result of `texts`."""
+        return {name: copy.texts for name, copy in self._cached[resource].copies.items() if copy.texts is not None}
+
+    def edited_at(self, resource: Identity) -> datetime | None:
+        """Return when the latest edit or deletion that `texts` has returned was noticed."""
+        return self._cached[resource].edited_at
 
     async def check(self, resource: Identity, changed: Callable[[], None]) -> None:
         """Expire a resource's Secrets that have another version, and call `changed` as soon as there is one.
@@ -75,16 +93,15 @@ class SecretCache:
         cached = self._cached.get(resource, Cached())
         rest = iter(list(cached.copies))
         while batch := list(islice(rest, CHECK_BATCH)):
-            versions = await asyncio.gather(*(self._version(resource, name) for name in batch))
-            different = {
-                name
-                for name, version in zip(batch, versions, strict=True)
-                if name in cached.copies and cached.copies[name].version != version
-            }
-            if different - cached.expired:
-                cached.expired |= different
+            if await self._expire_outdated(resource, cached, batch):
                 changed()
         cached.is_checked = True
+
+    async def catch_up(self, resource: Identity, names: Collection[str]) -> bool:
+        """Expire those of the named Secrets that have another version, and return whether any of them is expired."""
+        cached = self._cached[resource]
+        await self._expire_outdated(resource, cached, names)
+        return not cached.expired.keys().isdisjoint(names)
 
     def count(self, resource: Identity) -> int:
         """Return the number of Secrets that a check asks for."""
@@ -92,11 +109,23 @@ class SecretCache:
 
     def expire(self, resource: Identity, names: Iterable[str]) -> None:
         """Have `texts` read these Secrets again."""
-        self._cached[resource].expired.update(names)
+        cached = self._cached[resource]
+        cached.expired = dict.fromkeys(names, self._now()) | cached.expired
 
     def forget(self, resource: Identity) -> None:
         """Drop the Secrets of a deleted resource."""
         self._cached.pop(resource, None)
+
+    async def _expire_outdated(self, resource: Identity, cached: Cached, names: Collection[str]) -> bool:
+        """Expire the Secrets that have another version, and return whether any was not expired before."""
+        versions = await asyncio.gather(*(self._version(resource, name) for name in names))
+        different = {
+            name
+            for name, version in zip(names, versions, strict=True)
+            if name in cached.copies and cached.copies[name].version != version and name not in cached.expired
+        }
+        cached.expired |= dict.fromkeys(different, self._now())
+        return bool(different)
 
     async def _version(self, resource: Identity, name: str) -> str:
         namespace, _, short = name.partition("/")

@@ -32,6 +32,7 @@ from forebay_operator.reconcile.foreign_children import ForeignChildren, list_fo
 from forebay_operator.reconcile.grace import Grace
 from forebay_operator.reconcile.holding import all_held, held_service
 from forebay_operator.reconcile.listed_clients import with_clients
+from forebay_operator.reconcile.login_moves import LoginMoves
 from forebay_operator.reconcile.nntp_exposure import without_early_exposure
 from forebay_operator.reconcile.pacing import Pace, Turn
 from forebay_operator.reconcile.rollout import clear_rolling_update, delete_pods
@@ -85,6 +86,7 @@ class ServiceReconciler(Generic[S]):
         self._kind: ServiceKind[S] = kind
         self._certificates = CertificateManager(context)
         self._publisher = ConfigPublisher(context)
+        self._moves = LoginMoves(context.secret_cache, context.index)
 
     async def reconcile(self, key: Key, depth: Depth) -> Outcome:
         """Reconcile one service, which may have been deleted, and its children."""
@@ -112,10 +114,16 @@ class ServiceReconciler(Generic[S]):
         self._context.known.add(key)
         observed = replace(self._continued(key, body, children), foreign=foreign, pace=pace)
         if self._kind.kind is STORE:
-            observed.children = await self._due(key, observed, stored)
-        if is_terminating(body) or is_paused(body):
-            return await self._inactive(key, observed, stored, depth)
-        return await self._present(key, observed, stored, depth)
+            observed.children = await self._due(observed, stored)
+        proceed = self._inactive if is_terminating(body) or is_paused(body) else self._present
+        try:
+            outcome = await proceed(key, observed, stored, depth)
+        except PostponedError:
+            pace.give_back()
+            raise
+        if pace.postponed:  # After a failure, the queue's back-off decides instead.
+            self._context.put(key, delay=0)
+        return outcome
 
     async def _inactive(self, key: Key, observed: ObservedService, stored: StoredConfig, depth: Depth) -> Outcome:
         """Reconcile a service that is paused or being deleted."""
@@ -142,15 +150,12 @@ class ServiceReconciler(Generic[S]):
         self._context.edited.discard(key)
         return former.pace.following(is_edited=is_edited) if former else Pace()
 
-    async def _due(self, key: Key, observed: ObservedService, stored: StoredConfig) -> Sequence[Body]:
-        """Return the children to configure now, and queue another reconcile for the rest."""
+    async def _due(self, observed: ObservedService, stored: StoredConfig) -> Sequence[Body]:
+        """Return the children to configure now."""
         # A pod that is ahead of the stored configuration may already serve the children that seem new.
         is_current = bool(observed.views) and all(view.revision <= stored.revision for view in observed.views)
         known = stored.manifests() if is_current else {}
-        children = await asyncio.to_thread(observed.pace.select, observed.children, known)
-        if observed.pace.postponed:
-            self._context.put(key)
-        return children
+        return await asyncio.to_thread(observed.pace.select, observed.children, known)
 
     def _is_overtaken(self, key: Key, pace: Pace) -> bool:
         """Return whether an urgent reconcile waits for this one."""
@@ -161,9 +166,6 @@ class ServiceReconciler(Generic[S]):
         failure = None
         try:
             await self._converge(key, observed, stored, depth)
-        except PostponedError:
-            observed.pace.give_back()
-            raise
         except REPORTED_ERRORS as error:
             failure = error
             observed.issue, observed.views = to_issue(error), await poll_pods(observed.clients)
@@ -247,6 +249,7 @@ class ServiceReconciler(Generic[S]):
             depth,
             has_secrets=self._kind.has_secrets,
             needs_spill=not is_held,
+            waiting=observed.pace.postponed_fleets,
         )
         sources = replace(sources, plain=observed.plain)
         if not isinstance(service, Store):
@@ -267,8 +270,10 @@ class ServiceReconciler(Generic[S]):
     ) -> list[ResourceIssue]:
         """Store and push a configuration, and return a warning if some of it does not fit."""
         context = self._context
+        key = Key(*service.identity)
+        removal = await self._moves.removal(key, stored.composition, composition, observed.pace)
         await observed.grace.check(
-            service.metadata.namespace, observed.child_issues, stored.manifests(), context.now(), context.index.catch_up
+            key.namespace, observed.child_issues, stored.manifests(), context.now(), context.index.catch_up, removal
         )
         published = await self._publisher.publish(
             service, stored, composition, observed.workload.pods, observed.clients, is_held=is_held

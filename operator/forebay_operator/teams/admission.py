@@ -9,11 +9,11 @@ from typing import NamedTuple
 from forebay.api.store_names import NAME_FIELDS
 from forebay.api.v1alpha1.store_grant import Grant
 from forebay.util.qualified_names import DEFAULT_HOST
-from forebay_operator.body import Body, Identity, identity_of, is_terminating, name_of
+from forebay_operator.body import Body, Identity, identity_of, is_terminating
 from forebay_operator.conditions import ResourceIssue, is_paused
 from forebay_operator.conditions.common import PAUSED_ANNOTATION, join_names
 from forebay_operator.errors import NotGrantedError, ReconcileError
-from forebay_operator.team_names import configured_name, home_name, home_namespace, is_foreign, relocated
+from forebay_operator.team_names import client_name, configured_name, home_name, home_namespace, is_foreign, relocated
 from forebay_operator.teams.confinement import confined, formerly_served, is_suspended, retained
 
 USER = "StoreUser"
@@ -220,8 +220,7 @@ def _keys(body: Body) -> tuple[tuple[str, ...], ...]:
     kind, spec = body["kind"], body["spec"]
     if kind not in NAME_FIELDS:  # Clients know a StoreImport by no name.
         return ((kind, configured_name(body)),)
-    name = spec.get(NAME_FIELDS[kind]) or name_of(body)
-    return (kind, configured_name(body)), (kind, spec.get("virtualHost", DEFAULT_HOST), name)
+    return (kind, configured_name(body)), (kind, spec.get("virtualHost", DEFAULT_HOST), client_name(body))
 
 
 def _by_id(children: Sequence[Body]) -> dict[int, Body]:

@@ -3,6 +3,7 @@
 import hashlib
 import re
 from base64 import b64decode
+from collections.abc import Iterator
 from hmac import compare_digest
 from typing import NamedTuple
 
@@ -35,11 +36,7 @@ class PasswordFile(NamedTuple):
 def parse_password_file(text: str) -> PasswordFile:
     """Read lines of the form `name:hash`."""
     found = PasswordFile({}, [])
-    for number, raw in enumerate(re.split(r"\r\n?|\n", text), 1):
-        line = raw.removeprefix("\ufeff").strip()
-        if not line or line.startswith("#"):
-            continue
-        name, _, hashed = (part.strip() for part in line.partition(":"))
+    for number, name, hashed in _entries(text):
         if not (0 < len(name) <= MAX_NAME_LENGTH and name.isprintable()):
             found.problems.append((number, f"expected NAME:HASH, with a name of 1 to {MAX_NAME_LENGTH} characters"))
         elif problem := _hash_problem(hashed):
@@ -47,6 +44,21 @@ def parse_password_file(text: str) -> PasswordFile:
         else:
             found.hashes[name] = hashed
     return found
+
+
+def listed_names(text: str) -> set[str]:
+    """Return the names in a file, without the cost of checking their hashes."""
+    return {name for _, name, _ in _entries(text)}
+
+
+def _entries(text: str) -> Iterator[tuple[int, str, str]]:
+    """Yield the number, name and hash of each line that is neither blank nor a comment."""
+    lines = text.replace("\r\n", "\n").replace("\r", "\n").split("\n")
+    for number, raw in enumerate(lines, 1):
+        line = raw.removeprefix("\ufeff").strip()
+        if line and not line.startswith("#"):
+            name, _, hashed = line.partition(":")
+            yield number, name.strip(), hashed.strip()
 
 
 def _hash_problem(hashed: str) -> str:

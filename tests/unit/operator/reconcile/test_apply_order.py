@@ -4,8 +4,9 @@ from base64 import b64encode
 
 import pytest
 
+from forebay.api.password_file import listed_names
 from forebay_operator.queue import Depth
-from forebay_operator.reconcile import user_secrets
+from forebay_operator.reconcile import pacing, user_secrets
 from forebay_operator.reconcile.grace import GRACE
 from support.kube.fake_kube import ignore_event
 from support.kube.operator_harness import SHOP, OperatorHarness, resource, secret, store, storequeue
@@ -32,6 +33,26 @@ def service(harness):
 
 def values(harness):
     return {value.reveal() for keys in service(harness).document.secrets.values() for value in keys.values()}
+
+
+def fleet(name):
+    return user(name, devices={"passwordsFrom": [source(name)]})
+
+
+def password_file(name, *devices):
+    return with_texts(name, password="".join(f"{device}:hash\n" for device in devices))
+
+
+def logins(harness):
+    return service(harness).children("StoreUser") | {name for text in values(harness) for name in listed_names(text)}
+
+
+async def settle_keeping(harness, names):
+    """Reconcile until the queue is empty, and check that these can log in after each pass."""
+    while (wait := harness.queue.wait()) is not None:
+        harness.clock.advance(wait + 0.001)
+        await harness.reconcile(*harness.queue.take())
+        assert names <= logins(harness)
 
 
 async def reconcile_now(harness):
@@ -101,12 +122,95 @@ async def test_changed_user_is_not_combined_with_a_cached_secret():
 
 
 async def test_device_that_moves_to_another_file_keeps_its_access():
-    fleet = user(devices={"passwordsFrom": [source("east"), source("west")]})
-    harness = await started(store(), with_texts("east", password="meter"), with_texts("west", password="oven"), fleet)
+    both = user(devices={"passwordsFrom": [source("east"), source("west")]})
+    harness = await started(store(), with_texts("east", password="meter"), with_texts("west", password="oven"), both)
     harness.apply(with_texts("west", password="oven\nmeter"), with_texts("east", password="pump"))
     harness.world.secret_cache.expire(SHOP, ["news/east"])
     await reconcile_now(harness)
     assert values(harness) == {"oven\nmeter", "pump"}
+
+
+@pytest.mark.parametrize("change", ["edit the file", "delete the file", "delete the user"])
+async def test_devices_that_move_to_many_new_users_keep_their_access(change):
+    devices = [f"meter{number}" for number in range(7)]
+    harness = await started(store(), password_file("old", *devices), fleet("old"))
+    for device in devices:
+        harness.apply(password_file(f"{device}-file", device), fleet(f"{device}-file"))
+    if change == "edit the file":
+        harness.apply(password_file("old"))
+    else:
+        harness.kube.remove("Secret" if change == "delete the file" else "StoreUser", "news", "old")
+    await harness.reconciler.secret_polls.poll_all()
+    await settle_keeping(harness, set(devices))
+    assert values(harness) - {""} == {f"{device}:hash\n" for device in devices}
+
+
+async def test_devices_that_become_users_keep_their_access(monkeypatch):
+    monkeypatch.setattr(pacing, "NEW_USERS_PER_PASS", 1)
+    devices = [f"meter{number}" for number in range(7)]
+    harness = await started(store(), password_file("old", "kept", *devices), fleet("old"))
+    harness.apply(*map(user, devices), password_file("old", "kept"))
+    await harness.reconciler.secret_polls.poll_all()
+    await settle_keeping(harness, set(devices))
+    assert "kept:hash\n" in values(harness)
+
+
+async def test_users_that_become_devices_keep_their_access():
+    devices = [f"meter{number}" for number in range(7)]
+    harness = await started(store(), *map(user, devices))
+    for device in devices:
+        harness.apply(password_file(f"{device}-file", device), fleet(f"{device}-file"))
+        harness.kube.remove("StoreUser", "news", device)
+    await settle_keeping(harness, set(devices))
+    assert service(harness).children("StoreUser").isdisjoint(devices)
+
+
+@pytest.mark.parametrize("is_watched", [True, False], ids=["watched", "watch behind"])
+async def test_device_that_leaves_its_file_before_its_new_user_exists_keeps_its_access(is_watched):
+    harness = await started(store(), password_file("old", "meter", "oven"), fleet("old"))
+    harness.apply(password_file("old", "oven"))
+    await harness.reconciler.secret_polls.poll_all()
+    await reconcile_now(harness)
+    assert "meter" in logins(harness)
+    if not is_watched:
+        harness.kube.watch = ignore_event
+    harness.apply(password_file("new", "meter"), fleet("new"))
+    await settle_keeping(harness, {"meter", "oven"})
+    assert values(harness) == {"meter:hash\n", "oven:hash\n"}
+
+
+async def test_device_that_moves_to_another_fleet_between_two_polls_keeps_its_access():
+    files = password_file("east", "meter", "pump"), password_file("west", "oven")
+    harness = await started(store(), *files, fleet("east"), fleet("west"))
+    harness.apply(password_file("east", "pump"))
+    await harness.reconciler.secret_polls.poll_all()
+    harness.apply(password_file("west", "oven", "meter"))
+    await settle_keeping(harness, {"meter"})
+    assert values(harness) == {"pump:hash\n", "oven:hash\nmeter:hash\n"}
+
+
+async def test_wait_for_a_removed_device_begins_with_the_poll_and_takes_no_further_file():
+    harness = await started(store(), password_file("old", "meter", "oven"), fleet("old"))
+    for number in range(7):
+        harness.apply(password_file(f"new{number}", f"pump{number}"), fleet(f"new{number}"))
+    await reconcile_now(harness)
+    before = logins(harness)
+    harness.apply(password_file("old", "oven"))
+    await harness.reconciler.secret_polls.poll_all()
+    harness.clock.advance(GRACE.total_seconds() / 2)
+    await reconcile_now(harness)
+    assert logins(harness) == before
+    harness.clock.advance(GRACE.total_seconds() / 2)
+    await reconcile_now(harness)
+    assert logins(harness) == before - {"meter"}
+
+
+async def test_changed_password_of_a_device_does_not_wait():
+    harness = await started(store(), password_file("old", "meter"), fleet("old"))
+    harness.apply(with_texts("old", password="meter:other"))
+    await harness.reconciler.secret_polls.poll_all()
+    await reconcile_now(harness)
+    assert values(harness) == {"meter:other"}
 
 
 async def test_stream_of_changes_does_not_delay_a_changed_password():

@@ -46,6 +46,20 @@ async def test_children_that_the_watch_has_not_shown_yet_stay_configured_after_a
     assert (configured(shop), configured(shop, "StoreQueue")) == ({"app"}, {"orders"})
 
 
+async def test_catching_up_restores_no_user_that_was_deleted_meanwhile(shop, monkeypatch):
+    async def snapshot(*arguments):
+        listed = await original(*arguments)
+        shop.delete(STORE_USER, "brief")
+        return listed
+
+    original = shop.kube.snapshot
+    shop.apply(user("brief"))
+    monkeypatch.setattr(shop.kube, "snapshot", snapshot)
+    await shop.world.index.catch_up([("StoreUser", "news", "app")])
+    await shop.settle()
+    assert configured(shop) == {"app"}
+
+
 async def test_deletion_that_the_watch_missed_is_found(shop):
     shop.kube.watch = ignore_event
     shop.delete(STORE_USER, "app")

@@ -4,7 +4,7 @@ import pytest
 
 from forebay_operator.errors import UnavailableError
 from forebay_operator.kube.kinds import SECRET, STORE, STORE_QUEUE, STORE_USER
-from forebay_operator.queue import Depth
+from forebay_operator.queue import Depth, QueueSettings
 from forebay_operator.reconcile import pacing
 from support.kube.operator_harness import SHOP, OperatorHarness, resource, secret, store, storequeue
 
@@ -187,6 +187,15 @@ async def test_paused_store_applies_a_revocation_although_its_status_cannot_be_w
     with pytest.raises(UnavailableError):
         await env.reconcile_once()
     assert env.configured("StoreUser") == {"other"}
+
+
+async def test_failed_batch_is_retried_with_back_off(env):
+    env.apply(*many(storequeue, 20))
+    env.clock.advance(env.queue.wait())
+    env.kube.fail("patch", SECRET, UnavailableError, 503)
+    with pytest.raises(UnavailableError):
+        await env.reconcile_once()
+    assert env.queue.wait() > QueueSettings().gather
 
 
 async def test_long_bulk_apply_does_not_stop_the_verification(env, monkeypatch):

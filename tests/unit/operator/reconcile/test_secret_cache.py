@@ -14,7 +14,7 @@ def kube():
 
 @pytest.fixture
 def cache(kube):
-    return SecretCache(SecretStore(kube))
+    return SecretCache(SecretStore(kube), kube.now)
 
 
 def user_secret(name, **data):
