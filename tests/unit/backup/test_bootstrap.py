@@ -23,7 +23,8 @@ async def decide(name, **answers):
     return await bootstrap.replica_to_copy(name, list(answers), replica)
 
 
-async def test_only_the_first_pod_of_an_empty_store_restores():
+async def test_only_the_first_pod_of_an_empty_store_restores(monkeypatch):
+    monkeypatch.setattr(bootstrap, "YIELD_SECONDS", 0)
     assert await decide("p0", p1=[EMPTY], p2=[EMPTY]) == ""
     assert "from the primary" in await decide("p1", p0=[None], p2=[EMPTY])
     assert "from the primary" in await decide("p2", p0=[None], p1=[None])
@@ -36,7 +37,13 @@ async def test_last_pod_to_lose_its_volume_restores():
     assert await decide("p2", p0=[EMPTY], p1=[EMPTY]) == ""
 
 
+async def test_last_pod_to_lose_its_volume_restores_although_its_first_calls_fail(monkeypatch):
+    monkeypatch.setattr(bootstrap, "POLL_SECONDS", 0)
+    assert await decide("p2", p0=[None, None, EMPTY], p1=[None, EMPTY, EMPTY]) == ""
+
+
 async def test_of_two_pods_that_join_an_empty_one_only_the_first_restores(monkeypatch):
+    monkeypatch.setattr(bootstrap, "YIELD_SECONDS", 0)
     monkeypatch.setattr(bootstrap, "POLL_SECONDS", 0)
     assert "from the primary" in await decide("p2", p0=[EMPTY], p1=[None])
     assert await decide("p1", p0=[EMPTY, EMPTY], p2=[None, EMPTY]) == ""

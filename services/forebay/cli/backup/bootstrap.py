@@ -3,6 +3,7 @@
 import asyncio
 import shutil
 import socket
+import time
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from functools import partial
 from pathlib import Path
@@ -37,6 +38,8 @@ from forebay.store.storage import INDEXES
 
 POLL_SECONDS, ANSWER_SECONDS = 1.0, 5.0
 POLLS_PER_LINE = 30
+YIELD_SECONDS = 15.0
+"""After this time, a pod leaves the restore to a silent one with a lower number. A new pod's first calls often fail."""
 EMPTY_STORAGE = (
     PERSISTENT,
     TRANSIENT,
@@ -118,9 +121,11 @@ async def replica_to_copy(
     """Say which replica supplies this pod's data. It is empty once all others prove empty.
 
     Empty replicas elect no primary without this pod, so their answers stay true during the restore. Any pod can be
-    the last to lose its volume. A pod does not answer during this check, so of several only the first waits.
+    the last to lose its volume. A pod does not answer during this check, so of several only the first keeps
+    waiting.
     """
     polls = 0
+    yield_at = time.monotonic() + YIELD_SECONDS
     while True:
         replicas = await asyncio.gather(*map(ask, peers))
         for replica in filter(None, replicas):
@@ -128,7 +133,7 @@ async def replica_to_copy(
                 return f"{replica.name} has the Store's data"
         if not (absent := [peer for peer, replica in zip(peers, replicas, strict=True) if replica is None]):
             return ""
-        if min(absent) < name:
+        if min(absent) < name and time.monotonic() >= yield_at:
             return "this pod copies its data from the primary"
         if polls % POLLS_PER_LINE == 0:
             echo(f"Waiting for {', '.join(absent)}, which may have newer data than the backup", err=True)
