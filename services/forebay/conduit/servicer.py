@@ -33,7 +33,7 @@ from forebay.conduit.subscription_handler import SubscriptionHandler
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceServicer as GeneratedServicer
 from forebay.protocols.conduit.declarations.declaration_registry import KnownDeclaration, inventory
-from forebay.protocols.conduit.errors import UnknownPublisherError
+from forebay.protocols.conduit.errors import UnknownPeerError, UnknownPublisherError
 from forebay.runtime.errors import FailedPreconditionError, NotFoundError, UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
 from forebay.runtime.grpc.interceptor import caller_of, current_client
@@ -267,24 +267,22 @@ class ConduitServicer(GeneratedServicer):
     async def CloseSession(self, request: pb.CloseSessionRequest, context: Context) -> pb.CloseSessionResponse:
         """Close the session with a peer, and stop waiting for its absent durable subscriptions."""
         node = self._node()
-        peers, reason = node.runtime.peers, request.reason or DEFAULT_CLOSE_REASON
-        match request.WhichOneof("peer"):
-            case "peer_id":
-                found = next((peer for peer in peers if peer.peer_id == request.peer_id), None)
-            case "address":
-                address = find_address(request.address, peers)
-                found = next((peer for peer in peers if peer.address == address), None)
-            case _:
-                raise invalid_field("peer", "is missing: specify peer_id or address")
-        was_awaited = node.runtime.core.declarations.routing.forget_absent(request.peer_id)
-        if found is None and was_awaited:
-            return pb.CloseSessionResponse(peer_id=request.peer_id)
-        if found is None:
-            who = request.address or f"ID {request.peer_id.hex()}"
-            raise NotFoundError(f"no session with peer {who}: call GetNode or WatchPeers to list the peers")
-        peer_id = found.peer_id
-        with translate_errors("peer"):
-            node.runtime.close_session(reason, address=found.address)
+        reason = request.reason or DEFAULT_CLOSE_REASON
+        peer_id = request.peer_id
+        try:
+            match request.WhichOneof("peer"):
+                case "peer_id":
+                    node.runtime.close_session(reason, peer_id=peer_id)
+                case "address":
+                    peers = node.runtime.peers
+                    address = find_address(request.address, peers)
+                    peer_id = next((peer.peer_id for peer in peers if peer.address == address), b"")
+                    node.runtime.close_session(reason, address=address)
+                case _:
+                    raise invalid_field("peer", "is missing: specify peer_id or address")
+        except UnknownPeerError as error:
+            who = request.address or f"ID {peer_id.hex()}"
+            raise NotFoundError(f"no session with peer {who}: call GetNode or WatchPeers to list the peers") from error
         return pb.CloseSessionResponse(peer_id=peer_id)
 
     async def GetNode(self, request: pb.GetNodeRequest, context: Context) -> pb.GetNodeResponse:
