@@ -88,9 +88,7 @@ class BindingOwners:
         self._suspended = []
         self._orphaned = []
         for binding in self._exchanges.bindings:
-            owners = self._judged(binding, changed)
-            if any(not each.user and _granted(by_team.get(each.team), binding) for each in owners):
-                owners = ()
+            owners = self._judged(binding, changed, by_team)
             is_revoked = _is_revoked(binding, owners, existing, by_team)
             self._topology.suspend(binding, is_revoked)
             if is_revoked:
@@ -114,7 +112,7 @@ class BindingOwners:
         suspended = []
         orphaned = []
         for binding in declared:
-            owners = self._judged(binding, changed)
+            owners = self._judged(binding, changed, by_team)
             if _is_revoked(binding, owners, existing, by_team):
                 suspended.append(binding)
             elif are_deleted(owners, existing):
@@ -177,11 +175,14 @@ class BindingOwners:
     def _changed(self, users: Mapping[str, Principal]) -> dict[str, Principal]:
         return {name: user for name, user in users.items() if self._versions.get(name) != (user, user.revision)}
 
-    def _judged(self, binding: Binding, users: Mapping[str, Principal]) -> Owners:
+    def _judged(self, binding: Binding, users: Mapping[str, Principal], grants: Mapping[str, Grant]) -> Owners:
         """Return the owners of a binding, with the present access of those that are among `users`."""
+        owners = self._owners(binding)
+        if any(not each.user and _granted(grants.get(each.team), binding) for each in owners):
+            return ()
         return tuple(
             Owner(each.user, user.team, self._reads_source(user, binding)) if (user := users.get(each.user)) else each
-            for each in self._owners(binding)
+            for each in owners
         )
 
     def _reads_source(self, user: Principal, binding: Binding) -> bool:
