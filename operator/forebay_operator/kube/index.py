@@ -58,13 +58,14 @@ class Collection:
         """Apply an event, unless the entry is newer."""
         if self.arrived is not None:
             self.arrived.append(change)
-        if self.listed_version is None:
-            return
         body = change.body
-        held = self.bodies.get(_key(body))
         if change.deleted:
             for uids in self.deletions.values():
                 uids.add(body["metadata"]["uid"])
+        if self.listed_version is None:
+            return
+        held = self.bodies.get(_key(body))
+        if change.deleted:
             if held and held["metadata"]["uid"] == body["metadata"]["uid"]:
                 self._remove(held)
         elif _version(body) >= (_version(held) if held else self.listed_version + 1):

@@ -3,7 +3,7 @@
 import pytest
 
 from forebay_operator.errors import UnavailableError
-from forebay_operator.kube.index import LAST_APPLIED
+from forebay_operator.kube.index import LAST_APPLIED, Change, Collection
 from forebay_operator.kube.kinds import STORE_QUEUE, STORE_USER
 from forebay_operator.queue import Depth
 from support.kube.fake_kube import ignore_event, transmitted
@@ -58,6 +58,20 @@ async def test_catching_up_restores_no_user_that_was_deleted_meanwhile(shop, mon
     await shop.world.index.catch_up([("StoreUser", "news", "app")])
     await shop.settle()
     assert configured(shop) == {"app"}
+
+
+async def test_catching_up_during_the_first_list_restores_no_deleted_user():
+    brief = user("brief")
+    brief["metadata"] |= {"uid": "1", "resourceVersion": "7"}
+    collection = Collection(STORE_USER, "news", arrived=[])
+
+    async def snapshot():
+        collection.take(Change(STORE_USER, brief, deleted=True))
+        return [brief], "7"
+
+    await collection.catch_up(snapshot())
+    collection.replace([], 5)
+    assert not collection.bodies
 
 
 async def test_deletion_that_the_watch_missed_is_found(shop):
