@@ -18,15 +18,19 @@ from forebay_operator.errors import PostponedError
 GRACE = timedelta(seconds=3)
 REASONS = frozenset({"NotGranted", "SecretMissing"})
 """Those that another object can resolve."""
+MAX_ADVANCES = 2
+"""How often a wait that is over yields to postponed users: to the known ones, and to those that catching up finds."""
 
 
 class Removal(NamedTuple):
-    """The removal of devices from password files."""
+    """The removal of logins that may have moved elsewhere."""
 
     noticed: datetime | None
-    """When the operator last noticed an edited Secret."""
+    """When their wait begins; None if they get none."""
+    has_advanced: bool
+    """Whether the next reconcile takes postponed users that have some of them."""
     catch_up: Callable[[], Awaitable[bool]]
-    """Reads again wherever the devices could have moved, and returns whether a known copy was outdated."""
+    """Reads again wherever they could have moved, and returns whether a known copy was outdated."""
 
 
 @dataclass
@@ -38,6 +42,7 @@ class Grace:
     since: datetime | None = None
     has_caught_up: bool = False
     """That happens once in each wait, so that a stream of edits cannot extend it."""
+    advances: int = 0
 
     async def check(
         self,
@@ -52,28 +57,39 @@ class Grace:
 
         `catch_up` reads resources again, and returns whether the known copies were outdated.
         """
-        refused = frozenset(identity for identity, issue in issues.items() if issue.reason in REASONS)
-        losing = [each for each in refused - self.refused if _configured(each, namespace) in stored]
-        if losing:
-            self._wait(now, now)
-        elif removal and removal.noticed:
-            self._wait(removal.noticed, now)
-        if (losing or removal) and not self.has_caught_up:
+        losing = [each for each in _refused(issues) - self.refused if _configured(each, namespace) in stored]
+        if not (losing or removal):
+            return
+        has_advanced = removal is not None and removal.has_advanced
+        if seconds := self._remaining(removal.noticed if removal and not losing else now, now):
+            raise PostponedError(0 if has_advanced else seconds)
+        if has_advanced and self.advances < MAX_ADVANCES:
+            self.advances += 1
+            raise PostponedError(0)
+        if not self.has_caught_up:
             self.has_caught_up = True
             is_outdated = await catch_up(losing)
             if (removal and await removal.catch_up()) or is_outdated:
                 raise PostponedError(0)
-        self.refused = refused
+
+    def end(self, issues: Mapping[Identity, ResourceIssue]) -> None:
+        """Record that the configuration is published. A failed attempt must not start another wait."""
+        self.refused = _refused(issues)
         self.since = None
         self.has_caught_up = False
+        self.advances = 0
 
-    def _wait(self, start: datetime, now: datetime) -> None:
-        """Raise `PostponedError` until the wait is over. It begins at `start`, unless it has begun already."""
-        since = self.since or start
+    def _remaining(self, start: datetime | None, now: datetime) -> float:
+        """Return the seconds that are left of the wait. It begins at `start`, unless it has begun already."""
+        if start is None:
+            return 0
+        self.since = self.since or start
         # The clock may have been set back.
-        if since <= now < since + GRACE:
-            self.since = since
-            raise PostponedError((since + GRACE - now).total_seconds())
+        return (self.since + GRACE - now).total_seconds() if self.since <= now < self.since + GRACE else 0
+
+
+def _refused(issues: Mapping[Identity, ResourceIssue]) -> frozenset[Identity]:
+    return frozenset(identity for identity, issue in issues.items() if issue.reason in REASONS)
 
 
 def _configured(identity: Identity, namespace: str) -> Identity:

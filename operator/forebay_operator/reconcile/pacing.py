@@ -69,8 +69,8 @@ class Pace:
 
     @property
     def postponed_fleets(self) -> list[Body]:
-        """The postponed users that have password files."""
-        return list(filter(_password_files, self.postponed_users))
+        """The postponed users that have devices."""
+        return [each for each in self.postponed_users if "devices" in each["spec"]]
 
     @property
     def can_be_overtaken(self) -> bool:

@@ -86,7 +86,7 @@ class ServiceReconciler(Generic[S]):
         self._kind: ServiceKind[S] = kind
         self._certificates = CertificateManager(context)
         self._publisher = ConfigPublisher(context)
-        self._moves = LoginMoves(context.secret_cache, context.index)
+        self._moves = LoginMoves(context.secret_cache, context.index, context.now)
 
     async def reconcile(self, key: Key, depth: Depth) -> Outcome:
         """Reconcile one service, which may have been deleted, and its children."""
@@ -121,8 +121,7 @@ class ServiceReconciler(Generic[S]):
         except PostponedError:
             pace.give_back()
             raise
-        if pace.postponed:  # After a failure, the queue's back-off decides instead.
-            self._context.put(key, delay=0)
+        self._queue_next_batch(key, pace)
         return outcome
 
     async def _inactive(self, key: Key, observed: ObservedService, stored: StoredConfig, depth: Depth) -> Outcome:
@@ -156,6 +155,11 @@ class ServiceReconciler(Generic[S]):
         is_current = bool(observed.views) and all(view.revision <= stored.revision for view in observed.views)
         known = stored.manifests() if is_current else {}
         return await asyncio.to_thread(observed.pace.select, observed.children, known)
+
+    def _queue_next_batch(self, key: Key, pace: Pace) -> None:
+        """Continue a bulk apply at once. If a batch cannot be published, the queue's back-off decides instead."""
+        if pace.postponed:
+            self._context.put(key, delay=0)
 
     def _is_overtaken(self, key: Key, pace: Pace) -> bool:
         """Return whether an urgent reconcile waits for this one."""
@@ -200,6 +204,7 @@ class ServiceReconciler(Generic[S]):
         }
         warnings = await self._publish(service, observed, stored, composition, is_held=False)
         observed.pace.mark_published()
+        self._queue_next_batch(key, observed.pace)  # The rest of this reconcile may fail.
         return service, warnings + (admission.warnings if admission else [])
 
     async def _publish_held(self, observed: ObservedService, stored: StoredConfig, depth: Depth) -> None:
@@ -223,6 +228,7 @@ class ServiceReconciler(Generic[S]):
         if not stored.holds(composition) or await is_any_behind(observed.clients, stored.revision):
             await self._publish(service, observed, stored, composition, is_held=True)
         else:
+            observed.grace.end(observed.child_issues)
             observed.revision = stored.revision
 
     async def _sources(
@@ -278,6 +284,7 @@ class ServiceReconciler(Generic[S]):
         published = await self._publisher.publish(
             service, stored, composition, observed.workload.pods, observed.clients, is_held=is_held
         )
+        observed.grace.end(observed.child_issues)
         observed.revision = published.revision
         observed.views = published.views
         observed.child_issues |= published.issues

@@ -1,10 +1,14 @@
 """Neither the order of an apply nor a cached Secret takes access away."""
 
 from base64 import b64encode
+from hashlib import sha256
 
 import pytest
 
 from forebay.api.password_file import listed_names
+from forebay_operator.configuration import encoding
+from forebay_operator.errors import UnavailableError
+from forebay_operator.kube.kinds import SECRET, STORE
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile import pacing, user_secrets
 from forebay_operator.reconcile.grace import GRACE
@@ -203,6 +207,111 @@ async def test_wait_for_a_removed_device_begins_with_the_poll_and_takes_no_furth
     harness.clock.advance(GRACE.total_seconds() / 2)
     await reconcile_now(harness)
     assert logins(harness) == before - {"meter"}
+
+
+async def test_user_that_moves_to_a_file_between_two_polls_keeps_its_access():
+    harness = await started(store(), password_file("old", "oven"), fleet("old"), user("meter"))
+    harness.apply(password_file("old", "oven", "meter"))
+    harness.kube.remove("StoreUser", "news", "meter")
+    await settle_keeping(harness, {"meter"})
+    assert service(harness).children("StoreUser") == {"old"}
+
+
+async def test_file_that_moves_to_a_later_user_of_the_apply_keeps_its_devices():
+    both = user(devices={"passwordsFrom": [source("east"), source("west")]})
+    harness = await started(store(), password_file("east", "meter"), password_file("west", "oven"), both)
+    harness.apply(user(devices={"passwordsFrom": [source("east")]}))
+    await reconcile_now(harness)
+    assert "oven" in logins(harness)
+    harness.apply(fleet("west"))
+    await settle_keeping(harness, {"meter", "oven"})
+    assert service(harness).children("StoreUser") == {"app", "west"}
+
+
+@pytest.mark.parametrize("is_new", [False, True], ids=["existing fleet", "postponed fleet"])
+async def test_authority_that_moves_to_another_fleet_keeps_its_devices(monkeypatch, is_new):
+    monkeypatch.setattr(pacing, "NEW_USERS_PER_PASS", 1)
+    east, west = (user(name, devices={"caFrom": source(name)}) for name in ("east", "west"))
+    bundles = with_texts("east", password="first\nmoved"), with_texts("west", password="second")
+    harness = await started(store(), *bundles, east, *([] if is_new else [west]))
+    harness.apply(with_texts("east", password="first"))
+    await harness.reconciler.secret_polls.poll_all()
+    harness.apply(with_texts("west", password="second\nmoved"), user("app"), user("batch"), west)
+    await settle_keeping(harness, {"moved"})
+    assert {"first", "second\nmoved"} <= values(harness)
+
+
+async def test_device_that_moves_during_a_restart_keeps_its_access():
+    harness = await started(store(), password_file("old", "meter", "oven"), fleet("old"))
+    harness.apply(password_file("old", "oven"))
+    harness.restart()
+    await reconcile_now(harness)
+    assert "meter" in logins(harness)
+    harness.apply(password_file("new", "meter"), fleet("new"))
+    await settle_keeping(harness, {"meter", "oven"})
+    assert values(harness) == {"meter:hash\n", "oven:hash\n"}
+
+
+async def test_deleted_fleet_does_not_wait_for_an_edited_secret():
+    login = user(passwordFrom=source("login"))
+    harness = await started(
+        store(), password_file("old", "meter"), fleet("old"), with_texts("login", password="a"), login
+    )
+    harness.apply(with_texts("login", password="b"))
+    await harness.reconciler.secret_polls.poll_all()
+    harness.kube.remove("StoreUser", "news", "old")
+    await reconcile_now(harness)
+    assert values(harness) == {"b"}
+
+
+async def test_long_apply_that_moves_devices_does_not_hold_up_a_revocation(monkeypatch):
+    monkeypatch.setattr(pacing, "NEW_USERS_PER_PASS", 1)
+    devices = [f"meter{number}" for number in range(40)]
+    harness = await started(store(), password_file("old", "kept", *devices), fleet("old"), user("leaver"))
+    harness.apply(password_file("old", "kept"))
+    await harness.reconciler.secret_polls.poll_all()
+    harness.kube.remove("StoreUser", "news", "leaver")
+    for second in range(8):
+        harness.apply(*map(user, devices[3 * second : 3 * second + 3]))
+        await reconcile_now(harness)
+        harness.clock.advance(1)
+    assert "leaver" not in logins(harness)
+
+
+async def edit_unrelated_file(harness):
+    harness.apply(with_texts("busy", password=f"pump:{harness.kube.version}"))
+    await harness.reconciler.secret_polls.poll_all()
+
+
+async def test_stream_of_edits_does_not_keep_a_removed_device_in_a_store_that_is_too_large(monkeypatch):
+    hashed = f"$6${'A' * 16}${'A' * 86}=="  # A blocked Store compares only valid lines.
+    files = with_texts("old", password=f"meter:{hashed}"), password_file("busy", "pump")
+    harness = await started(store(), *files, fleet("old"), fleet("busy"))
+    monkeypatch.setattr(encoding, "MAX_DOCUMENT_BYTES", 1500)
+    monkeypatch.setattr(encoding, "MAX_PARTS_BYTES", 1500)
+    hosts = [{"name": sha256(bytes([number])).hexdigest()[:60]} for number in range(60)]
+    harness.apply(store(virtualHosts=hosts), password_file("old"))
+    for _ in range(6):
+        await edit_unrelated_file(harness)
+        await reconcile_now(harness)
+        harness.clock.advance(1)
+    assert "meter" not in logins(harness)
+    assert harness.ready(STORE, "shop") == ("False", "ConfigurationTooLarge")
+
+
+async def test_failed_write_does_not_start_another_wait():
+    files = password_file("old", "meter", "oven"), password_file("busy", "pump")
+    harness = await started(store(), *files, fleet("old"), fleet("busy"))
+    harness.apply(password_file("old", "oven"))
+    await edit_unrelated_file(harness)
+    await reconcile_now(harness)
+    harness.clock.advance(GRACE.total_seconds())
+    await edit_unrelated_file(harness)
+    harness.kube.fail("patch", SECRET, UnavailableError, 503)
+    with pytest.raises(UnavailableError):
+        await reconcile_now(harness)
+    await reconcile_now(harness)
+    assert "meter" not in logins(harness)
 
 
 async def test_changed_password_of_a_device_does_not_wait():

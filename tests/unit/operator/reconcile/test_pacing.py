@@ -191,11 +191,22 @@ async def test_paused_store_applies_a_revocation_although_its_status_cannot_be_w
 
 async def test_failed_batch_is_retried_with_back_off(env):
     env.apply(*many(storequeue, 20))
-    env.clock.advance(env.queue.wait())
-    env.kube.fail("patch", SECRET, UnavailableError, 503)
+    waits = []
+    for _ in range(5):
+        env.kube.fail("patch", SECRET, UnavailableError, 503)
+        with pytest.raises(UnavailableError):
+            await env.reconcile_once()
+        waits.append(env.queue.wait())
+    assert waits[-1] > 2 * QueueSettings().backoff.first
+
+
+async def test_bulk_apply_continues_although_the_status_cannot_be_written(env):
+    env.apply(*many(storequeue, 20))
+    env.kube.fail("patch", STORE, UnavailableError, 503)
     with pytest.raises(UnavailableError):
         await env.reconcile_once()
-    assert env.queue.wait() > QueueSettings().gather
+    assert len(env.configured("StoreQueue")) == 3
+    assert env.queue.wait() == 0
 
 
 async def test_long_bulk_apply_does_not_stop_the_verification(env, monkeypatch):

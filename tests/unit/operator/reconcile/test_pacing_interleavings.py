@@ -5,12 +5,14 @@ from random import Random
 
 import pytest
 
+from forebay.api.password_file import listed_names
 from forebay.runtime.config import parts
 from forebay_operator.configuration import encoding, placement
 from forebay_operator.errors import ConflictError, KubeError, UnavailableError
 from forebay_operator.kube.kinds import SECRET, STORE, STORE_QUEUE, STORE_USER
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile import pacing
+from forebay_operator.reconcile.grace import GRACE
 from forebay_operator.reconcile.secret_store import secret_bytes
 from forebay_operator.team_names import configured_name
 from support.kube.fake_kube import key_of
@@ -20,6 +22,8 @@ CONFIG = "shop-store-config"
 KINDS = STORE_QUEUE.kind, STORE_USER.kind
 STEPS = 40
 REVOCATION_PASSES = 2
+DEVICE_REVOCATION_PASSES = 5
+"""Once the wait is over, a reconcile can yield to postponed users, and to outdated copies."""
 
 
 class Scenario(OperatorHarness):
@@ -152,3 +156,78 @@ async def test_nothing_configured_drops_out_and_everything_gets_its_turn(monkeyp
     assert env.configured() == {each["metadata"]["uid"] for each in env.existing()}
     assert env.accepted_passwords() == set(env.passwords.values())
     assert [configured_name(each) for each in env.existing() if "status" not in each] == []
+
+
+class FleetScenario(Scenario):
+    """Each apply moves or removes a device, among new fleets and with an arbitrary order of its objects."""
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.files = {}
+        """The devices of each fleet."""
+
+    def logins(self):
+        return {name for text in self.accepted_passwords() for name in listed_names(text)}
+
+    def listed(self):
+        return set().union(*self.files.values())
+
+    def file(self, name):
+        text = "".join(f"{device}:hash\n" for device in sorted(self.files[name]))
+        return secret(name) | {"data": {"passwords": b64encode(text.encode()).decode()}}
+
+    def new_fleet(self):
+        self.names += 1
+        name = f"fleet{self.names}"
+        self.files[name] = {f"{name}-{number}" for number in range(3)}
+        devices = {"passwordsFrom": [{"secretRef": {"name": name, "key": "passwords"}}]}
+        return resource(STORE_USER.kind, name, storeRef={"name": "shop"}, devices=devices)
+
+    def next_apply(self):
+        users = [self.new_fleet() for _ in range(self.random.randint(0, 3))]
+        changed = {each["metadata"]["name"] for each in users}
+        if known := sorted(self.listed() & self.logins()):
+            device = self.random.choice(known)
+            source = next(name for name, devices in self.files.items() if device in devices)
+            self.files[source].remove(device)
+            changed.add(source)
+            if self.random.random() < 0.7:
+                target = self.random.choice(sorted(self.files))
+                self.files[target].add(device)
+                changed.add(target)
+        bodies = users + [self.file(name) for name in sorted(changed)]
+        self.random.shuffle(bodies)
+        return bodies
+
+    async def reconcile_keeping(self, names):
+        await self.reconciler.reconcile(SHOP, Depth.RECONCILE)
+        assert names <= self.logins()
+
+
+@pytest.mark.parametrize("seed", range(4))
+async def test_moved_devices_keep_their_access_and_removed_ones_lose_it(monkeypatch, seed):
+    monkeypatch.setattr(pacing, "NEW_PASSWORD_FILES_PER_PASS", 1)
+    env = FleetScenario(seed)
+    env.apply(store())
+    await env.settle()
+    for _ in range(12):
+        bodies = env.next_apply()
+        kept = env.listed() & env.logins()
+        for body in bodies:
+            env.apply(body)
+            if env.random.random() < 0.5:
+                await env.reconciler.secret_polls.poll_all()
+            if env.random.random() < 0.05:
+                env.restart()
+            if env.random.random() < 0.4:
+                await env.reconcile_keeping(kept)
+        await env.reconciler.secret_polls.poll_all()
+        await env.reconcile_keeping(kept)
+        env.clock.advance(GRACE.total_seconds())
+        for _ in range(DEVICE_REVOCATION_PASSES):
+            await env.reconcile_keeping(kept)
+            if env.reconciler.stores.states[SHOP].grace.since is None and env.logins() <= env.listed():
+                break
+        assert env.logins() <= env.listed()
+    await env.settle()
+    assert env.logins() == env.listed()
