@@ -1,10 +1,10 @@
 """What a StoreUser says about single devices. A change of it concerns only those devices."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from forebay.api.password_file import parse_password_file
+from forebay.api.password_file import PasswordFile
 from forebay.api.v1alpha1 import StoreUser
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import FieldError, FieldViolation
@@ -44,8 +44,8 @@ class Fleet:
     """The first error. It locks out only the devices that it concerns."""
 
     @classmethod
-    def read(cls, user: StoreUser, document: ConfigDocument) -> "Fleet":
-        """Read the rules and password files of a user."""
+    def read(cls, user: StoreUser, document: ConfigDocument, parse: Callable[[str], PasswordFile]) -> "Fleet":
+        """Read the rules of a user, and `parse` its password files."""
         fleet = cls()
         for granted in user.spec.permissions:
             for rule in granted.mqtt:
@@ -55,14 +55,15 @@ class Fleet:
         if devices := user.spec.devices:
             fleet.revoked = frozenset(devices.revoked)
             for source in devices.passwords_from or ():
+                secret = source.secret_ref
                 try:
-                    fleet._add_file(document, user.metadata.namespace, source.secret_ref.name, source.secret_ref.key)
+                    text = document.referenced(user.metadata.namespace, secret.name, secret.key, PASSWORDS).reveal()
+                    fleet._add_file(parse(text), secret.name, secret.key)
                 except FieldError as error:
                     fleet.violation = fleet.violation or error.violation
         return fleet
 
-    def _add_file(self, document: ConfigDocument, namespace: str, secret: str, key: str) -> None:
-        file = parse_password_file(document.referenced(namespace, secret, key, PASSWORDS).reveal())
+    def _add_file(self, file: PasswordFile, secret: str, key: str) -> None:
         self.passwords |= file.hashes
         if file.problems:
             number, problem = file.problems[0]

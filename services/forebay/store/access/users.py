@@ -4,9 +4,11 @@ from collections import Counter
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any
 
 from forebay.api import read_objects
+from forebay.api.password_file import PasswordFile, parse_password_file
 from forebay.api.store_names import team_of
 from forebay.api.v1alpha1 import Store, StoreUser
 from forebay.api.v1alpha1.peer_settings import PasswordSource
@@ -46,6 +48,8 @@ class Users:
     serves_mqtt: bool = False
     violations: dict[str, FieldViolation] = field(default_factory=dict)
     """By resource name."""
+    files: dict[str, PasswordFile] = field(default_factory=dict, repr=False)
+    """The password files by their text. Parsing them all at each change would stop the Store for a second."""
 
     def named_by(self, names: Iterable[str]) -> set[User | None]:
         """Return the users that have one of the names of a certificate."""
@@ -79,7 +83,8 @@ class Users:
             try:
                 if shared := next((key for key in _unique_fields(each) if counts[key] > 1), None):
                     raise FieldError(shared[0], f"another StoreUser has {shared[1]!r} too: change or remove one")
-                login = LoginSettings(users._passwords(each, document), each.spec.limits, Fleet.read(each, document))
+                fleet = Fleet.read(each, document, partial(users._parsed, earlier=self))
+                login = LoginSettings(users._passwords(each, document), each.spec.limits, fleet)
                 version = self._user(each, login, _authorities(each, document), serves_mqtt=users.serves_mqtt)
                 user = self._continued(version)
                 if not user.authorities.isdisjoint(users.by_authority):
@@ -96,6 +101,10 @@ class Users:
         users._index_devices(self.by_device)
         users._report_fleets(valid)
         return users
+
+    def _parsed(self, text: str, earlier: "Users") -> PasswordFile:
+        self.files[text] = earlier.files.get(text) or parse_password_file(text)
+        return self.files[text]
 
     def _report_fleets(self, resources: Iterable[StoreUser]) -> None:
         for each in resources:

@@ -25,11 +25,11 @@ def manifest(kind, name, spec):
     return {"apiVersion": "forebay.dev/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec}
 
 
-def read(value="right\n", check_certificate=lambda name: None, **specs):
+def read(value="right\n", check_certificate=lambda name: None, earlier=None, **specs):
     users = [manifest("StoreUser", name, {"storeRef": {"name": "main"}} | spec) for name, spec in specs.items()]
     stores = [manifest("Store", name, {}) for name in ("main", "other")]
     document = ConfigDocument(1, (*stores, *users), {"default/login": {"value": Secret(value)}})
-    return Users().updated(document, ("default", "main"), check_certificate)
+    return (earlier or Users()).updated(document, ("default", "main"), check_certificate)
 
 
 class Logins(Authenticator):
@@ -46,6 +46,17 @@ class Logins(Authenticator):
 
 def test_store_has_no_default_user_and_none_of_another_store():
     assert not read(app=PASSWORD | {"storeRef": {"name": "other"}}).by_name
+
+
+def test_only_a_changed_password_file_is_parsed_again():
+    line = f"oven:$6${'A' * 16}${'A' * 24}"
+    fleet = {"devices": {"passwordsFrom": [SOURCE]}}
+    shadowed = read(line, fleet=fleet, oven=PASSWORD)
+    same = read(line, earlier=shadowed, fleet=fleet)
+    changed = read(line.replace("oven", "pump"), earlier=same, fleet=fleet)
+    assert same.files[line] is shadowed.files[line]
+    assert [list(each.by_device) for each in (shadowed, same, changed)] == [[], ["oven"], ["pump"]]
+    assert line not in changed.files
 
 
 def test_hash_from_the_rabbitmq_manual_accepts_its_password():
