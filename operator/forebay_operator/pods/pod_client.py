@@ -24,7 +24,7 @@ from forebay.pb.shovel.v1 import shovel_pb2
 from forebay.pb.shovel.v1.shovel_pb2_grpc import ShovelServiceStub
 from forebay.pb.store.v1 import store_pb2
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from forebay.runtime import ClientChannel, ConfigDocument, ResourceResult, UnavailableError, from_rpc_error
+from forebay.runtime import ClientChannel, ConfigDocument, UnavailableError, from_rpc_error
 from forebay.runtime.config.document import encode
 from forebay.runtime.config.parts import Part
 from forebay.runtime.grpc.cancellation import cancellable
@@ -34,8 +34,13 @@ from forebay_operator.pods.pod_view import PodView, build_view
 STATUS_SECONDS = 5.0
 APPLY_SECONDS = 60.0
 LISTING_SECONDS = 10.0
-"""Age up to which a list of queues is only extended after an apply. The regular polls renew it sooner."""
+"""Age up to which a list of queues is only extended when queues are added."""
+LISTED_PER_SECOND = 500
+MAX_LISTING_SECONDS = 20.0
+"""Listing takes time from a Store's clients, so a long list is renewed less often, up to this age."""
 
+_OWN_ANSWER = ((LOCAL, "1"),)
+"""A mirror must not pass the primary's answer off as its own."""
 _REMEDIES = {
     StatusCode.UNAVAILABLE: "check the pod's log, and whether a NetworkPolicy blocks the operator",
     StatusCode.DEADLINE_EXCEEDED: "check the pod's log, and whether it has enough CPU",
@@ -52,10 +57,10 @@ class PodClient:
         self.name = name
         self.channel = channel
         self._slots = slots
-        self._results: tuple[str, Sequence[ResourceResult]] = ("", ())
-        """The last token and results, so that the pod need not repeat those of thousands of resources."""
         self._latest = PodView(name)
         """The last full view."""
+        self._token = ""
+        """That of its results, so that the pod need not repeat those of thousands of resources."""
         self._listed_at = 0.0
 
     async def view(self, *, brief: bool = False) -> PodView:
@@ -63,20 +68,17 @@ class PodClient:
 
         A `brief` view tells nothing about single resources, and so costs the same for any number of them.
         """
-        return await self._view(brief=brief, may_extend=False)
-
-    async def _view(self, *, brief: bool, may_extend: bool) -> PodView:
-        token, earlier = self._results
-        request = config_pb2.GetStatusRequest(brief=brief, results_since=token)
+        earlier = self._latest
+        request = config_pb2.GetStatusRequest(brief=brief, results_since=self._token)
         async with self._slots:
             try:
                 with cancellable():
                     status = await self._config().GetStatus(request, timeout=STATUS_SECONDS)
                     if brief:
                         return build_view(self.name, status)
-                    details = await self._details(status, may_extend=may_extend)
+                    details = await self._details(status, earlier)
                     view = self._latest = build_view(self.name, status, earlier=earlier, **details)
-                    self._results = status.results_token, view.results
+                    self._token = status.results_token
                     return view
             except AioRpcError as error:
                 return PodView(self.name, problem=describe_failure(error, self.channel.target))
@@ -99,19 +101,19 @@ class PodClient:
                     await self._config().Apply(request, timeout=APPLY_SECONDS)
             except AioRpcError as error:
                 problem = describe_failure(error, self.channel.target)
-        view = await self._view(brief=False, may_extend=True)
+        view = await self.view()
         return replace(view, problem=problem) if problem and not view.problem else view
 
-    async def _details(self, status: config_pb2.GetStatusResponse, *, may_extend: bool) -> dict[str, Any]:
+    async def _details(self, status: config_pb2.GetStatusResponse, earlier: PodView) -> dict[str, Any]:
         """Return the kind-specific fields of the view; none for an unconfigured service or a Store mirror."""
         query = DETAIL_QUERIES.get(status.service)
         if query is None or not status.revision:
             return {}
         try:
             with cancellable():
-                is_recent = self._latest.queues and time.monotonic() - self._listed_at < LISTING_SECONDS
-                added = only_added_queues(status) if may_extend and is_recent else []
-                if added and (details := await query_added_queues(self.channel.get(), self._latest, added)):
+                added = only_added_queues(status)
+                is_recent = added is not None and self._is_recent(earlier, has_additions=bool(added))
+                if is_recent and (details := await query_added_queues(self.channel.get(), earlier, added or ())):
                     return details
                 details = await query(self.channel.get())
                 self._listed_at = time.monotonic()
@@ -120,6 +122,13 @@ class PodClient:
             if isinstance(from_rpc_error(error), UnavailableError):
                 return {}
             raise
+
+    def _is_recent(self, view: PodView, *, has_additions: bool) -> bool:
+        """Return whether the queues of a view need not be listed again."""
+        limit = min(MAX_LISTING_SECONDS, len(view.queues) // LISTED_PER_SECOND)
+        if has_additions and view.queues:
+            limit = max(limit, LISTING_SECONDS)
+        return time.monotonic() - self._listed_at < limit
 
     def _config(self) -> ConfigServiceStub:
         return ConfigServiceStub(self.channel.get())
@@ -133,33 +142,37 @@ async def query_outfeed(channel: Channel) -> dict[str, Any]:
 
 async def query_store(channel: Channel) -> dict[str, Any]:
     """Query a store's queues and in-sync replicas."""
-    return await _query_queues(channel, ())
+    return {"queues": await _list_queues(channel, ())} | await _query_totals(channel)
 
 
-def only_added_queues(status: config_pb2.GetStatusResponse) -> list[str]:
-    """Return the UIDs of the StoreQueues that are new since the last status; none if anything else has changed."""
-    if not status.results_are_changes or status.outdated_resources:
-        return []
-    are_queues = all(each.kind == "StoreQueue" for each in status.resources)
-    return [each.uid for each in status.resources] if are_queues else []
+def only_added_queues(status: config_pb2.GetStatusResponse) -> list[str] | None:
+    """Return the UIDs of the StoreQueues that are new since the last status; None if other queues may have changed."""
+    if not status.results_are_changes or any(each.kind != "StoreUser" for each in status.outdated_resources):
+        return None
+    added = [each for each in status.resources if each.kind != "StoreUser"]
+    return [each.uid for each in added] if all(each.kind == "StoreQueue" for each in added) else None
 
 
 async def query_added_queues(channel: Channel, earlier: PodView, uids: Sequence[str]) -> dict[str, Any]:
     """Like `query_store`, but take all other queues from an earlier view. Returns nothing if that is impossible."""
-    details = await _query_queues(channel, uids)
-    added = tuple(details["queues"])
+    added = await _list_queues(channel, uids) if uids else ()
     # It has taken over a declared queue, or is of a release that lists all.
     if any(queue.name in earlier.queue_summary.by_name for queue in added):
         return {}
-    return details | {"queues": earlier.queues + added, "known_summary": earlier.queue_summary.extended(added)}
+    queues = {"queues": earlier.queues + added, "known_summary": earlier.queue_summary.extended(added)}
+    return queues | await _query_totals(channel)
 
 
-async def _query_queues(channel: Channel, uids: Sequence[str]) -> dict[str, Any]:
-    stub = StoreServiceStub(channel)
-    local = ((LOCAL, "1"),)  # a mirror must not pass the primary's answer off as its own
-    queues = await stub.ListQueues(store_pb2.ListQueuesRequest(uids=uids), timeout=STATUS_SECONDS, metadata=local)
-    store = await stub.GetStore(store_pb2.GetStoreRequest(), timeout=STATUS_SECONDS, metadata=local)
-    return {"queues": queues.queues, "members": store.members, "usage": store.usage}
+async def _list_queues(channel: Channel, uids: Sequence[str]) -> tuple[store_pb2.QueueStatus, ...]:
+    request = store_pb2.ListQueuesRequest(uids=uids)
+    answer = await StoreServiceStub(channel).ListQueues(request, timeout=STATUS_SECONDS, metadata=_OWN_ANSWER)
+    return tuple(answer.queues)
+
+
+async def _query_totals(channel: Channel) -> dict[str, Any]:
+    request = store_pb2.GetStoreRequest()
+    store = await StoreServiceStub(channel).GetStore(request, timeout=STATUS_SECONDS, metadata=_OWN_ANSWER)
+    return {"members": store.members, "usage": store.usage}
 
 
 async def query_announcer(channel: Channel) -> dict[str, Any]:

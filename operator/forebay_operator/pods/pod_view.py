@@ -1,7 +1,7 @@
 """A snapshot of the status that one service pod reported."""
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from functools import cached_property
 
@@ -16,7 +16,8 @@ from forebay.runtime import Degradation, FieldViolation, ResourceResult
 from forebay.util.qualified_names import split
 from forebay_operator.pods.queue_summary import QueueSummary
 
-LATEST_RESULTS = 4
+ResultIndex = dict[tuple[str, str], ResourceResult]
+"""By kind and UID."""
 
 
 @dataclass(frozen=True)
@@ -38,6 +39,8 @@ class PodView:
     """The names of the parts of a configuration that it has; None if it accepts none."""
     results: tuple[ResourceResult, ...] = ()
     """The apply result of each resource in that configuration."""
+    known_index: ResultIndex | None = field(default=None, compare=False, repr=False)
+    """The index of `results`, if it need not be computed."""
     degradations: tuple[Degradation, ...] = ()
     peers: tuple[outfeed_pb2.PeerStatus, ...] = ()
     """An outfeed's peers, sorted by name. This and the following fields are empty until it is configured."""
@@ -65,9 +68,7 @@ class PodView:
 
     def result_of(self, kind: str, uid: str) -> ResourceResult | None:
         """Return a resource's apply result, or None if it is not in the applied configuration."""
-        # New results come last, and the status of one new child is not worth an index of all.
-        latest = (each for each in self.results[-LATEST_RESULTS:] if (each.kind, each.uid) == (kind, uid))
-        return next(latest, None) or self._results.get((kind, uid))
+        return self.result_index.get((kind, uid))
 
     def peer_of(self, uid: str) -> outfeed_pb2.PeerStatus | None:
         """Return the status of the peer with this UID, or None."""
@@ -106,8 +107,9 @@ class PodView:
 
     # Indexes, because a service can have thousands of children.
     @cached_property
-    def _results(self) -> dict[tuple[str, str], ResourceResult]:
-        return {(result.kind, result.uid): result for result in self.results}
+    def result_index(self) -> ResultIndex:
+        """The index of `results`."""
+        return self.known_index or _index(self.results)
 
     @cached_property
     def _degradations(self) -> dict[tuple[str, str], list[Degradation]]:
@@ -138,10 +140,11 @@ def build_view(
     shovel: shovel_pb2.GetShovelResponse | None = None,
     usage: Iterable[store_pb2.Usage] = (),
     subscriptions: tuple[conduit_pb2.SubscriptionStatus, ...] | None = None,
-    earlier: Sequence[ResourceResult] = (),
+    earlier: PodView | None = None,
     known_summary: QueueSummary | None = None,
 ) -> PodView:
-    """Build the view of a pod that responded. `earlier` are the results to which its changes refer."""
+    """Build the view of a pod that responded. `earlier` has the results to which its changes refer."""
+    results, index = _results(status, earlier if status.results_are_changes else None)
     return PodView(
         name,
         ready=status.ready,
@@ -149,7 +152,8 @@ def build_view(
         revision=status.revision,
         version=status.version,
         parts=frozenset(status.parts) if status.accepts_parts else None,
-        results=_results(status, earlier),
+        results=results,
+        known_index=index,
         degradations=tuple(
             Degradation(each.reason, each.message, each.kind, each.name) for each in status.degradations
         ),
@@ -167,11 +171,20 @@ def build_view(
     )
 
 
-def _results(status: config_pb2.GetStatusResponse, earlier: Sequence[ResourceResult]) -> tuple[ResourceResult, ...]:
-    kept = earlier if status.results_are_changes else ()
+def _results(
+    status: config_pb2.GetStatusResponse, earlier: PodView | None
+) -> tuple[tuple[ResourceResult, ...], ResultIndex | None]:
+    """Return all results, and their index if it follows from the earlier one."""
+    new = tuple(map(_result, status.resources))
+    if earlier is None:
+        return new, None
     if outdated := set(map(_result, status.outdated_resources)):
-        kept = [each for each in kept if each not in outdated]
-    return (*kept, *map(_result, status.resources))
+        return (*(each for each in earlier.results if each not in outdated), *new), None
+    return earlier.results + new, earlier.result_index | _index(new)
+
+
+def _index(results: Iterable[ResourceResult]) -> ResultIndex:
+    return {(result.kind, result.uid): result for result in results}
 
 
 def _result(message: config_pb2.ResourceResult) -> ResourceResult:

@@ -347,3 +347,21 @@ async def test_apply_that_only_adds_queues_lists_only_those(tls, clients, tmp_pa
     assert ([queue.name for queue in added.queues], added.queue_summary.total) == (["old", "new"], 2)
     assert [queue.name for queue in polled.queues] == ["new", "old"]
     assert [queue.name for queue in removed.queues] == ["new"]
+
+
+async def test_long_list_of_queues_is_renewed_only_when_it_is_old(tls, clients, tmp_path, monkeypatch):
+    monkeypatch.setattr(pod_client, "LISTED_PER_SECOND", 1e-6)
+    monkeypatch.setattr(pod_client, "MAX_LISTING_SECONDS", float("inf"))
+    kept = store(), storequeue("old")
+    user = storequeue("app") | {"kind": "StoreUser"}
+    async with serving(StoreService(("news", "main"), tmp_path / "data"), tls) as host:
+        client = clients.client(SERVICE, pod(), host.grpc_port, NAME)
+        before = await client.apply(ConfigDocument(1, kept))
+        polled = await client.view()
+        with_user = await client.apply(ConfigDocument(2, (*kept, user)))
+        without_user = await client.apply(ConfigDocument(3, kept))
+        monkeypatch.setattr(pod_client, "MAX_LISTING_SECONDS", 0)
+        renewed = await client.view()
+    views = polled, with_user, without_user, renewed
+    assert [view.queues[0] is before.queues[0] for view in views] == [True, True, True, False]
+    assert [bool(view.result_of("StoreUser", user["metadata"]["uid"])) for view in views] == [False, True, False, False]
