@@ -35,6 +35,7 @@ from forebay_operator.reconcile.secret_polls import SecretPolls
 from forebay_operator.reconcile.service import ServiceReconciler
 from forebay_operator.reconcile.service_kinds import ANNOUNCERS, CONDUIT_NODES, OUTFEEDS, ROUTERS, SHOVELS, STORES
 from forebay_operator.reconcile.spill import SpillReconciler
+from forebay_operator.reconcile.user_secret_checks import mark_unchanged
 from forebay_operator.reconcile.watch_event_mapper import WatchEventMapper
 from forebay_operator.resources.names import ServiceNames
 from forebay_operator.workers import Outcome
@@ -150,8 +151,18 @@ class Reconciler:
         while True:
             await self.optional_kinds.detect()
             await asyncio.sleep(VERIFY_SECONDS)
-            for key in self._context.known:
-                self._context.put(key, Depth.VERIFY)
+            await self.queue_verifications()
+
+    async def queue_verifications(self) -> None:
+        """Queue a verification of every known resource. A Store's skips the Secrets of users that are unchanged."""
+
+        async def queue(key: Key) -> None:
+            store = self.stores.states.get(key)
+            if store and not store.pace.suspends_verification:
+                await mark_unchanged(self._context.secrets, store.user_secrets.values(), self._context.now())
+            self._context.put(key, Depth.VERIFY)
+
+        await asyncio.gather(*map(queue, self._context.known))
 
     def _views(self, namespace: str, spill: str) -> Sequence[PodView]:
         return [

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from datetime import datetime
 from functools import cached_property
 from secrets import token_hex
 from typing import NamedTuple
@@ -22,7 +23,7 @@ from forebay_operator.reconcile.checks import check_ours, parse_resource
 from forebay_operator.reconcile.config_sources import ConfigSources
 from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.pinned_services import outdated_services
-from forebay_operator.reconcile.secret_store import secret_bytes
+from forebay_operator.reconcile.secret_store import resource_version, secret_bytes
 from forebay_operator.resources import digest
 from forebay_operator.resources.connection import PASSWORD, user_secret, user_secret_name
 from forebay_operator.resources.pod_spec import published_defaults
@@ -50,6 +51,15 @@ class Provided(NamedTuple):
     """The Secret values that `body` refers to."""
 
 
+class Compared(NamedTuple):
+    """A user's Secret as it was after its last comparison with what it should contain."""
+
+    namespace: str
+    name: str
+    version: str
+    time: datetime
+
+
 @dataclass
 class WrittenSecret:
     """What is known about a user's Secret."""
@@ -63,6 +73,9 @@ class WrittenSecret:
     """Whether it is outdated, and waits for a later pass."""
     is_unverified: bool = False
     """Whether the current verification has yet to compare it with the cluster's."""
+    compared: Compared | None = None
+    is_unchanged: bool = False
+    """Whether it has just been found to have that version, so that the next verification can skip it."""
     issue: ResourceIssue | None = None
     """Why the last write from these inputs failed."""
     parsed: tuple[Body, StoreUser] | None = field(default=None, repr=False)
@@ -94,7 +107,7 @@ class UserSecrets:
         """Write the Secrets, and return the sources with each user as the Store needs it."""
         # An unfinished verification continues, or it might never reach the last users.
         if self.depth >= Depth.VERIFY and not any(each.is_unverified for each in self.written.values()):
-            self._mark_all(is_unverified=True)
+            self._begin_verification()
         secrets = dict(sources.secrets)
         children = [each for each in sources.children if each["kind"] != STORE_USER.kind]
         users = [each for each in sources.children if each["kind"] == STORE_USER.kind]
@@ -121,7 +134,8 @@ class UserSecrets:
 
     def end_verification(self) -> None:
         """Leave the Secrets that the current verification has not reached to the next one."""
-        self._mark_all(is_unverified=False)
+        for each in self.written.values():
+            each.is_unverified = False
 
     async def _provide_all(
         self, users: Sequence[Body], secrets: SecretValues
@@ -132,9 +146,10 @@ class UserSecrets:
         results = await asyncio.gather(*(self._provided(each, secrets) for each in due), return_exceptions=True)
         return [*((each, provided) for each, provided in known if provided), *zip(due, results, strict=True)]
 
-    def _mark_all(self, *, is_unverified: bool) -> None:
+    def _begin_verification(self) -> None:
         for each in self.written.values():
-            each.is_unverified = is_unverified
+            each.is_unverified = not each.is_unchanged
+            each.is_unchanged = False
 
     @cached_property
     def _store_inputs(self) -> str:
@@ -281,6 +296,7 @@ class UserSecrets:
 
     async def _write(self, user: StoreUser, password: str, written: WrittenSecret, trusted: bytes) -> None:
         context = self.context
+        written.compared = None
         found = await self._read(user, written)
         if not user.spec.has_credentials:
             password = written.password or token_hex(24)
@@ -295,12 +311,13 @@ class UserSecrets:
         secret["metadata"]["annotations"] = {GENERATED: "false" if user.spec.has_credentials else "true"}
         if user.metadata.namespace != self.store.metadata.namespace:
             secret["metadata"]["annotations"] |= published_defaults(context.settings)
-        await context.secrets.put(secret, found)
+        stored = await context.secrets.put(secret, found)
         written.password = "" if user.spec.has_credentials else password
         if _gets_certificate(user) and not certificates:
             problem = "the Secret has no certificate yet, because releases before 0.3.0 would give it full access"
             remedy = f"start {join_names(await self._outdated_services())} with a newer spec.image, or without one"
             raise ReconcileError("SecretNotWritten", f"{problem}; {remedy}")
+        written.compared = Compared(user.metadata.namespace, name_of(stored), resource_version(stored), context.now())
 
     async def _outdated_services(self) -> list[str]:
         async with self._outdated_lock:

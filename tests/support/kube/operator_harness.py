@@ -157,8 +157,7 @@ class OperatorHarness:
     async def verify(self) -> None:
         """Run the periodic verification, with a new list of all children."""
         await self.reconciler.repair_index(everything=True)
-        for key in list(self.known):
-            self.queue.put(key, Depth.VERIFY)
+        await self.reconciler.queue_verifications()
         await self.settle()
 
     @property

@@ -11,6 +11,7 @@ from forebay_operator.configuration import secret_texts
 from forebay_operator.kube.kinds import SECRET, STORE, STORE_EXCHANGE, STORE_USER
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile import secret_cache
+from forebay_operator.reconcile.user_secret_checks import MAX_AGE
 from support.kube.operator_harness import SHOP, resource, secret, store, storequeue
 
 
@@ -217,3 +218,25 @@ async def test_documented_number_of_devices_fits_in_the_configuration(deployed, 
     deployed.apply(fleet, *(password(name, text) for name, text in files.items()))
     await deployed.settle()
     assert sum(len(parse_password_file(passwords(deployed)[name]).hashes) for name in files) == devices
+
+
+async def test_verification_reads_an_unchanged_secret_only_every_ten_minutes(deployed, monkeypatch):
+    async def find(namespace, name):
+        names.append(name)
+        return await original(namespace, name)
+
+    names = []
+    original = deployed.world.secrets.find
+    monkeypatch.setattr(deployed.world.secrets, "find", find)
+    await deployed.verify()
+    assert "app-storeuser" not in names
+    deployed.clock.advance(MAX_AGE.total_seconds())
+    await deployed.verify()
+    assert "app-storeuser" in names
+
+
+async def test_verification_restores_a_secret_that_earlier_ones_skipped(deployed):
+    await deployed.verify()
+    deployed.delete(SECRET, "app-storeuser")
+    await deployed.verify()
+    assert secret_texts(deployed.kube.get(SECRET, "app-storeuser"))["FOREBAY_PASSWORD"] == "one"
