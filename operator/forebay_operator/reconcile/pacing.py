@@ -134,7 +134,7 @@ class Pace:
         for user in new:
             needed = _password_files(user)
             is_full = users >= NEW_USERS_PER_PASS or (needed and files >= NEW_PASSWORD_FILES_PER_PASS)
-            if is_full or (self.turn is Turn.URGENT and id(user) in self.waited):
+            if is_full or self.turn is Turn.URGENT:
                 self.postponed[id(user)] = user
                 if not is_foreign(user):
                     self.postponed_users.append(user)

@@ -165,6 +165,11 @@ class ServiceReconciler(Generic[S]):
         """Return whether an urgent reconcile waits for this one."""
         return pace.can_be_overtaken and key in self._context.edited
 
+    def _give_way(self, key: Key, pace: Pace) -> None:
+        """Raise `PostponedError` if an urgent reconcile takes precedence over this one."""
+        if pace.turn is Turn.ORDINARY and self._is_overtaken(key, pace):
+            raise PostponedError(0)
+
     async def _present(self, key: Key, observed: ObservedService, stored: StoredConfig, depth: Depth) -> Outcome:
         self.states[key] = observed
         failure = None
@@ -196,8 +201,7 @@ class ServiceReconciler(Generic[S]):
         sources = await self._sources(service, body, admission, observed, stored, depth, trusted)
         if connect := self._kind.connect:
             sources = replace(sources, targets=await connect(context, service, sources.secrets))
-        if observed.pace.turn is Turn.ORDINARY and self._is_overtaken(key, observed.pace):
-            raise PostponedError(0)
+        self._give_way(key, observed.pace)
         composition = await self._compose(sources, observed, stored)
         observed.child_issues |= {
             identity: missing_secret(violations) for identity, violations in composition.missing_secrets.items()
@@ -260,6 +264,7 @@ class ServiceReconciler(Generic[S]):
         sources = replace(sources, plain=observed.plain)
         if not isinstance(service, Store):
             return sources
+        self._give_way(Key(*service.identity), observed.pace)
         issues = {} if is_held else observed.child_issues
         users = UserSecrets(self._context, service, trusted, observed.user_secrets, depth, issues)
         paused = {identity_of(each) for each in children if each["kind"] == STORE_USER.kind and is_paused(each)}

@@ -74,7 +74,7 @@ async def test_running_batch_gives_way_to_a_revocation(env, monkeypatch):
     env.apply(*many(storequeue), user("new"))
     await env.reconcile_once()
     await env.reconcile_once()
-    assert (env.configured("StoreQueue"), "leaver" in env.configured("StoreUser")) == ({"old"}, False)
+    assert (env.configured("StoreQueue"), env.configured("StoreUser")) == ({"old"}, {"other"})
     await env.settle()
     assert (len(env.configured("StoreQueue")), env.configured("StoreUser")) == (6, {"other", "new"})
 
