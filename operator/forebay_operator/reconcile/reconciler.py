@@ -35,7 +35,7 @@ from forebay_operator.reconcile.secret_polls import SecretPolls
 from forebay_operator.reconcile.service import ServiceReconciler
 from forebay_operator.reconcile.service_kinds import ANNOUNCERS, CONDUIT_NODES, OUTFEEDS, ROUTERS, SHOVELS, STORES
 from forebay_operator.reconcile.spill import SpillReconciler
-from forebay_operator.reconcile.user_secret_checks import mark_unchanged
+from forebay_operator.reconcile.user_secret_checks import clear_marks, mark_unchanged
 from forebay_operator.reconcile.watch_event_mapper import WatchEventMapper
 from forebay_operator.resources.names import ServiceNames
 from forebay_operator.workers import Outcome
@@ -157,9 +157,10 @@ class Reconciler:
         """Queue a verification of every known resource. A Store's skips the Secrets of users that are unchanged."""
 
         async def queue(key: Key) -> None:
-            store = self.stores.states.get(key)
-            if store and not store.pace.suspends_verification:
-                await mark_unchanged(self._context.secrets, store.user_secrets.values(), self._context.now())
+            if store := self.stores.states.get(key):
+                clear_marks(store.user_secrets.values())
+                if not store.pace.suspends_verification:
+                    await mark_unchanged(self._context.secrets, store.user_secrets.values(), self._context.now())
             self._context.put(key, Depth.VERIFY)
 
         await asyncio.gather(*map(queue, self._context.known))

@@ -15,6 +15,12 @@ MAX_AGE = timedelta(minutes=10)
 """After this time, a Secret is compared in full, which renews its certificate."""
 
 
+def clear_marks(users: Iterable[WrittenSecret]) -> None:
+    """Forget the last check, whose verification a bulk apply may have suspended."""
+    for each in users:
+        each.is_unchanged = False
+
+
 async def mark_unchanged(secrets: SecretStore, users: Iterable[WrittenSecret], now: datetime) -> None:
     """Mark the Secrets that still have the version that the operator last compared or wrote."""
 
@@ -23,10 +29,7 @@ async def mark_unchanged(secrets: SecretStore, users: Iterable[WrittenSecret], n
         if known and known.time <= now < known.time + MAX_AGE:
             user.is_unchanged = await secrets.version_of(known.namespace, known.name, cached=True) == known.version
 
-    pending = list(users)
-    for each in pending:
-        each.is_unchanged = False
-    rest = iter(pending)
+    rest = iter(list(users))
     with suppress(OperatorError):  # the verification reports it
         while batch := list(islice(rest, CHECK_BATCH)):
             await asyncio.gather(*map(check, batch))
