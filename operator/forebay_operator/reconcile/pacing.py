@@ -77,12 +77,16 @@ class Pace:
         """Whether an edit would make the next reconcile urgent."""
         return bool(self.postponed) and self.turn is not Turn.URGENT
 
-    def select(self, children: Sequence[Body], stored: Container[Identity]) -> Sequence[Body]:
-        """Return the children to configure now. If `stored` is empty, nobody knows which are new, and none waits."""
+    def select(self, children: Sequence[Body], stored: Container[Identity], anonymous_user: str = "") -> Sequence[Body]:
+        """Return the children to configure now. If `stored` is empty, nobody knows which are new, and none waits.
+
+        Nor does the Store's `anonymous_user`, which may take over the clients of another.
+        """
         taken = dict(zip(map(id, children), children, strict=True))
         new = self._new(taken, stored) if stored else []
         self._postpone_queues([each for each in new if each["kind"] == STORE_QUEUE.kind])
-        self._postpone_users([each for each in new if each["kind"] == STORE_USER.kind])
+        users = (each for each in new if each["kind"] == STORE_USER.kind)
+        self._postpone_users([each for each in users if is_foreign(each) or client_name(each) != anonymous_user])
         for number in self.postponed:
             del taken[number]
         self.taken = taken

@@ -154,7 +154,8 @@ class ServiceReconciler(Generic[S]):
         # A pod that is ahead of the stored configuration may already serve the children that seem new.
         is_current = bool(observed.views) and all(view.revision <= stored.revision for view in observed.views)
         known = stored.manifests() if is_current else {}
-        return await asyncio.to_thread(observed.pace.select, observed.children, known)
+        anonymous_user = observed.service.get("spec", {}).get("mqtt", {}).get("anonymousUser", "")
+        return await asyncio.to_thread(observed.pace.select, observed.children, known, anonymous_user)
 
     def _queue_next_batch(self, key: Key, pace: Pace) -> None:
         """Continue a bulk apply at once. If a batch cannot be published, the queue's back-off decides instead."""

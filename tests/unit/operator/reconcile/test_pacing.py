@@ -113,6 +113,14 @@ async def test_renamed_user_never_loses_its_access(env):
     assert env.configured("StoreUser") & {"leaver", "renamed"} == {"renamed"}
 
 
+async def test_new_anonymous_user_is_published_with_the_edit_that_names_it(env):
+    env.apply(store(mqtt={"anonymousUser": "other"}), *many(storequeue))
+    await env.reconcile_once()
+    env.apply(user("visitor", username="guest"), store(mqtt={"anonymousUser": "guest"}))
+    await env.reconcile_once()
+    assert "visitor" in env.configured("StoreUser")
+
+
 async def test_paused_users_do_not_hold_up_the_others(env):
     env.apply(*many(user), user("zed"))
     for each in many(user):
