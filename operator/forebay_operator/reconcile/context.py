@@ -107,6 +107,6 @@ def make_context(
         child_statuses=ChildStatuses(StatusWriter(kube, now), settings, now),
         index=ChildIndex(kube, cluster_wide=settings.watches_cluster),
         dependents=Dependents(),
-        readers=Readers(kube),
+        readers=Readers(kube, now),
         listed_clients=ListedClients(kube, put),
     )

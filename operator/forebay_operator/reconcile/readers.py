@@ -4,9 +4,10 @@ They are never released or deleted here: a resource may return, and a released q
 A service's status records their readers, so that those of other programs are not mistaken for abandoned ones.
 """
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from datetime import datetime, timedelta
 
 from forebay.api.v1alpha1.status import MAX_LISTED_READERS
 from forebay_operator.body import Body, identity_of
@@ -19,23 +20,30 @@ from forebay_operator.queue import Key
 
 FIELD = "readers"
 KINDS = {kind.kind: kind for kind in (COMPACTION, SHOVEL)}
+LINGER = timedelta(minutes=1)
+"""A backlog that shows only this long after its reader has gone still counts as that reader's."""
 
 
 class Readers:
     """What each Compaction and Shovel reads, as of its last reconcile."""
 
-    def __init__(self, kube: KubeClient) -> None:
+    def __init__(self, kube: KubeClient, now: Callable[[], datetime]) -> None:
         self._kube = kube
+        self._now = now
+        self._lingering: dict[tuple[Key, str], tuple[Key, datetime]] = {}
+        """By service and source, the reader that has given it up, and when."""
         self._sources: dict[Key, Mapping[Key, Collection[str]]] = {}
         self._missing: dict[Key, set[Key]] = {}
         """By service, the former readers that were found not to exist."""
 
     def declare(self, reader: Key, sources: Mapping[Key, Collection[str]]) -> None:
         """Replace the queues or subscriptions that a resource reads, by service."""
+        self._give_up(reader, sources)
         self._sources[reader] = sources
 
     def forget(self, key: Key) -> None:
         """Remove a deleted reader or service."""
+        self._give_up(key, {})
         self._sources.pop(key, None)
         self._missing.pop(key, None)
 
@@ -46,7 +54,9 @@ class Readers:
             return views, {}
         key = Key(*identity_of(service))
         declared = {source: reader for reader, sources in self._sources.items() for source in sources.get(key, ())}
-        readers = current_readers(kind, views, recorded_readers(kind, service), declared)
+        readers = current_readers(kind, views, recorded_readers(kind, service), self._recent(key) | declared)
+        for source in readers:  # From now on, the status records it.
+            self._lingering.pop((key, source), None)
         unread = {source: reader for source, reader in readers.items() if source not in declared}
         former = await self._former(key, set(unread.values()))
         abandoned = {source: reader for source, reader in unread.items() if reader in former}
@@ -56,6 +66,17 @@ class Readers:
             {"source": source, "namespace": each.namespace, "name": each.name} for source, each in readers.items()
         ]
         return views, {FIELD: entries[:MAX_LISTED_READERS]} if entries else {}
+
+    def _give_up(self, reader: Key, kept: Mapping[Key, Collection[str]]) -> None:
+        for service, sources in self._sources.get(reader, {}).items():
+            for source in set(sources).difference(kept.get(service, ())):
+                self._lingering[service, source] = reader, self._now()
+
+    def _recent(self, service: Key) -> dict[str, Key]:
+        """Return the readers that have just given up a source of this service, by source."""
+        oldest = self._now() - LINGER
+        self._lingering = {key: (reader, time) for key, (reader, time) in self._lingering.items() if time > oldest}
+        return {source: reader for (each, source), (reader, _) in self._lingering.items() if each == service}
 
     async def _former(self, service: Key, readers: set[Key]) -> set[Key]:
         """Return those that are deleted or read something else. The others are paused, invalid or not seen yet."""

@@ -6,6 +6,7 @@ from forebay.api.v1alpha1.status import ConduitNodeStatus, StoreStatus
 from forebay.pb.conduit.v1.conduit_pb2 import SubscriptionStatus
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay_operator.kube.kinds import COMPACTION, CONDUIT_NODE, SHOVEL, STORE, STORE_QUEUE
+from forebay_operator.reconcile.readers import LINGER
 from support.kube.operator_harness import OperatorHarness, conduitnode, resource, store, storequeue
 from unit.operator.reconcile.test_continuous_archive import SPEC
 from unit.operator.reconcile.test_shovel import shovel
@@ -60,6 +61,19 @@ async def test_claim_is_reported_if_the_compaction_was_deleted_while_the_operato
     archived.delete(COMPACTION, "lake")
     archived.restart()
     assert await store_health(archived) == ABANDONED
+
+
+@pytest.mark.parametrize(("delay", "health"), [(LINGER / 2, ABANDONED), (LINGER * 2, HEALTHY)])
+async def test_claim_that_shows_only_just_after_the_deletion_belongs_to_the_compaction(delay, health):
+    harness = OperatorHarness()
+    harness.apply(store(), storequeue("orders"), compaction())
+    await harness.settle()
+    await report_claim(harness, "")
+    harness.delete(COMPACTION, "lake")
+    await harness.settle()
+    harness.clock.advance(delay.total_seconds())
+    await report_claim(harness, ARCHIVE)
+    assert await store_health(harness) == health
 
 
 async def test_claim_is_reported_when_its_queue_leaves_the_compaction(archived):
