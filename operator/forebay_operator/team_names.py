@@ -19,6 +19,16 @@ def client_name(child: Body) -> str:
     return str(child["spec"].get(NAME_FIELDS[child["kind"]]) or name_of(child))
 
 
+def team_login(namespace: str, username: str) -> str:
+    """Return the login name of a user of another namespace."""
+    return f"{namespace}.{username}"
+
+
+def login_name(user: Body) -> str:
+    """Return the login name that a user will have in the configuration."""
+    return team_login(user["metadata"]["namespace"], client_name(user)) if is_foreign(user) else client_name(user)
+
+
 def configured_identity(child: Body) -> Identity:
     """Return a resource's identity in the configuration."""
     return child["kind"], referenced_namespace(child, "storeRef"), configured_name(child)

@@ -20,7 +20,7 @@ from forebay_operator.queue import Key
 from forebay_operator.reconcile.grace import Removal
 from forebay_operator.reconcile.pacing import Pace
 from forebay_operator.reconcile.secret_cache import SecretCache
-from forebay_operator.team_names import client_name
+from forebay_operator.team_names import client_name, login_name
 
 File = tuple[str, str]
 """The `namespace/name` of a Secret, and a key."""
@@ -107,7 +107,7 @@ def _user_names(composition: Composition) -> set[str]:
 
 def _users_with(names: Set[str], pace: Pace, secrets: SecretValues) -> list[Body]:
     """Return the postponed users that have one of the names, themselves or in a password file."""
-    users = [each for each in pace.postponed_users if client_name(each) in names]
+    users = [each for each in pace.postponed_users if login_name(each) in names]
     for fleet in pace.postponed_fleets:
         texts = (secrets.get(name, {}).get(key, "") for name, key in _files_of(Entry.of(fleet)))
         if any(not names.isdisjoint(listed_names(text)) for text in texts):

@@ -14,7 +14,7 @@ from forebay_operator.body import Body, Identity, is_terminating, name_of
 from forebay_operator.conditions import is_paused
 from forebay_operator.configuration.entry import part_of
 from forebay_operator.kube.kinds import STORE_QUEUE, STORE_USER
-from forebay_operator.team_names import client_name, configured_identity, configured_name, is_foreign
+from forebay_operator.team_names import client_name, configured_identity, configured_name, is_foreign, login_name
 
 NEW_QUEUES_PER_PASS = 150
 NEW_USERS_PER_PASS = 16
@@ -54,7 +54,7 @@ class Pace:
     """None until `select` has run, and after `give_back`."""
     postponed: dict[int, Body] = field(default_factory=dict)
     postponed_users: list[Body] = field(default_factory=list)
-    """The users of the Store's own namespace among them."""
+    """The users among them."""
 
     def following(self, *, is_edited: bool) -> "Pace":
         """Return the pace of the next reconcile."""
@@ -69,8 +69,8 @@ class Pace:
 
     @property
     def postponed_fleets(self) -> list[Body]:
-        """The postponed users that have devices."""
-        return [each for each in self.postponed_users if "devices" in each["spec"]]
+        """The postponed users that have devices, which those of teams may not."""
+        return [each for each in self.postponed_users if "devices" in each["spec"] and not is_foreign(each)]
 
     @property
     def can_be_overtaken(self) -> bool:
@@ -86,7 +86,7 @@ class Pace:
         new = self._new(taken, stored) if stored else []
         self._postpone_queues([each for each in new if each["kind"] == STORE_QUEUE.kind])
         users = (each for each in new if each["kind"] == STORE_USER.kind)
-        self._postpone_users([each for each in users if is_foreign(each) or client_name(each) != anonymous_user])
+        self._postpone_users([each for each in users if login_name(each) != anonymous_user])
         for number in self.postponed:
             del taken[number]
         self.taken = taken
@@ -140,8 +140,7 @@ class Pace:
             is_full = users >= NEW_USERS_PER_PASS or (needed and files >= NEW_PASSWORD_FILES_PER_PASS)
             if is_full or self.turn is Turn.URGENT:
                 self.postponed[id(user)] = user
-                if not is_foreign(user):
-                    self.postponed_users.append(user)
+                self.postponed_users.append(user)
             else:
                 users += 1
                 files += needed

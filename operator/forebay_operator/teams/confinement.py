@@ -13,7 +13,7 @@ from forebay.api.v1alpha1.storeuser import STORE_WIDE_TAGS, Permission, TopicPer
 from forebay_operator.body import Body, name_of
 from forebay_operator.conditions.common import violations_text
 from forebay_operator.errors import NotGrantedError, ReconcileError
-from forebay_operator.team_names import is_foreign
+from forebay_operator.team_names import is_foreign, team_login
 from forebay_operator.teams.patterns import ALL, covers, describe, narrowed
 
 TOPIC = "amq.topic"
@@ -157,7 +157,7 @@ def _user(user: StoreUser, grant: Grant) -> Body:
     if user.spec.rabbitmq_tags and any(each in STORE_WIDE_TAGS for each in user.spec.tags):
         raise NotGrantedError("spec.rabbitmqTags: extends these tags to all virtual hosts; remove it")
     return {
-        "username": f"{user.metadata.namespace}.{user.username}",
+        "username": team_login(user.metadata.namespace, user.username),
         "permissions": [_permission(each, grant) for each in user.spec.permissions],
     }
 

@@ -188,6 +188,18 @@ async def test_queue_that_the_owner_hands_to_a_team_does_not_wait(monkeypatch):
     assert env.configured("StoreQueue") & {"old", "old.red.forebay-team"} == {"old.red.forebay-team"}
 
 
+async def test_login_that_the_owner_hands_to_a_team_does_not_wait(monkeypatch):
+    monkeypatch.setattr(pacing, "NEW_USERS_PER_PASS", 1)
+    env = PacedHarness(namespaces=["news", "red"])
+    env.apply(store(grants=[{"namespace": "red", "names": ["*"]}]), user("old", username="red.till"))
+    await env.settle()
+    env.apply(*many(user), resource("StoreUser", "till", "red", storeRef={"name": "shop", "namespace": "news"}))
+    env.delete(STORE_USER, "old")
+    while "old" in env.configured("StoreUser"):
+        await env.reconcile_once()
+    assert "till.red.forebay-team" in env.configured("StoreUser")
+
+
 async def test_paused_store_applies_a_revocation_although_its_status_cannot_be_written(env):
     env.annotate(STORE, "shop", **{"forebay.dev/paused": "true"})
     env.delete(STORE_USER, "leaver")
