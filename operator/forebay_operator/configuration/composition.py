@@ -10,7 +10,7 @@ from forebay.api.password_file import shorten_hashes
 from forebay.api.secrets import OptionalReference
 from forebay.runtime import ConfigDocument, Secret
 from forebay_operator.body import Body, Identity, identity_of
-from forebay_operator.configuration.entry import Entry, is_password_file
+from forebay_operator.configuration.entry import Entry
 from forebay_operator.configuration.plain_children import PlainChildren
 from forebay_operator.configuration.secrets import with_managed_url
 
@@ -48,12 +48,6 @@ class Composition:
         first = [each for each in self.others if each[0] not in CHILD_KINDS]
         children = sorted(each for each in self.entries if each[0] in CHILD_KINDS)
         return tuple(self.by_identity[each] for each in (*first, *children))
-
-    @cached_property
-    def password_files(self) -> Mapping[tuple[str, str], Secret]:
-        """The password files that exist, by `namespace/name` and key."""
-        files = (file for entry in self.others.values() for file in entry.password_files)
-        return {(name, key): self.secrets[name][key] for name, key in files if key in self.secrets.get(name, {})}
 
     def at(self, revision: int) -> ConfigDocument:
         """Return the document with the given revision."""
@@ -112,7 +106,7 @@ def composed(
             value = secrets.get(name, {}).get(reference.key)
             if isinstance(value, str):
                 originals[name, reference.key] = value
-                value = _secret(previous, name, reference.key, value, has_hashes=is_password_file(path))
+                value = _secret(previous, name, reference.key, value, is_password_file="passwordsFrom" in path)
             if value is not None:
                 found.setdefault(name, {})[reference.key] = value
             elif not isinstance(reference, OptionalReference):
@@ -121,12 +115,12 @@ def composed(
     return Composition(entries, found, missing_secrets, originals)
 
 
-def _secret(previous: Composition, name: str, key: str, text: str, *, has_hashes: bool) -> Secret:
+def _secret(previous: Composition, name: str, key: str, text: str, *, is_password_file: bool) -> Secret:
     """Return the previous object for an unchanged value, which makes later comparisons free."""
     known = previous.secrets.get(name, {}).get(key)
     if known is not None and previous.originals.get((name, key)) == text:
         return known
-    value = Secret(shorten_hashes(text) if has_hashes else text)
+    value = Secret(shorten_hashes(text) if is_password_file else text)
     return known if known is not None and known == value else value
 
 

@@ -20,11 +20,6 @@ def part_of(name: str) -> int:
     return zlib.crc32(name.encode()) % PARTS
 
 
-def is_password_file(path: Path) -> bool:
-    """Return whether the Secret reference at this path names a password file of devices."""
-    return "passwordsFrom" in path
-
-
 class Entry(NamedTuple):
     """One resource of a configuration. Later compositions share it until the resource changes."""
 
@@ -46,11 +41,6 @@ class Entry(NamedTuple):
     def reused(cls, known: "Entry | None", body: Body) -> "Entry":
         """Like `of`, but return the earlier entry of that name if it is the same."""
         return known if known and known.matches(body) else cls.of(body)
-
-    @property
-    def password_files(self) -> list[tuple[str, str]]:
-        """The `namespace/name` and the key of each password file that it refers to."""
-        return [(name, each.key) for path, name, each in self.references if is_password_file(path)]
 
     def matches(self, body: Body) -> bool:
         """Return whether a resource of the same name would give this entry."""

@@ -72,20 +72,15 @@ class LoginMoves:
         return any(await asyncio.gather(users, self._secrets.catch_up(key, secrets)))
 
 
-def _authorities_of(entry: Entry) -> list[File]:
-    return [(name, each.key) for path, name, each in entry.references if "devices" in path and "caFrom" in path]
-
-
 def _files_of(entry: Entry) -> list[File]:
-    return entry.password_files + _authorities_of(entry)
+    return [(name, each.key) for path, name, each in entry.references if "devices" in path]
 
 
 def _files(composition: Composition) -> Files:
     """Return the password files and CA bundles that exist."""
     secrets = composition.secrets
-    named = (file for entry in composition.others.values() for file in _authorities_of(entry))
-    authorities = {(name, key): secrets[name][key] for name, key in named if key in secrets.get(name, {})}
-    return {**composition.password_files, **authorities}
+    named = (file for entry in composition.others.values() for file in _files_of(entry))
+    return {(name, key): secrets[name][key] for name, key in named if key in secrets.get(name, {})}
 
 
 def _lost_devices(before: Files, after: Files) -> set[str]:
