@@ -53,8 +53,6 @@ class Pace:
     taken: Mapping[int, Body] | None = None
     """None until `select` has run, and after `give_back`."""
     postponed: dict[int, Body] = field(default_factory=dict)
-    postponed_users: list[Body] = field(default_factory=list)
-    """The users among them."""
 
     def following(self, *, is_edited: bool) -> "Pace":
         """Return the pace of the next reconcile."""
@@ -66,6 +64,11 @@ class Pace:
     def suspends_verification(self) -> bool:
         """Whether the periodic verification has to wait for the end of a bulk apply."""
         return 0 < self.passes <= MAX_UNVERIFIED_PASSES
+
+    @property
+    def postponed_users(self) -> list[Body]:
+        """The users among the postponed children."""
+        return [each for each in self.postponed.values() if each["kind"] == STORE_USER.kind]
 
     @property
     def postponed_fleets(self) -> list[Body]:
@@ -136,18 +139,13 @@ class Pace:
         files = 0
         new.sort(key=lambda each: (id(each) in self.waited, name_of(each)))
         for user in new:
-            needed = _password_files(user)
+            needed = len(user["spec"].get("devices", {}).get("passwordsFrom", ()))
             is_full = users >= NEW_USERS_PER_PASS or (needed and files >= NEW_PASSWORD_FILES_PER_PASS)
             if is_full or self.turn is Turn.URGENT:
                 self.postponed[id(user)] = user
-                self.postponed_users.append(user)
             else:
                 users += 1
                 files += needed
-
-
-def _password_files(user: Body) -> int:
-    return len(user["spec"].get("devices", {}).get("passwordsFrom", ()))
 
 
 def _uid(child: Body) -> str:
