@@ -3,13 +3,12 @@
 import asyncio
 from collections.abc import Iterable, Sequence
 
-from forebay.msgstore import QueueIndex
 from forebay.store.backing.priority_queue import PriorityQueue
 from forebay.store.backing.run import Arrival, Run, Span, spans_of
 from forebay.store.backing.variable_queue import VariableQueue
 from support.common.fake_clock import FakeClock
+from support.store.queue_indexes import DIRECTORY, DurableIndexes
 
-DIRECTORY = "queues/q"
 ALL = 1 << 40
 
 
@@ -42,9 +41,16 @@ class Stores:
         self.transient_bodies = MemoryBodies()
         self.clock = FakeClock()
         self.created = 0
+        self._indexes: DurableIndexes | None = None
+
+    def open_index(self, disk, directory):
+        """Open an index. Another disk than the last, as after a power loss, is recovered first."""
+        if not self._indexes or self._indexes.disk is not disk:
+            self._indexes = DurableIndexes(disk)
+        return self._indexes.open(directory)
 
     async def open(self, directory=DIRECTORY) -> VariableQueue:
-        index = QueueIndex(self.disk, directory)
+        index = self.open_index(self.disk, directory)
         return await VariableQueue.open(index, self.bodies, self.transient_bodies, self.clock, checked=True)
 
     async def open_levels(self, top: int) -> PriorityQueue:

@@ -7,8 +7,8 @@ from forebay.store.backing.run import Arrival, spans_of
 from forebay.store.backing.variable_queue import VariableQueue
 from support.common.fake_clock import FakeClock
 from support.store.backing_queues import contents, fetch
+from support.store.queue_indexes import DIRECTORY, DurableIndexes
 
-DIRECTORY = "queues/q"
 SMALL = StoreSettings(file_size=4096, reserve=0)
 
 
@@ -22,14 +22,17 @@ class BackingQueueHarness:
         self.clock = FakeClock()
         self.store: MessageStore | None = None
         self.transient_bodies: MessageStore | None = None
+        self.indexes: DurableIndexes | None = None
         self.queue: VariableQueue | None = None
         self.missing: list[bytes] = []
         """IDs that the queue referenced but the store lacked at the last start."""
 
-    async def open(self) -> VariableQueue:
+    async def open(self, *, plain: bool = False) -> VariableQueue:
+        """Open the queue. A `plain` one writes its own journal, as in the releases without a log."""
         self.store = MessageStore.open(self.disk, self.settings)
         self.transient_bodies = MessageStore.open(self.disk, self.settings, transient=True)
-        index = QueueIndex(self.disk, DIRECTORY)
+        self.indexes = None if plain else DurableIndexes(self.disk, self.store)
+        index = QueueIndex(self.disk, DIRECTORY) if plain else self.indexes.open()
         self.queue = await VariableQueue.open(
             index, self.store, self.transient_bodies, self.clock, checked=self.checked
         )
@@ -63,11 +66,11 @@ class BackingQueueHarness:
 
     async def close(self) -> None:
         """Close everything, ignoring disk errors."""
-        for part in (self.queue, self.store, self.transient_bodies):
+        for part in (self.queue, self.indexes, self.store, self.transient_bodies):
             if part is not None:
                 with suppress(OSError, MessageStoreError):
                     part.close()
-        self.queue = self.store = self.transient_bodies = None
+        self.queue = self.indexes = self.store = self.transient_bodies = None
 
     async def reopen(self, disk: Disk | None = None) -> VariableQueue:
         await self.close()

@@ -12,7 +12,7 @@ from forebay.msgstore.queue_index import usage as usage_module
 from forebay.msgstore.queue_index.usage import IndexUsage
 from support.common.ballast import fill, full_reserve
 from support.common.power_loss import PowerLossDisk
-from support.store.queue_indexes import all_entries, opened, seqs
+from support.store.queue_indexes import all_entries, open_index, opened, seqs
 
 SEGMENT = 64
 FIRST_FILE = "queues/q/0000000000.segment"
@@ -31,6 +31,11 @@ def disk():
 
 def entry(seq, size=1000):
     return QueueEntry(seq, seq.to_bytes(16), size, seq * 3, body=seq.to_bytes(size))
+
+
+def index_bytes(disk):
+    """Return the size of the index's own files, without the log."""
+    return sum(len(disk.contents(f"queues/q/{name}")) for name in disk.names("queues/q"))
 
 
 def publish(index, numbers):
@@ -60,7 +65,7 @@ def test_checkpoint_shrinks_segments_to_their_unacknowledged_entries(disk):
         make_sparse(index)
         assert index.usage.garbage > 190_000
         index.checkpoint()
-        assert index.usage.size == disk.used() < 5000
+        assert index.usage.size == index_bytes(disk) < 5000
         assert index.usage.garbage < 100
         assert all_entries(index) == EXPECTED
         index.acknowledge(range(3, 4))
@@ -74,7 +79,7 @@ def test_garbage_is_measured_in_bytes_and_not_in_entries(disk):
         index.checkpoint()
         index.acknowledge(range(4))
         index.checkpoint()
-        assert disk.used() < 4000
+        assert index_bytes(disk) < 4000
 
 
 def test_sparse_segments_make_a_checkpoint_due_except_the_one_being_consumed(disk, monkeypatch):
@@ -95,7 +100,7 @@ def test_sparse_segments_make_a_checkpoint_due_except_the_one_being_consumed(dis
 def test_a_power_loss_at_any_step_of_a_compaction_loses_and_revives_nothing(seed):
     for step in range(1, 100):
         disk = PowerLossDisk()
-        index = QueueIndex(disk, "queues/q")
+        index = open_index(disk, "queues/q")
         make_sparse(index)
         disk.crash_at = disk.operations + step
         with suppress(MessageStoreError):
@@ -105,7 +110,8 @@ def test_a_power_loss_at_any_step_of_a_compaction_loses_and_revives_nothing(seed
         with opened(disk) as index:
             assert (all_entries(index), index.next_seq) == (EXPECTED, 3 * SEGMENT)
             assert (index.incomplete, index.report.damaged) == (False, 0)
-            assert index.usage.size == disk.used() < 5000
+            index.reclaim()
+            assert index.usage.size == index_bytes(disk) < 5000
         if finished:
             assert step > 15
             return
@@ -122,11 +128,12 @@ def test_a_segment_with_an_unreadable_survivor_is_kept_until_the_loss_is_counted
         assert (seqs(index), index.stats.damaged) == (SURVIVORS[1:], 1)
 
 
-def test_a_closed_index_reads_files_that_its_successor_has_compacted(disk, monkeypatch):
-    monkeypatch.setattr("forebay.msgstore.queue_index.open_journals.CLOSING_SECONDS", 0)
-    with opened(disk) as detached:
-        make_sparse(detached)
+def test_a_closed_index_reads_files_that_its_successor_has_compacted(disk):
+    detached = open_index(disk)
+    make_sparse(detached)
+    detached.abandon()
     with opened(disk) as successor:
+        successor.reclaim()
         assert successor.stats.compactions == 3
     assert (all_entries(detached), detached.stats.damaged) == (EXPECTED, 0)
 
@@ -148,14 +155,14 @@ def test_a_backup_that_overlaps_a_compaction_is_complete(tmp_path):
 
 
 def test_compaction_uses_the_reserve_on_a_full_disk(disk):
-    index = QueueIndex(disk, "queues/q", reserve=full_reserve(disk))
+    index = open_index(disk, "queues/q", reserve=full_reserve(disk))
     publish(index, range(3 * SEGMENT))
     index.checkpoint()
     fill(disk)
     acknowledge_except(index, SURVIVORS)
     fill(disk)
     index.checkpoint()
-    assert disk.used() < 5000
+    assert index_bytes(disk) < 5000
     assert seqs(index) == SURVIVORS
 
 
@@ -164,7 +171,7 @@ def reclaim(usage, *, low_space=False):
         checkpoint(None)
 
 
-def test_an_idle_journal_is_reclaimed(disk):
+def test_an_idle_plain_journal_is_reclaimed(disk):
     usage = IndexUsage()
     index = QueueIndex(disk, "q", usage=usage)
     publish(index, range(300))
@@ -178,7 +185,7 @@ def test_an_idle_journal_is_reclaimed(disk):
 
 
 @pytest.mark.parametrize(("low_space", "budget", "left"), [(True, 1 << 30, 0), (False, 100_000, 100_000)])
-def test_many_small_journals_are_reclaimed_together(disk, monkeypatch, low_space, budget, left):
+def test_many_small_plain_journals_are_reclaimed_together(disk, monkeypatch, low_space, budget, left):
     monkeypatch.setattr(usage_module, "GARBAGE_BUDGET_BYTES", budget)
     usage = IndexUsage()
     for number in range(30):
@@ -192,7 +199,7 @@ def test_many_small_journals_are_reclaimed_together(disk, monkeypatch, low_space
 
 def test_live_data_is_not_rewritten_when_space_is_low(disk):
     usage = IndexUsage()
-    index = QueueIndex(disk, "q", usage=usage)
+    index = open_index(disk, "q", usage=usage)
     publish(index, range(SEGMENT))
     index.acknowledge(range(10))
     index.sync()
@@ -200,19 +207,21 @@ def test_live_data_is_not_rewritten_when_space_is_low(disk):
     assert (index.stats.checkpoints, usage.due(low_space=True)) == (0, [])
 
 
-def test_reclaiming_does_not_persist_entries_that_were_taken_but_not_written(disk):
-    index = QueueIndex(disk, "q")
+@pytest.mark.parametrize("opener", [open_index, QueueIndex])
+def test_reclaiming_does_not_persist_entries_that_were_taken_but_not_written(disk, opener):
+    index = opener(disk, "q")
     publish(index, range(10))
+    index.checkpoint()
     acknowledge_except(index, [])
     index.publish([entry(10)])
     index.mark(b"publisher", 1)
     index.take()
     index.reclaim()
-    recovered = QueueIndex(disk.after_power_loss(), "q")
-    assert (index.stats.checkpoints, len(recovered), recovered.marks()) == (1, 0, {})
+    recovered = open_index(disk.after_power_loss(), "q")
+    assert (index.stats.checkpoints, len(recovered), recovered.marks()) == (2, 0, {})
 
 
-def test_unsaved_entries_of_all_indexes_share_a_memory_budget(disk):
+def test_unsaved_entries_of_plain_indexes_share_a_memory_budget(disk):
     usage = IndexUsage()
     usage.memory_budget = 100_000
     indexes = [QueueIndex(disk, f"q{number}", usage=usage) for number in range(10)]
@@ -227,15 +236,15 @@ def test_unsaved_entries_of_all_indexes_share_a_memory_budget(disk):
 
 def test_closed_index_counts_toward_disk_usage_until_erased(disk):
     usage = IndexUsage()
-    index = QueueIndex(disk, "q", usage=usage)
+    index = open_index(disk, usage=usage)
     publish(index, range(10))
     index.close()
-    assert usage.total.size == disk.used() > 10_000
-    QueueIndex(disk, "q", usage=usage).erase()
+    assert usage.total.size == index_bytes(disk) > 10_000
+    open_index(disk, usage=usage).erase()
     assert usage.total == (0, 0, 0)
 
 
-def test_recovery_examines_only_the_last_writes_for_lost_marks(disk):
+def test_plain_recovery_examines_only_the_last_writes_for_lost_marks(disk):
     index = QueueIndex(disk, "q")
     for seq in range(10):
         index.publish([QueueEntry(seq, bytes(16), 600_000)])

@@ -7,11 +7,11 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule, run_state_machine_as_test
 
-from forebay.msgstore import DiskFullError, QueueIndex
+from forebay.msgstore import DiskFullError
 from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE
 from support.common.environment import examples
 from support.common.power_loss import PowerLossDisk
-from support.store.queue_indexes import entries, opened
+from support.store.queue_indexes import entries, open_index, opened
 
 DIRECTORY = "queues/q"
 
@@ -58,7 +58,7 @@ class NextSeqMachine(RuleBasedStateMachine):
     def __init__(self):
         super().__init__()
         self.disk = PowerLossDisk()
-        self.index = QueueIndex(self.disk, DIRECTORY)
+        self.index = open_index(self.disk, DIRECTORY)
         self.durable = 0
         """One past the highest sequence number whose publish is durable."""
         self.held = set()
@@ -139,14 +139,14 @@ class NextSeqMachine(RuleBasedStateMachine):
         self.durable = max(self.durable, self.index.next_seq)
         self.disk.crash_at = self.disk.operations + operations
         try:
-            self.index = QueueIndex(self.disk, DIRECTORY)
+            self.index = open_index(self.disk, DIRECTORY)
         except Exception:
             if not self.disk.crashed:
                 raise
         self.lose_power(seed)
 
     def start(self):
-        self.index = QueueIndex(self.disk, DIRECTORY)
+        self.index = open_index(self.disk, DIRECTORY)
         assert not self.index.incomplete
         self.held = {entry.seq for entry in self.index.read(range(self.index.next_seq))}
 

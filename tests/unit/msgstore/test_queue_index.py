@@ -5,12 +5,19 @@ from itertools import count
 import pytest
 from google_crc32c import value
 
-from forebay.msgstore import DiskFullError, FormatError, MessageStoreError, QueueIndex, StoreFailedError
-from forebay.msgstore.queue_index.index import JOURNAL_LIMIT
+from forebay.msgstore import DiskFullError, FormatError, MessageStoreError, StoreFailedError
 from forebay.msgstore.queue_index.segment import ENTRIES
 from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE
 from support.common.power_loss import PowerLossDisk, PowerLossFile
-from support.store.queue_indexes import all_entries, entries, entry, opened, seqs
+from support.store.queue_indexes import (
+    all_entries,
+    entries,
+    entry,
+    open_index,
+    opened,
+    opened_plain,
+    seqs,
+)
 
 DIRECTORY = "queues/q"
 
@@ -59,7 +66,7 @@ def test_acknowledging_twice_counts_once(index):
     assert len(index) == 1
 
 
-def test_acknowledging_unpublished_sequence_numbers_has_no_effect(disk, index):
+def test_acknowledging_unpublished_sequence_numbers_removes_nothing_else(disk, index):
     index.publish(entries(range(4)))
     index.deliver(range(2, ENTRIES * 3), 1)
     index.acknowledge(range(2, ENTRIES * 3))
@@ -67,7 +74,7 @@ def test_acknowledging_unpublished_sequence_numbers_has_no_effect(disk, index):
     index.sync()
     with opened(disk.after_power_loss()) as reopened:
         assert seqs(reopened) == [0, 1]
-        assert reopened.next_seq == 4
+        assert reopened.next_seq == ENTRIES * 3  # The log would apply these changes to new entries.
 
 
 def test_delivery_counts_are_preserved_across_checkpoints(index):
@@ -120,23 +127,6 @@ def test_deleted_segment_is_recreated_for_new_entries(index):
     assert seqs(index) == [5, 6, 7]
 
 
-def test_checkpoint_is_due_when_the_journal_is_long(index):
-    index.publish(entries(range(JOURNAL_LIMIT - 1)))
-    assert not index.checkpoint_due
-    index.deliver(range(1), 1)
-    assert index.checkpoint_due
-    index.checkpoint()
-    assert not index.checkpoint_due
-
-
-def test_journal_is_short_after_a_checkpoint(disk, index):
-    index.publish(entries(range(100)))
-    index.sync()
-    index.checkpoint()
-    (journal,) = files(disk, "journal")
-    assert len(disk.contents(f"{DIRECTORY}/{journal}")) == FILE_HEAD_SIZE + HEAD_SIZE
-
-
 def test_synced_journal_survives_power_loss_without_a_checkpoint(disk, index):
     index.publish(entries(range(10)))
     index.deliver(range(3), 1)
@@ -187,7 +177,7 @@ def test_erase_deletes_the_index_directory(disk, index):
 def test_changes_that_hit_a_full_disk_are_written_by_the_next_sync(disk, index):
     disk.limit = disk.used() + 50
     index.publish(entries(range(10)))
-    with pytest.raises(DiskFullError, match="queues/q"):
+    with pytest.raises(DiskFullError, match="wal"):
         index.sync()
     disk.limit = 1 << 30
     index.sync()
@@ -303,16 +293,6 @@ def test_corrupt_file_headers_lose_no_entry(disk):
         assert seqs(index) == list(range(10))
 
 
-def test_truncated_journal_loses_only_its_last_record(disk, index):
-    index.publish(entries(range(10)))
-    index.sync()
-    (journal,) = files(disk, "journal")
-    del disk.contents(f"{DIRECTORY}/{journal}")[-3:]
-    with opened(disk) as reopened:
-        assert seqs(reopened) == list(range(9))
-        assert (reopened.report.damaged, reopened.report.torn) == (0, 1)
-
-
 def test_index_with_a_newer_format_version_is_rejected(disk):
     with opened(disk) as index:
         index.publish(entries(range(10)))
@@ -320,7 +300,7 @@ def test_index_with_a_newer_format_version_is_rejected(disk):
     head[9] = 2
     head[FILE_HEAD_SIZE - 4 : FILE_HEAD_SIZE] = value(bytes(head[: FILE_HEAD_SIZE - 4])).to_bytes(4, "big")
     with pytest.raises(FormatError, match="upgrade"):
-        QueueIndex(disk, DIRECTORY)
+        open_index(disk, DIRECTORY)
 
 
 def test_recovery_does_not_mistake_an_embedded_body_for_records(disk):
@@ -364,13 +344,14 @@ class ConfirmedOperations:
 
 
 @pytest.mark.slow
-def test_synced_changes_survive_power_loss_at_every_disk_operation(monkeypatch):
+@pytest.mark.parametrize("writer", [opened, opened_plain])
+def test_synced_changes_survive_power_loss_at_every_disk_operation(monkeypatch, writer):
     monkeypatch.setattr("forebay.msgstore.queue_index.segment.ENTRIES", 64)
 
     def run(crash_at):
         disk, confirmed = PowerLossDisk(crash_at=crash_at), ConfirmedOperations()
         try:
-            with opened(disk) as index:
+            with writer(disk) as index:
                 confirmed.run(index)
         except (OSError, StoreFailedError):
             pass
@@ -395,7 +376,7 @@ def test_synced_changes_survive_power_loss_at_every_disk_operation(monkeypatch):
 def test_random_queue_index_operations_match_a_dictionary_model(disk):
     """Random publishes, deliveries, acknowledgements, checkpoints and restarts against a dictionary."""
     rng = random.Random(7)
-    index, model, next_seq = QueueIndex(disk, DIRECTORY), {}, 0
+    index, model, next_seq = open_index(disk, DIRECTORY), {}, 0
     for _ in range(400):
         action = rng.choice(["publish", "publish", "deliver", "acknowledge", "sync", "checkpoint", "restart"])
         start = rng.randrange(next_seq + 1)
@@ -415,7 +396,7 @@ def test_random_queue_index_operations_match_a_dictionary_model(disk):
                 model.pop(seq, None)
         elif action == "restart":
             index.close()
-            index = QueueIndex(disk, DIRECTORY)
+            index = open_index(disk, DIRECTORY)
             next_seq = max(index.next_seq, 0)
         else:
             getattr(index, action)()
@@ -428,14 +409,14 @@ def test_entries_that_a_restart_has_recovered_after_a_kill_survive_a_power_loss(
     for crash_at in count(1):
         disk = PowerLossDisk(crash_at=crash_at)
         with suppress(MessageStoreError, OSError):
-            index = QueueIndex(disk, "q")
+            index = open_index(disk, "q")
             index.publish(entries(range(3)))
             index.checkpoint()
         if not disk.crashed:
             break
-        index = QueueIndex(disk.after_kill(), "q")
+        index = open_index(disk.after_kill(), "q")
         index.publish(entries(range(index.next_seq, index.next_seq + 1)))
         index.sync()
         expected = seqs(index)
-        assert seqs(QueueIndex(disk.after_power_loss(), "q")) == expected, crash_at
+        assert seqs(open_index(disk.after_power_loss(), "q")) == expected, crash_at
     assert crash_at > 8

@@ -36,30 +36,6 @@ def test_marks_survive_checkpoints_and_power_loss():
             assert reopened.marks() == {b"a": 1, b"b": 2}
 
 
-def test_recovery_reports_entries_published_after_the_last_mark():
-    disk = PowerLossDisk()
-    with opened(disk) as index:
-        index.publish(entries(range(3)))
-        index.mark(b"a", 3)
-        index.publish(entries(range(3, 5)))
-        index.sync()
-        with opened(disk.after_power_loss()) as reopened:
-            assert reopened.behind_marks() == [range(3, 5)]
-
-
-def test_journal_batch_is_written_once_and_excludes_later_entries():
-    disk = PowerLossDisk()
-    with opened(disk) as index:
-        index.publish(entries(range(3)))
-        taken = index.take()
-        index.publish(entries(range(3, 5)))
-        index.write(taken)
-        index.write(taken)
-        assert (index.stats.journal_writes, index.take().upto) == (3, 2)
-        with opened(disk.after_power_loss()) as reopened:
-            assert len(reopened) == 3
-
-
 def test_journal_batch_can_be_retried_after_a_full_disk():
     disk = PowerLossDisk()
     with opened(disk) as index:

@@ -6,13 +6,13 @@ from unittest.mock import patch
 
 import pytest
 
-from forebay.msgstore import DiskFullError, QueueIndex, reserve
+from forebay.msgstore import DiskFullError, reserve
 from forebay.msgstore.queue_index.journal import Removals, Urgent
 from forebay.msgstore.reserve import Reserve
 from support.common.ballast import fill, full_reserve
 from support.common.power_loss import PowerLossDisk
 from support.common.sync_recorder import recorded_syncs
-from support.store.queue_indexes import entries, seqs
+from support.store.queue_indexes import entries, open_index, seqs
 
 
 @pytest.fixture
@@ -49,7 +49,7 @@ def test_compaction_leaves_a_quarter_of_the_reserve_for_acknowledgments(disk):
 
 def test_full_disk_accepts_acknowledgments_but_not_new_entries(disk):
     spare = full_reserve(disk)
-    index = QueueIndex(disk, "q", reserve=spare)
+    index = open_index(disk, "q", reserve=spare)
     index.publish(entries(range(3)))
     index.sync()
     fill(disk)
@@ -61,13 +61,13 @@ def test_full_disk_accepts_acknowledgments_but_not_new_entries(disk):
     assert disk.free_bytes() > 1000
     with pytest.raises(DiskFullError, match="reserved for consumers"):
         index.write(taken)
-    recovered = QueueIndex(disk.after_power_loss(), "q")
+    recovered = open_index(disk.after_power_loss(), "q")
     assert (seqs(recovered), recovered.marks()) == ([2], {})
 
 
 def test_new_entries_are_written_once_the_reserve_is_rebuilt(disk):
     spare = full_reserve(disk)
-    index = QueueIndex(disk, "q", reserve=spare)
+    index = open_index(disk, "q", reserve=spare)
     fill(disk)
     index.publish(entries(range(3)))
     index.write(Urgent(*index.take()))
@@ -76,7 +76,7 @@ def test_new_entries_are_written_once_the_reserve_is_rebuilt(disk):
     index.publish(entries(range(3, 5)))
     index.sync()
     assert (spare.size, spare.in_use) == (spare.target, False)
-    assert seqs(QueueIndex(disk.after_power_loss(), "q")) == [0, 1, 2, 3, 4]
+    assert seqs(open_index(disk.after_power_loss(), "q")) == [0, 1, 2, 3, 4]
 
 
 def test_released_space_is_synced_so_that_the_file_system_can_reuse_it(tmp_path):

@@ -3,7 +3,6 @@
 import asyncio
 import random
 from array import array
-from contextlib import closing
 
 import pytest
 
@@ -15,7 +14,7 @@ from forebay.msgstore.record import FILE_HEAD_SIZE
 from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock, settle
 from support.common.power_loss import PowerLossDisk
-from support.store.queue_indexes import all_entries, entries, opened, seqs
+from support.store.queue_indexes import all_entries, entries, open_index, opened, seqs
 
 DIRECTORY = "queues/q"
 SUMMARY = f"{DIRECTORY}/{summary.NAME}"
@@ -40,7 +39,7 @@ def damage():
 
 
 def reopened(disk, damage):
-    return closing(QueueIndex(disk, DIRECTORY, damage=damage))
+    return opened(disk, damage=damage)
 
 
 def corrupt(disk, seq=VICTIM):
@@ -157,7 +156,7 @@ def test_unfinished_checkpoint_leaves_no_summary(disk):
 
 
 def test_index_closes_on_a_disk_without_room_for_its_summary(disk):
-    index = QueueIndex(disk, DIRECTORY)
+    index = open_index(disk, DIRECTORY)
     disk.limit = disk.used() + 10
     index.close()
     assert not disk.exists(SUMMARY)

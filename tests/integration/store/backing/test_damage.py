@@ -1,13 +1,15 @@
 """Corrupt queue files: only the corrupt record is lost and reported; the rest is served in order.
 
 Of thirty messages, the first ten are embedded in a segment, the next ten are in a message file that the segment
-references, and the last ten are embedded in the journal.
+references, and the last ten are embedded in the log, or in the journal of a release without a log.
 """
 
 import pytest
 from structlog.testing import capture_logs
 
 from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE
+from forebay.msgstore.wal.files import log_name
+from forebay.store.backing.run import spans_of
 from support.store.backing_queues import contents, deliveries, fetch
 from support.store.queues import arrivals, content, numbers
 
@@ -25,9 +27,14 @@ FILES = {
 
 
 @pytest.fixture
-async def crashed_disk(harness):
+def file():
+    """The file to damage, unless a test has it as a parameter."""
+
+
+@pytest.fixture
+async def crashed_disk(harness, file):
     """The disk after a crash."""
-    await harness.open()
+    await harness.open(plain=file == "journal")
     await harness.publish(arrivals(range(10)))
     await harness.publish(arrivals(range(10, 20), embedded=False))
     harness.queue.checkpoint()
@@ -146,11 +153,12 @@ async def test_queue_keeps_working_after_a_segment_file_is_deleted_while_running
 
 async def test_corrupt_acknowledgment_record_only_causes_redelivery(harness, crashed_disk):
     await harness.reopen(crashed_disk)
-    await harness.take(5)
+    runs = await fetch(harness.queue, 5)
+    harness.settle()
+    harness.queue.ack(spans_of(runs))
+    harness.settle()
     disk = harness.disk.after_power_loss()
-    (name,) = (name for name in disk.names("queues/q") if name.endswith("journal"))
-    data = disk.contents(f"queues/q/{name}")
-    data[-2] ^= 1
+    disk.contents(log_name(harness.indexes.wal.current.number))[-2] ^= 1
     await harness.reopen(disk)
     runs = await fetch(harness.queue, 30)
     assert set(numbers(contents(runs))) == ALL
@@ -161,15 +169,17 @@ async def test_corrupt_acknowledgment_record_only_causes_redelivery(harness, cra
 async def test_recovery_does_not_mistake_message_bodies_for_records(harness, crashed_disk, embedded):
     """Entire store files are published as bodies, and an enclosing record is corrupted."""
     images = [bytes(RecordFile(crashed_disk, file).data) for file in FILES]
+    images[1] += crashed_disk.contents(log_name(1))
     await harness.reopen(crashed_disk)
     await harness.drain()
     disguised = [
         arrival._replace(content=b"%d " % (100 + n) + image)
         for n, (arrival, image) in enumerate(zip(arrivals(range(100, 103), embedded=embedded), images, strict=True))
     ]
-    await harness.publish(disguised)
+    for arrival in disguised:
+        await harness.publish([arrival])
     disk = harness.disk.after_power_loss()
-    for directory in ("persistent", "queues/q"):
+    for directory in ("persistent", "wal"):
         for name in disk.names(directory):
             data = disk.contents(f"{directory}/{name}")
             if (at := data.find(disguised[1].content[:20])) >= 0:

@@ -119,7 +119,9 @@ async def test_internal_state_is_reported_per_level_and_totals_are_summed(stores
 
 @pytest.mark.slow
 async def test_a_message_and_its_commit_visit_only_the_levels_in_use(stores):
-    environment = QueueEnvironment(stores.disk, "queues/q", stores.bodies, stores.transient_bodies, stores.clock)
+    environment = QueueEnvironment(
+        stores.disk, "queues/q", stores.bodies, stores.transient_bodies, stores.clock, open_index=stores.open_index
+    )
     queue = await open_queue("variable", environment, 255)
     settle(queue)
     for level in set(range(1, 256)) - {7}:

@@ -7,6 +7,7 @@ from forebay.store.backing.run import spans_of
 from forebay.store.errors import BrokenQueueError, UnknownSpanError
 from support.common.power_loss import PowerLossDisk
 from support.store.backing_queues import ALL, contents, deliveries, drain, fetch, publish, seqs, settle, span, stages
+from support.store.queue_indexes import entries, opened_plain
 from unit.store.backing.small_sizes import shrink
 
 
@@ -114,7 +115,18 @@ async def test_corrupt_message_is_dropped_and_the_rest_are_served(stores, embedd
     queue.close()
 
 
-async def test_marks_survive_power_loss_and_later_messages_are_reported_unmarked(stores):
+async def test_messages_after_the_last_mark_of_a_plain_journal_are_reported_unmarked(stores):
+    with opened_plain(stores.disk) as index:
+        index.publish(entries(range(2)))
+        index.mark(b"p", 2)
+        index.publish(entries(range(2, 4)))
+        index.sync()
+        stores.disk = stores.disk.after_power_loss()
+    queue = await stores.open()
+    assert seqs(await queue.unmarked()) == [2, 3]
+
+
+async def test_marks_survive_power_loss_and_a_commit_in_the_log_leaves_nothing_unmarked(stores):
     queue = await stores.open()
     publish(queue, stores.arrivals(2))
     queue.mark(b"publisher", 7)
@@ -124,7 +136,7 @@ async def test_marks_survive_power_loss_and_later_messages_are_reported_unmarked
     stores.disk = stores.disk.after_power_loss()
     queue = await stores.open()
     assert queue.marks() == {b"publisher": 7}
-    assert seqs(await queue.unmarked()) == [2, 3]
+    assert seqs(await queue.unmarked()) == []
     queue.close()
 
 
