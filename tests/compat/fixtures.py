@@ -10,7 +10,9 @@ from pathlib import Path
 from support.common.archives import extract_all
 from support.common.environment import DATA
 
-RELEASES = {commit: DATA / "released" / commit for commit in ("84a5cdb", "f5426c90", "8fb472d3", "913130e8")}
+RELEASES = {
+    commit: DATA / "released" / commit for commit in ("84a5cdb", "f5426c90", "8fb472d3", "913130e8", "fe767f64")
+}
 """The directory of each release's fixtures, oldest first."""
 
 

@@ -17,7 +17,7 @@ from support.common.eventually import eventually
 from support.store.pods import StorePods
 from support.store.server import StoreServer
 
-STORED = (b"rejected:", b"imported/", b"hash-exchange/", b"delayed-bytes", b"presence/", b"interrupted/", b"host/till")
+STORED = (b"set-aside", b"imported/", b"hash-exchange/", b"delayed-bytes", b"presence/", b"interrupted/", b"host/till")
 """Marks and keys that must be on both volumes before the kill. The Store writes some of them lazily."""
 CONNECT = 0x10
 CLEAN_WITH_RETAINED_WILL = 0b0010_1110

@@ -12,7 +12,7 @@ from compat import broker
 from compat.broker import BODIES, SALES
 from compat.channels import amqp_channel, bodies, get_all, wait_for_messages
 from compat.fixtures import extract
-from compat.volumes import VOLUMES, pods_on, store_on
+from compat.volumes import pods_on, standalone_volumes, store_on
 from integration.store_mqtt.clients import PUBREC, Paho, Raw
 from support.common.commands import run_command
 from support.common.prerequisites import missing
@@ -44,9 +44,12 @@ async def forebay(*words, environment=None):
     return result
 
 
-@pytest_asyncio.fixture(scope="module", loop_scope="module", params=[*VOLUMES, "backup"])
-async def server(request, release, tmp_path_factory):
-    server = await start_store(release, request.param, tmp_path_factory.mktemp(request.param))
+@pytest_asyncio.fixture(
+    scope="module", loop_scope="module", params=standalone_volumes(broker.BROKER_RELEASES, "backup"), ids="-".join
+)
+async def server(request, tmp_path_factory):
+    release, source = request.param
+    server = await start_store(release, source, tmp_path_factory.mktemp(source))
     yield server
     await server.close()
     assert "Traceback" not in server.log_text()

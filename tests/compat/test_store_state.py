@@ -13,7 +13,7 @@ from compat import store_state as state
 from compat.channels import amqp_channel, bodies, get_all, publish, wait_for_depth, wait_for_messages
 from compat.fixtures import extract
 from compat.free_space import fake_free_space
-from compat.volumes import VOLUMES, store_on
+from compat.volumes import standalone_volumes, store_on
 from forebay.client import LifecycleClient
 from forebay_spark.archive.tasks import run_here
 from integration.store_mqtt.clients import Paho
@@ -30,18 +30,22 @@ def upgraded_store(release, volume, directory):
     facts = extract(release, "store-state", directory)
     server = store_on(directory / volume, facts, state.DELAY_SECONDS + 1)
     server.facts = facts
+    server.release = release
     server.uids.update(facts["uids"])
     state.configure(server)
     return server
 
 
-@pytest_asyncio.fixture(scope="module", loop_scope="module", params=VOLUMES)
-async def server(request, release, tmp_path_factory):
+@pytest_asyncio.fixture(
+    scope="module", loop_scope="module", params=standalone_volumes(state.STATE_RELEASES), ids="-".join
+)
+async def server(request, tmp_path_factory):
     """A Store whose configuration has changed, so that only the volume has the former state.
 
     Each test uses queues and sessions of its own.
     """
-    server = upgraded_store(release, request.param, tmp_path_factory.mktemp(request.param))
+    release, volume = request.param
+    server = upgraded_store(release, volume, tmp_path_factory.mktemp(volume))
     server.spec["mqtt"]["reconnectGracePeriod"] = "1s"
     server.policy("short", r"\pL{100}", maxLength=5)  # too complex to be valid
     state.permit(server, "app", read="^app[.](bound|imported)$")
@@ -124,15 +128,16 @@ def test_consistent_hash_exchange_routes_each_value_to_the_same_queue(server, ch
 
 
 async def test_waiting_dead_letters_are_set_aside_and_reach_no_consumer(server, channel):
+    queue = "amq.set-aside.kept" if server.release == "913130e8" else "amq.set-aside"
     assert bodies(channel, "jobs") == [b"unacknowledged", b"ready"]
     async with server.client() as store:
 
         async def are_set_aside():
-            return any((each.name, each.ready) == ("amq.set-aside.kept", 2) for each in await store.queues())
+            return any((each.name, each.ready) == (queue, 2) for each in await store.queues())
 
         await eventually(are_set_aside)
         channel.queue_declare("jobs.dead")
-        assert await store.resend("amq.set-aside.kept") == 2
+        assert await store.resend(queue) == 2
     await wait_for_depth(channel, "jobs.dead", 2)
     letters = [(body, each.headers["x-death"][0]["reason"]) for each, body in get_all(channel, "jobs.dead")]
     assert sorted(letters) == [(b"expired", "expired"), (b"rejected", "rejected")]

@@ -1,5 +1,6 @@
 """Packs the volumes of a Store with one mirror, and prepares Stores that open them."""
 
+from itertools import product
 from pathlib import Path
 
 from compat.fixtures import pack
@@ -9,6 +10,13 @@ from support.store.server import StoreServer
 
 VOLUMES = {"primary": "main-0", "mirror": "main-1"}
 """The pod that wrote each volume."""
+DRIFT_RELEASE = "fe767f64"
+"""Its mirrors keep what clients have removed, so their volumes are tested together with those of their primaries."""
+
+
+def standalone_volumes(releases: list[str], *others: str) -> list[tuple[str, str]]:
+    """Return the release and name of each volume that has the right state by itself."""
+    return [each for each in product(releases, [*VOLUMES, *others]) if each != (DRIFT_RELEASE, "mirror")]
 
 
 def kill_pods(pods: StorePods) -> None:
