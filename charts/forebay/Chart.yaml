@@ -2,8 +2,8 @@ apiVersion: v2
 name: forebay
 description: A message broker for Kubernetes that takes gRPC, AMQP and MQTT messages to workers and Delta Lake tables.
 type: application
-version: 0.5.0
-appVersion: "0.5.0"
+version: 0.6.0
+appVersion: "0.6.0"
 kubeVersion: ">=1.30.0-0"
 home: https://forebay.dev
 sources:
