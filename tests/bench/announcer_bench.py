@@ -19,13 +19,13 @@ import statistics
 import sys
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack
-from urllib.request import urlopen
 
 from bench import forwarding_cost, http_load, tracker_servers, udp_load
 from bench.common import MIB, cost, in_turns, ratio_line, scratch_directory
 from bench.tracker_clients import NUMWANT, ClientPopulation, announces, target
 from bench.tracker_servers import RunningTracker, Side
 from forebay.announcer.wire.bencode import decode
+from support.common.direct import urlopen
 from support.common.environment import SCALE
 
 SIDES: dict[str, Side] = {

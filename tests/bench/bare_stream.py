@@ -14,6 +14,8 @@ from pathlib import Path
 import grpc
 import uvloop
 
+from support.common.direct import insecure_channel
+
 METHOD = "/bench.Bare/Publish"
 WARM_UP = 200
 """Number of messages excluded from the measurement."""
@@ -65,7 +67,7 @@ async def rate(directory: Path, size: int, seconds: float) -> float:
 
 
 async def publish_rate(port: int, message: bytes, seconds: float) -> float:
-    async with grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel:
+    async with insecure_channel(f"127.0.0.1:{port}") as channel:
         call = channel.stream_stream(METHOD)()
         count, began = -WARM_UP, time.perf_counter()
         while (now := time.perf_counter()) < began + seconds:

@@ -11,13 +11,13 @@ import asyncio
 import time
 from contextlib import AsyncExitStack
 
-import grpc
 import psutil
 
 from bench.common import ratio_line
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime.grpc.connections import raise_open_file_limit
+from support.common.direct import insecure_channel
 from support.common.eventually import eventually
 from support.store.server import run_store
 
@@ -42,7 +42,7 @@ async def consume(stub: StoreServiceStub) -> None:
 async def measure(consumers: int, connections: int, messages: int) -> dict[str, float]:
     async with run_store({"jobs": {}}, command=True) as server, server.client() as store, AsyncExitStack() as stack:
         options = [("grpc.use_local_subchannel_pool", 1)]
-        channels = [grpc.aio.insecure_channel(server.address, options) for _ in range(min(connections, consumers))]
+        channels = [insecure_channel(server.address, options) for _ in range(min(connections, consumers))]
         stubs = [StoreServiceStub(await stack.enter_async_context(channel)) for channel in channels]
         tasks = [asyncio.create_task(consume(stubs[number % len(stubs)])) for number in range(consumers)]
 

@@ -22,7 +22,6 @@ from pathlib import Path
 from typing import NamedTuple
 from unittest.mock import patch
 
-import grpc
 import psutil
 import pyarrow as pa
 import pyarrow.parquet as pq
@@ -33,6 +32,7 @@ from bench.spark_jobs import job, warmed_up
 from forebay.client import make_message
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
+from support.common.direct import blocking_channel
 from support.common.environment import CHECKOUT
 from support.store.server import StoreServer, run_store
 
@@ -96,7 +96,7 @@ async def measure_scripts(rows: int) -> dict[str, float]:
     async with filled_store(rows) as (server, directory):
         for name, script, left in (("archive", plain_archive, 0), ("replay", plain_replay, rows)):
             began = time.perf_counter()
-            with grpc.insecure_channel(server.address) as channel:
+            with blocking_channel(server.address) as channel:
                 script(StoreServiceStub(channel), directory / "plain.parquet")
             seconds[name] = time.perf_counter() - began
             assert await depth(server) == left

@@ -13,6 +13,7 @@ from e2e.namespace import ClusterNamespace
 from e2e.plugin import PLUGIN, plugin
 from e2e.release import Release
 from forebay.client import Outcome
+from support.common.direct import blocking_channel
 from support.common.eventually import eventually
 from support.kube.operator_namespace import QUICKSTART
 from support.outfeed.examples import DIRECTORY, example_articles
@@ -103,7 +104,7 @@ async def test_all_offered_articles_reach_the_downstream_outfeed(quickstart: Clu
 
 def test_client_without_tls_cannot_connect(quickstart: ClusterNamespace):
     with quickstart.cluster.forwarded("service/hub-outfeed", quickstart.namespace, 7119) as port:
-        channel = grpc.insecure_channel(f"127.0.0.1:{port}")
+        channel = blocking_channel(f"127.0.0.1:{port}")
         with pytest.raises(grpc.FutureTimeoutError):
             grpc.channel_ready_future(channel).result(timeout=5)
         channel.close()

@@ -32,6 +32,7 @@ from e2e.namespace import ClusterNamespace, condition
 from e2e.plugin import plugin
 from e2e.release import Release
 from e2e.store_client import StoreClient, client_in
+from support.common.direct import insecure_channel
 from support.kube.access import KubectlError
 from support.kube.operator_namespace import resource
 from support.store.calls import numbered, queues, take
@@ -121,7 +122,7 @@ async def test_a_plain_grpc_client_works_through_a_port_forward_to_a_mirror(mirr
 
 async def test_client_without_tls_cannot_connect(mirrored: ClusterNamespace, primary: str):
     with mirrored.cluster.forwarded(f"pod/{primary}", NAMESPACE, "grpc") as port:
-        async with grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel:
+        async with insecure_channel(f"127.0.0.1:{port}") as channel:
             with pytest.raises(grpc.RpcError, match="failed to connect"):
                 await queues(channel)
 

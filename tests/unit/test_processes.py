@@ -14,7 +14,7 @@ CHILDREN = 60
 
 
 async def test_subprocesses_start_cleanly_while_a_grpc_channel_is_open(tmp_path: Path):
-    async with grpc.aio.insecure_channel("ipv4:127.0.0.1:9") as channel:
+    async with grpc.aio.insecure_channel("ipv4:127.0.0.1:9", [("grpc.enable_http_proxy", 0)]) as channel:
         call = channel.unary_unary("/forebay/None", lambda data: data, lambda data: data)
         with pytest.raises(grpc.aio.AioRpcError):
             await call(b"", timeout=1)

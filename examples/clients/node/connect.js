@@ -14,8 +14,14 @@ function credentials(directory) {
   return grpc.credentials.createSsl(read("ca.crt"), read("tls.key"), read("tls.crt"));
 }
 
+// gRPC would follow https_proxy even to this machine or to a Service of the cluster, which a proxy cannot reach.
+function proxyOptions(address) {
+  const isDirect = /^(localhost|127\.[\d.]+|\[::1\]):|\.svc[.:]/.test(address);
+  return isDirect ? { "grpc.enable_http_proxy": 0 } : {};
+}
+
 export function connect(name, service, address, tlsDirectory) {
   const options = { includeDirs: [protos], enums: String, longs: String, defaults: true };
   const { forebay } = grpc.loadPackageDefinition(loadSync(`forebay/${name}/v1/${name}.proto`, options));
-  return new forebay[name].v1[service](address, credentials(tlsDirectory));
+  return new forebay[name].v1[service](address, credentials(tlsDirectory), proxyOptions(address));
 }

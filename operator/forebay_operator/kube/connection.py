@@ -6,6 +6,7 @@ from urllib.request import getproxies
 from kubernetes.aio import config
 from kubernetes.aio.client import ApiClient, Configuration
 
+from forebay.runtime.network.proxy import is_direct
 from forebay_operator.errors import SettingsFileError
 
 MAX_CONNECTIONS = 32
@@ -29,8 +30,8 @@ async def configuration() -> Configuration:
     loaded.connection_pool_maxsize = MAX_CONNECTIONS
     # The client's own switch for what `forebay.runtime.leases.kube_api.allow_legacy_ca` does.
     loaded.disable_strict_ssl_verification = True
-    # Otherwise aiohttp looks for a proxy and for .netrc in a thread, for every request.
-    loaded.client_session_kwargs = {"trust_env": bool(getproxies())}
+    # With `trust_env`, aiohttp looks for a proxy and for .netrc in a thread, for every request.
+    loaded.client_session_kwargs = {"trust_env": bool(getproxies()) and not is_direct(loaded.host)}
     return loaded
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from forebay.runtime import CertificateDirectory, ChannelSettings, ClientChannel
+from forebay.runtime.network.proxy import GRPC_DIRECT
 from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, Certificates
 from forebay_operator.body import Body
 from forebay_operator.pods.pod_client import PodClient
@@ -22,6 +23,14 @@ class PodEndpoint(NamedTuple):
 
     uid: str
     address: str
+
+
+class PodChannelSettings(ChannelSettings):
+    """Settings of a channel to a pod's IP address, which by itself does not show that it is inside the cluster."""
+
+    def options(self) -> list[tuple[str, int | str]]:
+        """Return the gRPC channel options."""
+        return [*super().options(), GRPC_DIRECT]
 
 
 class PodClients:
@@ -59,7 +68,7 @@ class PodClients:
         """
         clients, endpoint = self._clients.setdefault(service, {}), pod_endpoint(pod)
         if endpoint not in clients:
-            settings = ChannelSettings(server_name=server_name, max_backoff=MAX_BACKOFF_SECONDS)
+            settings = PodChannelSettings(server_name=server_name, max_backoff=MAX_BACKOFF_SECONDS)
             channel = ClientChannel(grpc_target(endpoint.address, port), self._certificates[service], settings)
             clients[endpoint] = PodClient(pod["metadata"]["name"], channel, self._slots)
         return clients[endpoint]

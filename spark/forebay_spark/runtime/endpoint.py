@@ -6,6 +6,7 @@ from pathlib import Path
 import grpc
 
 from forebay.runtime import ChannelSettings, parse_address
+from forebay.runtime.network.proxy import grpc_proxy_options
 from forebay.runtime.security.certificates import load
 from forebay.runtime.security.tls import channel_credentials
 
@@ -24,7 +25,7 @@ class ServiceEndpoint:
         name, _, location = ("", "", self.address) if self.address.startswith("unix:") else self.address.rpartition("@")
         parsed = parse_address(location)
         target = str(parsed) if parsed.is_unix else f"dns:///{parsed}"
-        options = ChannelSettings(server_name=name).options()
+        options = [*ChannelSettings(server_name=name).options(), *grpc_proxy_options(target)]
         if self.tls is None:
             return grpc.insecure_channel(target, options)
         return grpc.secure_channel(target, channel_credentials(load(self.tls)), options)

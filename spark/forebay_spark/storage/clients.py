@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, urlsplit
 
+from forebay.runtime.network.proxy import object_store_proxy_options
 from forebay.runtime.s3.access import KEYS, S3Access
 from forebay.runtime.s3.client import RETRY_DELAYS, TIMEOUT
 from forebay_spark.errors import OptionError
@@ -83,6 +84,7 @@ def delta_location(location: Location, spark: "SparkSession | None" = None) -> t
         "AWS_ALLOW_HTTP": str(access.endpoint.startswith("http:")).lower(),
         "AWS_CONDITIONAL_PUT": "etag",
         "AWS_EC2_METADATA_DISABLED": "true",
+        **object_store_proxy_options(access.endpoint),
     }
     return f"s3://{bucket}{quote(str(location.path))}", {name: value for name, value in options.items() if value}
 

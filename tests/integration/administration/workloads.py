@@ -13,6 +13,7 @@ from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceStub
 from forebay.pb.store.v1 import store_pb2
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
+from support.common.direct import insecure_channel
 from support.common.eventually import eventually
 from support.peers.amqp_client import connect_amqp
 from support.peers.recording_peer import RecordingPeer
@@ -46,7 +47,7 @@ class Workload:
                     self.confirmed.update(batch[first : first + length])
 
     def channel(self):
-        return grpc.aio.insecure_channel(self.address, [("grpc.use_local_subchannel_pool", 1)])
+        return insecure_channel(self.address, [("grpc.use_local_subchannel_pool", 1)])
 
     async def depths(self):
         return {status.name: self.depth(status) for status in await self.statuses()}

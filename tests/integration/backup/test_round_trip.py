@@ -6,13 +6,13 @@ from io import BytesIO
 from itertools import count
 
 import pytest
-from grpc.aio import insecure_channel
 
 from forebay.backup.reader import ArchiveReader
 from forebay.backup.restore import restore
 from forebay.client.backup import BackupClient
 from forebay.pb.store.v1.store_pb2 import OUTCOME_CONFIRMED
 from support.common.commands import run_command
+from support.common.direct import insecure_channel
 from support.common.environment import FOREBAY
 from support.common.eventually import eventually
 from support.common.ports import free_port

@@ -7,7 +7,7 @@ from io import BytesIO
 import grpc
 import pytest
 from cryptography.x509 import DNSName
-from grpc.aio import AioRpcError, insecure_channel
+from grpc.aio import AioRpcError
 
 from forebay.backup import servicer
 from forebay.backup.image import RETAINED
@@ -20,6 +20,7 @@ from forebay.pb.backup.v1.backup_pb2_grpc import BackupServiceStub
 from forebay.pb.store.v1.store_pb2 import OUTCOME_CONFIRMED
 from forebay.runtime import PermissionDeniedError
 from support.common.certificate_authority import CertificateAuthority
+from support.common.direct import insecure_channel
 from support.common.eventually import eventually
 from support.common.harness import InProcessHarness
 from support.store.calls import publish

@@ -1,11 +1,11 @@
 """A router's responses fit a gRPC client with default limits."""
 
-import grpc
 import pytest
 
 from forebay.client.router import RouterClient
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
+from support.common.direct import insecure_channel
 
 COUNT = 50
 TEXT = "x" * 100_000
@@ -13,7 +13,7 @@ TEXT = "x" * 100_000
 
 @pytest.fixture
 async def stub(router):
-    async with grpc.aio.insecure_channel(router.address) as channel:
+    async with insecure_channel(router.address) as channel:
         yield RouterServiceStub(channel)
 
 

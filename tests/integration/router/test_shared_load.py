@@ -2,7 +2,6 @@
 
 import asyncio
 
-import grpc
 import pytest
 
 from forebay.client.router import NoReplyError, OutboxSettings, ProcessSettings, QueueLimits
@@ -11,13 +10,14 @@ from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
 from forebay.protocols.router.endpoint import balancer, member_load
 from integration.router.test_balancing import add_member, submit
 from integration.router.test_simple_api import ack, read, subscribe
+from support.common.direct import insecure_channel
 from support.common.eventually import eventually
 from support.router.threads import Inbox
 
 
 @pytest.fixture
 async def stub(router):
-    async with grpc.aio.insecure_channel(router.address) as channel:
+    async with insecure_channel(router.address) as channel:
         yield RouterServiceStub(channel)
 
 

@@ -14,6 +14,7 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
 from forebay.router.gateway import gateway
 from forebay.runtime.grpc.status import from_rpc_error
+from support.common.direct import insecure_channel
 from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 from support.router.threads import Inbox
@@ -23,7 +24,7 @@ ONE = [pb.Message(name="m")]
 
 @pytest.fixture
 async def stub(router):
-    async with grpc.aio.insecure_channel(router.address) as channel:
+    async with insecure_channel(router.address) as channel:
         yield RouterServiceStub(channel)
 
 
@@ -177,7 +178,7 @@ async def test_a_message_above_a_subscribers_limit_is_dropped_and_the_stream_con
 
 async def test_a_subscriber_that_raises_its_limit_gets_large_messages(router, stub):
     options = [("grpc.max_receive_message_length", 8 << 20)]
-    async with grpc.aio.insecure_channel(router.address, options) as channel:
+    async with insecure_channel(router.address, options) as channel:
         stream = await subscribe(RouterServiceStub(channel), name="bob", max_response_bytes=8 << 20)
         call = stub.Send(pb.SendRequest(recipient="bob", messages=[pb.Message(body=bytes(5 << 20))]))
         await ack(stream, *await read(stream, 1))

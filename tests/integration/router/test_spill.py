@@ -15,6 +15,7 @@ from forebay.protocols.router.skal import DROP_GROUP_FULL
 from forebay.router.settings import OutletLimits, RouterSettings
 from forebay.runtime import BackoffSettings
 from forebay.spill import Spill, SpillSettings
+from support.common.direct import insecure_channel
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.peers.valkey import run_small_valkey, run_valkey
@@ -376,7 +377,7 @@ async def test_urgent_broadcast_bypasses_a_backlog_whose_loss_is_counted(router,
 
 async def test_draining_subscriber_receives_its_backlog(router, attach):
     alice = await (await attach("one", ProcessSettings())).thread("alice")
-    async with grpc.aio.insecure_channel(router.address) as channel:
+    async with insecure_channel(router.address) as channel:
         stream = RouterServiceStub(channel).Subscribe()
         await stream.write(pb.SubscribeRequest(start=pb.Subscription(groups=["viewers"], prefetch=1)))
         await stream.read()

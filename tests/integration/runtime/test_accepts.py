@@ -10,6 +10,7 @@ import pytest
 
 from forebay.runtime.grpc import accepts
 from forebay.runtime.grpc.server import GrpcSettings, make_server
+from support.common.direct import blocking_channel
 
 
 @asynccontextmanager
@@ -21,7 +22,7 @@ async def serving(behavior, **settings):
     port = server.add_insecure_port("127.0.0.1:0")
     await server.start()
     try:
-        with grpc.insecure_channel(f"127.0.0.1:{port}") as channel:
+        with blocking_channel(f"127.0.0.1:{port}") as channel:
             yield server, channel
     finally:
         await server.stop(0)

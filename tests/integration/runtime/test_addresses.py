@@ -158,6 +158,8 @@ async def test_service_kubernetes_client_falls_back_to_the_second_address(api_se
 @each_fault
 async def test_operator_kubernetes_client_falls_back_to_the_second_address(api_server, fault):
     with broken_address(fault, api_server.port):
-        async with ApiClient(Configuration(host=f"http://{NAME}:{api_server.port}")) as client:
+        configuration = Configuration(host=f"http://{NAME}:{api_server.port}")
+        configuration.client_session_kwargs = {"trust_env": False}
+        async with ApiClient(configuration) as client:
             with pytest.raises(ApiException, match="401"):
                 await CoordinationV1Api(client).read_namespaced_lease("none", "news")

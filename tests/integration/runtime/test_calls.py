@@ -22,6 +22,7 @@ from forebay.runtime.python_gc import collection_paused
 from forebay.runtime.state import Phase
 from forebay.runtime.tasks import finished
 from integration.runtime.echo import NAME, connected, hosted
+from support.common.direct import blocking_channel
 from support.common.eventually import eventually
 
 
@@ -198,7 +199,7 @@ async def test_reflection_lists_all_services(service):
 
 
 def services_of(port):
-    with grpc.insecure_channel(f"localhost:{port}") as channel:
+    with blocking_channel(f"localhost:{port}") as channel:
         return list(ProtoReflectionDescriptorDatabase(channel).get_services())
 
 

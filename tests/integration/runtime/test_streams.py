@@ -27,6 +27,7 @@ from forebay.runtime.grpc.interceptor import to_service_error
 from forebay.runtime.memory import PROCESS, Pressure
 from integration.runtime.echo import NAME, connected, hosted
 from support.common.certificate_authority import CertificateAuthority, mount
+from support.common.direct import blocking_channel
 from support.common.eventually import eventually
 
 LOCALHOST = x509.DNSName("localhost")
@@ -131,7 +132,7 @@ async def test_calls_that_wait_for_a_busy_service_are_limited_by_its_memory(serv
     ended = threading.Event()
     async with hosted(service, HostSettings(grpc=settings)) as running:
         # The synchronous client blocks the service's event loop, so that it accepts no call.
-        with grpc.insecure_channel(f"127.0.0.1:{running.grpc_port}") as channel:
+        with blocking_channel(f"127.0.0.1:{running.grpc_port}") as channel:
             calls = [channel.unary_unary(f"/{NAME}/Chat").future(b"") for _ in range(settings.pending_calls + 100)]
             for call in calls:
                 call.add_done_callback(lambda _: ended.set())
@@ -149,9 +150,7 @@ async def test_flood_over_several_connections_is_refused_and_reported(service):
             calls = []
             # The synchronous clients block the service's event loop, so that it accepts no call.
             for _ in range(2):
-                channel = grpc.insecure_channel(
-                    f"127.0.0.1:{running.grpc_port}", [("grpc.use_local_subchannel_pool", 1)]
-                )
+                channel = blocking_channel(f"127.0.0.1:{running.grpc_port}", [("grpc.use_local_subchannel_pool", 1)])
                 method = stack.enter_context(channel).unary_unary(f"/{NAME}/Unary")
                 calls += [method.future(b"hello") for _ in range(settings.pending_calls)]
             for call in calls:

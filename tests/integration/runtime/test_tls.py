@@ -21,6 +21,7 @@ from forebay.runtime import (
 from forebay.runtime.config.document import encode
 from integration.runtime.echo import connected, hosted
 from support.common.certificate_authority import CertificateAuthority
+from support.common.direct import secure_channel
 
 LOCALHOST = x509.DNSName("localhost")
 
@@ -77,7 +78,7 @@ async def test_client_certificate_from_another_ca_is_rejected(host, tmp_path):
 @pytest.mark.quick
 async def test_client_without_a_certificate_is_rejected(host, authority):
     credentials = grpc.ssl_channel_credentials(authority.pem)
-    async with grpc.aio.secure_channel(f"localhost:{host.grpc_port}", credentials) as channel:
+    async with secure_channel(f"localhost:{host.grpc_port}", credentials) as channel:
         assert (await failure(channel.unary_unary("/test.v1.EchoService/Unary")(b""))).code.name == "UNAVAILABLE"
 
 

@@ -14,6 +14,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime import ChannelSettings, ClientChannel, InvalidArgumentError
 from forebay.runtime.grpc import channel
+from support.common.direct import insecure_channel
 from support.common.eventually import eventually
 from support.common.forwarder import forwarder
 from support.store.server import run_store
@@ -44,7 +45,7 @@ async def client(server):
 
 @pytest.fixture
 async def default_stub(server):
-    async with grpc.aio.insecure_channel(server.address) as plain:
+    async with insecure_channel(server.address) as plain:
         yield StoreServiceStub(plain)
 
 

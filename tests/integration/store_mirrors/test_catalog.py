@@ -1,8 +1,7 @@
 """Mirrors know which data belongs to which queue."""
 
-from grpc.aio import insecure_channel
-
 from forebay.client import LifecycleClient
+from support.common.direct import insecure_channel
 from support.common.eventually import eventually
 from support.store.calls import numbered, publish, take
 

@@ -5,11 +5,11 @@ import shutil
 from contextlib import AsyncExitStack, suppress
 
 import pytest
-from grpc.aio import insecure_channel
 
 from forebay.msgstore import reserve
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
+from support.common.direct import insecure_channel
 from support.common.eventually import eventually
 from support.common.prerequisites import missing
 from support.peers.process import run

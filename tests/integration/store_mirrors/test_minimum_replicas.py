@@ -1,10 +1,10 @@
 """`spec.minInSyncReplicas`, through gRPC."""
 
 import pytest
-from grpc.aio import insecure_channel
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
+from support.common.direct import insecure_channel
 from support.store.calls import SECONDS, numbered, publish, take
 from support.store.pods import StorePods
 from support.store.server import run_store

@@ -6,10 +6,11 @@ import random
 from contextlib import suppress
 
 import pytest
-from grpc.aio import AioRpcError, insecure_channel
+from grpc.aio import AioRpcError
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
+from support.common.direct import insecure_channel
 from support.common.environment import SEED
 from support.common.eventually import eventually
 from support.store.calls import SECONDS

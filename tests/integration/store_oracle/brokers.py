@@ -5,12 +5,12 @@ from collections.abc import Mapping
 from contextlib import AsyncExitStack
 from typing import Any, NamedTuple, Protocol
 
-import grpc
 import pika
 from pika.exceptions import NackError
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
+from support.common.direct import insecure_channel
 from support.store.server import run_store
 
 TIMEOUT = 20.0
@@ -189,7 +189,7 @@ class StoreBroker:
     async def declare(self, queues: Mapping[str, QueueOptions]) -> None:
         specs = {name: spec_of(options) for name, options in queues.items()}
         command = await self.stack.enter_async_context(run_store(specs))
-        channel = await self.stack.enter_async_context(grpc.aio.insecure_channel(command.address))
+        channel = await self.stack.enter_async_context(insecure_channel(command.address))
         self.stub = StoreServiceStub(channel)
 
     async def publish(self, queue: str, body: str, *, ttl_ms: int | None = None, priority: int = 0) -> bool:

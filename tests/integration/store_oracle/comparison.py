@@ -8,7 +8,6 @@ from collections.abc import Iterable
 from typing import Any
 
 import aiohttp
-import grpc
 import pika
 
 from forebay.cli.manifests.rabbitmq.convert import convert_definitions
@@ -17,6 +16,7 @@ from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from integration.store_oracle.amqp_client import Client, Message, comparable_counts
 from integration.store_oracle.amqp_operations import ADMINISTRATOR, APP, GUEST, Operation, Scenario
 from integration.store_oracle.differences import Difference, unless
+from support.common.direct import blocking_channel
 from support.peers.rabbitmq import RabbitMq
 from support.store.server import StoreServer
 
@@ -71,7 +71,7 @@ class Comparison:
         self._scenario = scenario
         self._administrator = administrator
         self._clients: dict[str, tuple[Client, Client]] = {}
-        self._channel = grpc.insecure_channel(administrator.store.address)
+        self._channel = blocking_channel(administrator.store.address)
         self._stub = StoreServiceStub(self._channel)
         self._names = {*scenario.queues, scenario.audit, scenario.wait}
         self._existing: set[str] = set()

@@ -9,19 +9,20 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime import ServiceError, from_rpc_error
 from forebay.runtime.grpc.server import LARGE_MESSAGE_LIMIT
+from support.common.direct import insecure_channel
 
 
 @asynccontextmanager
 async def stub_of(server) -> AsyncIterator[StoreServiceStub]:
     options = [("grpc.max_send_message_length", 2 * LARGE_MESSAGE_LIMIT), ("grpc.use_local_subchannel_pool", 1)]
-    async with grpc.aio.insecure_channel(server.address, options) as channel:
+    async with insecure_channel(server.address, options) as channel:
         yield StoreServiceStub(channel)
 
 
 @asynccontextmanager
 async def raw_publish(server) -> AsyncIterator[grpc.aio.StreamStreamCall]:
     """Open a Publish call that takes raw bytes as requests."""
-    async with grpc.aio.insecure_channel(server.address, [("grpc.use_local_subchannel_pool", 1)]) as channel:
+    async with insecure_channel(server.address, [("grpc.use_local_subchannel_pool", 1)]) as channel:
         method = f"/{pb.DESCRIPTOR.services_by_name['StoreService'].full_name}/Publish"
         yield channel.stream_stream(method, response_deserializer=pb.PublishResponse.FromString)()
 

@@ -16,7 +16,7 @@ import sys
 from ipaddress import ip_address
 from urllib.error import HTTPError
 from urllib.parse import quote_from_bytes, urlsplit
-from urllib.request import Request, urlopen
+from urllib.request import ProxyHandler, Request, build_opener
 
 TIMEOUT = 15.0
 ATTEMPTS = 3
@@ -54,7 +54,7 @@ def scrape(url: str, info_hash: bytes) -> dict:
 
 def http_get(url: str, query: str) -> dict:
     try:
-        with urlopen(Request(f"{url}?{query}"), timeout=TIMEOUT) as response:  # noqa: S310 a test URL
+        with build_opener(ProxyHandler({})).open(Request(f"{url}?{query}"), timeout=TIMEOUT) as response:  # noqa: S310 a test URL
             return bdecode(response.read())[0]
     except HTTPError as error:
         return {b"failure reason": str(error).encode()}

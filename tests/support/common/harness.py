@@ -19,7 +19,7 @@ from uuid import uuid4
 
 import aiohttp
 import uvloop
-from grpc.aio import Channel, insecure_channel, secure_channel
+from grpc.aio import Channel
 from prometheus_client.parser import text_string_to_metric_families
 from prometheus_client.samples import Sample
 
@@ -31,6 +31,7 @@ from forebay.runtime.grpc.server import MESSAGE_LIMIT
 from forebay.runtime.security.certificates import load
 from forebay.runtime.security.secret import Secret
 from forebay.runtime.security.tls import channel_credentials
+from support.common.direct import insecure_channel, secure_channel
 from support.common.environment import FOREBAY
 from support.common.eventually import eventually
 from support.common.ports import free_port

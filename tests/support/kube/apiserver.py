@@ -16,6 +16,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from cryptography.x509 import DNSName, IPAddress
 
 from support.common.certificate_authority import CertificateAuthority
+from support.common.direct import urlopen
 from support.common.environment import CHECKOUT
 from support.common.ports import free_port
 from support.common.processes import Running
@@ -229,7 +230,7 @@ class ApiServer:
         context = ssl.create_default_context(cafile=self.directory / "ca.crt")
         request = urllib.request.Request(f"{self.url}/readyz", headers={"Authorization": f"Bearer {TOKEN}"})  # noqa: S310
         try:
-            with urllib.request.urlopen(request, timeout=5, context=context) as answer:  # noqa: S310
+            with urlopen(request, timeout=5, context=context) as answer:
                 return bool(answer.status == 200)
         except urllib.error.HTTPError as error:
             error.close()

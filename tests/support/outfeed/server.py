@@ -17,6 +17,7 @@ from forebay.outfeed import Surroundings, service
 from forebay.outfeed.peering import spool_supervisor
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceStub
+from support.common.direct import insecure_channel
 from support.common.eventually import eventually
 from support.common.harness import NAMESPACE, Factory, ServiceHarness, Spec
 from support.common.ports import free_port
@@ -136,7 +137,7 @@ class OutfeedServer(ServiceHarness):
     async def start(self) -> None:
         await self._close_channel()
         # A private subchannel pool does not inherit the backoff from calls to the previous process.
-        self.channel = grpc.aio.insecure_channel(self.address, [("grpc.use_local_subchannel_pool", 1)])
+        self.channel = insecure_channel(self.address, [("grpc.use_local_subchannel_pool", 1)])
         self.stub = OutfeedServiceStub(self.channel)
         if self._watch and not self._monitor:
             self._monitor = CounterMonitor(self.page_url("metrics"), self.monitor_interval)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
@@ -17,7 +18,7 @@ import (
 // Open uses mutual TLS if it is given a directory with tls.crt, tls.key and ca.crt, such as a mounted Secret.
 func Open(args []string) (*grpc.ClientConn, error) {
 	if len(args) == 1 {
-		return grpc.NewClient(args[0], grpc.WithTransportCredentials(insecure.NewCredentials()))
+		return newClient(args[0], insecure.NewCredentials())
 	}
 	if len(args) != 2 {
 		return nil, errors.New("expected the arguments ADDRESS [TLS_DIRECTORY]")
@@ -36,5 +37,14 @@ func Open(args []string) (*grpc.ClientConn, error) {
 		certificate, err := tls.LoadX509KeyPair(path("tls.crt"), path("tls.key"))
 		return &certificate, err
 	}
-	return grpc.NewClient(args[0], grpc.WithTransportCredentials(credentials.NewTLS(config)))
+	return newClient(args[0], credentials.NewTLS(config))
+}
+
+func newClient(address string, security credentials.TransportCredentials) (*grpc.ClientConn, error) {
+	options := []grpc.DialOption{grpc.WithTransportCredentials(security)}
+	// gRPC would follow https_proxy even to a Service of the cluster, which a proxy cannot reach.
+	if strings.Contains(address, ".svc:") || strings.Contains(address, ".svc.") {
+		options = append(options, grpc.WithNoProxy())
+	}
+	return grpc.NewClient(address, options...)
 }

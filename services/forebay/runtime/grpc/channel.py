@@ -15,6 +15,7 @@ from forebay.runtime.grpc.limits import MESSAGE_LIMIT, MIN_PING_SECONDS, keepali
 from forebay.runtime.grpc.login_metadata import Metadata
 from forebay.runtime.grpc.metadata_channel import MetadataChannel
 from forebay.runtime.grpc.process_checks import check_native_threads, check_not_forked
+from forebay.runtime.network.proxy import grpc_proxy_options
 from forebay.runtime.security.certificates import CertificateDirectory
 from forebay.runtime.security.tls import SocketTls, channel_credentials
 from forebay.util.aliases import renamed
@@ -168,7 +169,7 @@ class ClientChannel:
         await channel.close()
 
     def _create(self) -> grpc.aio.Channel:
-        options = self._settings.options()
+        options = [*self._settings.options(), *grpc_proxy_options(self.target)]
         if self.target.removeprefix("dns:///").lower().startswith("localhost:"):
             # Both of its addresses lead to the same server, so there is nothing to balance.
             options = [each for each in options if each[0] != "grpc.service_config"]

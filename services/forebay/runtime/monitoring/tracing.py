@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from forebay.runtime.errors import TracingUnavailableError
 from forebay.runtime.grpc.handlers import Context
+from forebay.runtime.network.proxy import grpc_proxy_options
 from forebay.runtime.security.access import HEALTH
 from forebay.util.extras import install_hint
 
@@ -75,5 +76,6 @@ def otlp_provider(endpoint: str, service: str) -> "TracerProvider":
 
     attributes: dict[str, Any] = {"service.name": f"forebay-{service}", "service.namespace": "forebay"}
     provider = TracerProvider(resource=Resource.create(attributes))
-    provider.add_span_processor(BatchSpanProcessor(OTLPSpanExporter(endpoint=endpoint)))
+    options: Any = tuple(grpc_proxy_options(endpoint))
+    provider.add_span_processor(BatchSpanProcessor(OTLPSpanExporter(endpoint=endpoint, channel_options=options)))
     return provider

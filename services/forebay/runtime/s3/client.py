@@ -2,15 +2,16 @@
 
 from datetime import UTC, datetime, timedelta
 from http import HTTPStatus
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 from uuid import uuid4
 
+from forebay.runtime.network.proxy import object_store_proxy_options
 from forebay.runtime.s3.access import S3Access
 from forebay.runtime.s3.errors import DEFAULT_REMEDY, converted
 from forebay.runtime.s3.errors import StorageError as StorageError
 
 if TYPE_CHECKING:
-    from obstore.store import S3Credential, S3Store
+    from obstore.store import ClientConfig, S3Credential, S3Store
 
 TIMEOUT = 60.0
 """Seconds for which a connection may be silent."""
@@ -53,6 +54,7 @@ def open_bucket(access: S3Access, bucket: str, retries: int = len(RETRY_DELAYS),
                 "read_timeout": timedelta(seconds=TIMEOUT + request_bytes // MIN_BYTES_PER_SECOND),
                 "timeout": _UNLIMITED,
                 "pool_max_idle_per_host": "0",  # a server may close an idle connection just as it is reused
+                **cast("ClientConfig", object_store_proxy_options(url)),
             },
             retry_config={
                 "max_retries": retries,

@@ -4,6 +4,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
+from forebay.runtime.network.proxy import is_direct
 from forebay.runtime.s3.errors import StorageError
 from forebay.util.extras import install_hint
 
@@ -67,6 +68,8 @@ def _credentials(role: Role, region: str) -> Any:
     # With the defaults mode `auto`, the client would ask the metadata service for its region.
     config = Config(signature_version=UNSIGNED, defaults_mode="standard", connect_timeout=TIMEOUT, read_timeout=TIMEOUT)
     endpoint = settings.get("AWS_ENDPOINT_URL_STS")
+    if endpoint and is_direct(endpoint):
+        config = config.merge(Config(proxies={}))
     authorities = settings.get("SSL_CERT_FILE") if endpoint else None
     client = Session().create_client("sts", region, endpoint_url=endpoint, verify=authorities, config=config)
     fetcher = credentials.AssumeRoleWithWebIdentityCredentialFetcher(

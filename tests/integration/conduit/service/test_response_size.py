@@ -5,6 +5,7 @@ import pytest
 
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
+from support.common.direct import insecure_channel
 from support.conduit.calls import Reading, attached
 
 LIMIT = 4 << 20
@@ -13,7 +14,7 @@ LIMIT = 4 << 20
 async def test_sample_above_max_response_bytes_stays_queued_until_the_limit_is_raised(make_node, stack):
     node = make_node()
     await node.start()
-    plain = await stack.enter_async_context(grpc.aio.insecure_channel(node.address))
+    plain = await stack.enter_async_context(insecure_channel(node.address))
     client = await stack.enter_async_context(attached(plain))
     declared = await client.stub.DeclareSubscriber(pb.DeclareSubscriberRequest(client=client.client, uri="/large"))
     samples = [bytes(size) for size in (500_000, LIMIT - 1000, LIMIT)]
@@ -24,5 +25,5 @@ async def test_sample_above_max_response_bytes_stays_queued_until_the_limit_is_r
     with pytest.raises(grpc.aio.AioRpcError, match="max_response_bytes"):
         await reading.take(1)
     request.max_response_bytes = 2 * LIMIT
-    async with grpc.aio.insecure_channel(node.address, [("grpc.max_receive_message_length", 2 * LIMIT)]) as raised:
+    async with insecure_channel(node.address, [("grpc.max_receive_message_length", 2 * LIMIT)]) as raised:
         assert await Reading(ConduitServiceStub(raised).Subscribe(request)).take(1) == samples[2:]

@@ -22,7 +22,7 @@ def interrupt(*_):
 
 
 async def read(*_):
-    async with grpc.aio.insecure_channel(ADDRESS) as channel:
+    async with grpc.aio.insecure_channel(ADDRESS, [("grpc.enable_http_proxy", 0)]) as channel:
         with cancellable():
             await channel.stream_stream("/test/Read")().read()
 

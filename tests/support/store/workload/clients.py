@@ -7,11 +7,12 @@ from collections import Counter
 from contextlib import AbstractAsyncContextManager, suppress
 from itertools import count
 
-from grpc.aio import AioRpcError, Channel, insecure_channel
+from grpc.aio import AioRpcError, Channel
 from pika.spec import Basic
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
+from support.common.direct import insecure_channel
 from support.peers.amqp_client import AmqpClient, connect_amqp
 from support.peers.mqtt_client import PUBCOMP, PUBREC, PUBREL, MqttClient, connect_mqtt
 from support.store.workload.audit import Audit, Copy
@@ -21,7 +22,6 @@ from support.store.workload.plan import DEAD, Plan, Publishers
 OPTIONS = [
     ("grpc.max_receive_message_length", -1),
     ("grpc.use_local_subchannel_pool", 1),
-    ("grpc.enable_http_proxy", 0),
     ("grpc.initial_reconnect_backoff_ms", 200),
     ("grpc.max_reconnect_backoff_ms", 500),
 ]

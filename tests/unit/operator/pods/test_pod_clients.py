@@ -1,7 +1,9 @@
 """Caching of pod channels. Calls over them are tested with real services."""
 
 from datetime import UTC, datetime
+from unittest.mock import patch
 
+import grpc
 import pytest
 
 from forebay_operator.certificates import Authority
@@ -28,6 +30,12 @@ async def clients(tmp_path):
 
 def client(clients, body, port=7119):
     return clients.client(SERVICE, body, port, NAME)
+
+
+async def test_channel_to_a_pod_uses_no_proxy(clients):
+    with patch.object(grpc.aio, "secure_channel", wraps=grpc.aio.secure_channel) as create:
+        client(clients, pod()).channel.get()  # connects only for a call
+    assert ("grpc.enable_http_proxy", 0) in create.call_args.args[2]
 
 
 async def test_client_for_the_same_pod_is_reused(clients):

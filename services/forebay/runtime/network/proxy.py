@@ -1,0 +1,50 @@
+"""Decides which outgoing connections ignore `https_proxy` and related variables, and tells each library so.
+
+A proxy can reach neither this machine's loopback addresses nor the inside of a cluster. For other destinations, each
+library applies the variables, including `no_proxy`. aiohttp and plain sockets do not read them.
+"""
+
+import os
+import re
+from ipaddress import ip_address
+from urllib.parse import urlsplit
+
+GRPC_DIRECT = ("grpc.enable_http_proxy", 0)
+"""The channel option for a destination that the caller knows to be a pod."""
+
+_GRPC_SCHEME = re.compile(r"^(dns|ipv4|ipv6):(?!\d+$)(//[^/]*/|/)?")
+_CLUSTER_NAME = re.compile(r"[^.]+|.+\..+\.svc(\..+)?|.+\.cluster\.local|[^.]+\.[^.]+-pods")
+
+
+def is_direct(destination: str) -> bool:
+    """Return whether a URL, a gRPC target or `host:port` must be reached without a proxy."""
+    host = _host(destination)
+    api_server = os.environ.get("KUBERNETES_SERVICE_HOST")  # set in every pod
+    if host == api_server or host.rpartition(".")[2] == "localhost":
+        return True
+    try:
+        address = ip_address(host)
+    except ValueError:
+        return bool(api_server and _CLUSTER_NAME.fullmatch(host))
+    address = getattr(address, "ipv4_mapped", None) or address
+    return address.is_loopback or address.is_unspecified
+
+
+def grpc_proxy_options(target: str) -> list[tuple[str, int]]:
+    """Return the options to add to a gRPC channel."""
+    return [GRPC_DIRECT] if is_direct(target) else []
+
+
+def object_store_proxy_options(url: str) -> dict[str, str]:
+    """Return the client options to add for obstore and deltalake."""
+    # They ignore the variables only if they are given a proxy, so they get one that applies to no host.
+    return {"proxy_url": url, "proxy_excludes": "*,0.0.0.0/0,::/0"} if is_direct(url) else {}
+
+
+def _host(destination: str) -> str:
+    location = _GRPC_SCHEME.sub("", destination).partition(",")[0]
+    try:
+        host = urlsplit(location if "://" in location else f"//{location}").hostname
+    except ValueError:  # The library reports an invalid destination.
+        return ""
+    return (host or "").removesuffix(".")
