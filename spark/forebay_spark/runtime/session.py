@@ -10,8 +10,10 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from importlib.resources import as_file, files
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
+from forebay.runtime.network.proxy import no_proxy_variables
+from forebay.runtime.s3.access import endpoint_from_environment
 from forebay_spark.errors import OptionError, SparkFailedError
 from forebay_spark.runtime.java import java_home
 from forebay_spark.runtime.s3_libraries import extra_jars, spark_jars
@@ -84,6 +86,10 @@ def _start_session(job: str, master: str, conf: Mapping[str, str], *, s3: bool) 
     from pyspark.sql import SparkSession
 
     builder = SparkSession.builder.appName(f"forebay {job}").config(map=COMMON)
+    # Hadoop's S3 client follows the proxy variables, and has no setting to ignore them.
+    direct = no_proxy_variables(endpoint_from_environment(os.environ))
+    os.environ.update(direct)
+    builder = builder.config(map={f"spark.executorEnv.{name}": hosts for name, hosts in direct.items()})
     with as_file(files("forebay_spark").joinpath("log4j2.properties")) as logging:
         if SUBMIT_VARIABLE not in os.environ:
             _prepare_environment(master)
@@ -94,7 +100,12 @@ def _start_session(job: str, master: str, conf: Mapping[str, str], *, s3: bool) 
                 "spark.driver.extraJavaOptions": f"{JVM_OPTIONS} -Dlog4j2.configurationFile={logging}",
             }
             builder = builder.master(master).config(map=options)
-        return builder.config(map=dict(conf)).getOrCreate()
+        session = builder.config(map=dict(conf)).getOrCreate()
+    if direct and SUBMIT_VARIABLE in os.environ:
+        # This JVM was started with the former variables. The property takes precedence over them.
+        jvm: Any = session.sparkContext._jvm
+        jvm.System.getProperties().putIfAbsent("http.nonProxyHosts", direct["no_proxy"].replace(",", "|"))
+    return session
 
 
 def _is_local(master: str) -> bool:

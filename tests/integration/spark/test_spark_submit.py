@@ -13,6 +13,7 @@ from forebay_operator.resources import spark_job
 from forebay_spark import __main__ as jobs
 from forebay_spark.runtime.s3_libraries import extra_jars
 from support.common.eventually import eventually
+from support.common.http_proxy import http_proxy
 from support.common.processes import Running
 from support.kube.compaction_objects import compaction, spark_run, spark_settings
 from support.spark.archives import table_rows
@@ -49,6 +50,14 @@ def pod_variables(root, authority):
     return {each["name"]: each["value"].replace("/etc/forebay", str(root)) for each in pod["containers"][0]["env"]}
 
 
+@pytest.fixture
+def _unused_proxy(s3_server, bucket, table):
+    with http_proxy() as proxied:
+        yield
+    assert not proxied
+
+
+@pytest.mark.usefixtures("_unused_proxy")
 @pytest.mark.usefixtures("spark")  # puts Java and Spark's home into the environment
 def test_an_archive_trusts_the_ca_of_its_pod_and_reports_its_totals_at_sigterm(s3_server, bucket, table, tmp_path):
     def has_written_or_ended():

@@ -2,7 +2,7 @@ import re
 
 import pytest
 
-from forebay.runtime.network.proxy import is_direct
+from forebay.runtime.network.proxy import is_direct, no_proxy_variables
 from support.common.environment import CHECKOUT
 
 LOCAL = [
@@ -42,6 +42,13 @@ def test_only_this_machine_is_direct_outside_a_cluster(monkeypatch):
 def test_services_and_the_api_server_are_direct_in_a_pod(monkeypatch):
     monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "10.96.0.1")
     assert direct_destinations() == LOCAL + IN_CLUSTER
+
+
+def test_other_program_keeps_the_hosts_of_no_proxy(monkeypatch):
+    monkeypatch.setenv("https_proxy", "http://proxy.example:3128")
+    monkeypatch.setenv("no_proxy", "wiki.example")
+    assert no_proxy_variables("https://localhost:9000")["NO_PROXY"] == "wiki.example,localhost"
+    assert no_proxy_variables("https://s3.example:9000") == {}
 
 
 @pytest.mark.parametrize("directory", ["services", "operator", "spark", "examples"])

@@ -41,6 +41,17 @@ def object_store_proxy_options(url: str) -> dict[str, str]:
     return {"proxy_url": url, "proxy_excludes": "*,0.0.0.0/0,::/0"} if is_direct(url) else {}
 
 
+def no_proxy_variables(url: str) -> dict[str, str]:
+    """Return the environment variables to add for another program, such as a JVM."""
+    from urllib.request import getproxies_environment  # slow to import, and clients do not need it
+
+    proxies = getproxies_environment()
+    if not (proxies.keys() & {"http", "https"} and is_direct(url)):
+        return {}
+    hosts = ",".join(filter(None, (proxies.get("no"), _host(url))))
+    return {"no_proxy": hosts, "NO_PROXY": hosts}
+
+
 def _host(destination: str) -> str:
     location = _GRPC_SCHEME.sub("", destination).partition(",")[0]
     try:

@@ -31,7 +31,7 @@ class S3Access:
     @classmethod
     def from_environment(cls, environment: Mapping[str, str]) -> Self:
         """Read the variables. Raises `ValueError` for an invalid endpoint or role."""
-        if endpoint := _first(environment, *_ENDPOINT):
+        if endpoint := endpoint_from_environment(environment):
             _check_endpoint(endpoint)
         region = _first(environment, *_REGION) or DEFAULT_REGION
         key, secret, token = (_first(environment, name) for name in _CREDENTIALS)
@@ -56,6 +56,11 @@ class S3Access:
         host = urlsplit(self.endpoint).hostname or ""
         is_address = ":" in host or host.replace(".", "").isdigit()
         return not (self.path_style or is_address or "." in bucket)
+
+
+def endpoint_from_environment(environment: Mapping[str, str]) -> str:
+    """Return the URL of the server without checking it; empty for AWS."""
+    return _first(environment, *_ENDPOINT)
 
 
 def unset_keys(environment: Mapping[str, str]) -> list[str]:
