@@ -15,8 +15,8 @@ from typing import Any, cast
 import grpc
 import structlog
 
-SUPPORTED_RELEASES = ("1.85",)
-"""The releases of grpcio with whose private names this module has been tested."""
+SUPPORTED_RELEASES = ("1.85", "1.86")
+"""The releases of grpcio with whose private names this module has been tested. pyproject.toml admits only these."""
 MIN_ACCEPTS, MAX_ACCEPTS = 4, 64
 """Each call adds an accept to its method, so only busy methods pay for many."""
 
