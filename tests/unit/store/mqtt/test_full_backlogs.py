@@ -14,6 +14,7 @@ from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.packets import DISCONNECT, PUBACK, PUBREL, RETAIN
 from forebay.store.mqtt.storage_caps import RECLAIM_SECONDS, StorageCaps
 from forebay.store.queueing.set_aside import HostSpace
+from support.store.broker import FakeUser
 from unit.store.mqtt.peers import FIRST, QOS_1, configure, connect, subscriber
 
 TRIM = BacklogOverflow.TRIM_OFFLINE
@@ -177,6 +178,29 @@ async def test_full_storage_trims_only_backlogs_that_are_a_large_part(core, over
     space = HostSpace(times_the_backlog * core.mqtt.stored_bytes()["/"], 0)
     core.mqtt.space.storage.space_of = lambda _: space
     assert 15 * is_trimmed <= await trim(core) <= 25 * is_trimmed
+
+
+class ShopUser(FakeUser):
+    default_host = "shop"
+
+    def may_enter(self, host):
+        return host == "shop"
+
+
+async def test_trimming_spares_the_larger_offline_backlog_of_another_tenant(core):
+    core.broker.set_hosts(["shop"])
+    configure(core, backlog_overflow=TRIM)
+    for user, count in (FakeUser(), 20), (ShopUser(), 40):
+        (await subscriber(core, name="viewer", user=user)).send(DISCONNECT)
+        camera = await connect(core, "camera", user=user)
+        for body in bodies(count):
+            assert await camera.publish(QOS_1, body) == (PUBACK, FIRST)
+    await core.mqtt.sessions.dispatcher.catch_up()
+    spaces = {"/": HostSpace(core.mqtt.stored_bytes()["/"], 0), "shop": HostSpace(1 << 30, 1 << 29)}
+    core.mqtt.space.storage.space_of = spaces.get
+    assert await trim(core) > 0
+    assert core.mqtt.context.limit_drops["shop"] == 0
+    assert await (await connect(core, "viewer", user=ShopUser())).payloads(40) == bodies(40)
 
 
 def test_cap_is_not_lowered_while_the_volume_reclaims_the_space():
