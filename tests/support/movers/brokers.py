@@ -39,6 +39,11 @@ class RabbitMqMigration(Mover):
 
     code = "services/forebay/cli/migrate"
 
+    async def fill_source(self):
+        """Use transient messages, whose only copy must be durable all the same."""
+        await self.source.configure(self.queue)
+        await self.source.publish(self.queue, self.bodies, transient=True)
+
     async def refuse(self):
         await super().refuse()
         self._retry_seconds = 0

@@ -119,10 +119,11 @@ class InterruptibleStore(StoreServer):
         self.queue(queue.replace("::", "-"), virtualHost=host, queueName=name, bindings=[name], **spec)
         await self.applied()
 
-    async def publish(self, queue: str, bodies: list[bytes]) -> None:
+    async def publish(self, queue: str, bodies: list[bytes], **fields) -> None:
         host, name = split(queue)
+        exchange = qualify(host, "amq.topic")
         async with self.client() as store, store.publisher() as publisher:
-            await publisher.send([make_message(name, body, exchange=qualify(host, "amq.topic")) for body in bodies])
+            await publisher.send([make_message(name, body, exchange=exchange, **fields) for body in bodies])
 
     async def bodies(self, queue: str) -> list[bytes]:
         async with self.client() as store:

@@ -113,6 +113,7 @@ class ArchiveReplay(TableMover):
 
     async def run(self):
         options = "--store", self.target.address, "--input", self.table, "--queue", self.queue, "--run-id", self.name
+        options += "--address", self.name  # in the virtual host of each message
         return not (await asyncio.to_thread(run_job, FakeSpark(), "replay", *options)).failures
 
 
@@ -128,6 +129,7 @@ class HistoryStream(TableMover):
     async def load(self):
         self._sink = []
         self._checkpoint = None
+        self._refused_tasks = []
         self._is_refused = False
         await self.source.configure(self.queue)
         await self.source.publish(self.queue, self.bodies[:ROOM])
@@ -150,6 +152,9 @@ class HistoryStream(TableMover):
         query.start, query.end = self._checkpoint or (query.start, query.end)
         try:
             tasks = query.tasks() or query.plan()
+            if self._refused_tasks:  # Spark repeats either the tasks, or their planning after a restart.
+                assert query.rows(self._refused_tasks) == query.rows(tasks)
+            self._refused_tasks = tasks if self._is_refused else []
             while query.start != query.end and not self._is_refused:
                 self._sink += [row["body"] for row in sorted(query.rows(tasks), key=lambda row: row["position"])]
                 tasks = query.plan()
