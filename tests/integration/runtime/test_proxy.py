@@ -1,7 +1,6 @@
 """Each library that reads the proxy variables reaches loopback directly, and a remote host through the proxy."""
 
 import asyncio
-import json
 import os
 
 import pytest
@@ -18,6 +17,7 @@ from integration.backup.test_s3_access import KEYS, LOCATION, FakeCloud
 from integration.runtime.echo import connected, hosted
 from integration.runtime.test_tracing import collector
 from support.common.http_proxy import REMOTE, http_proxy
+from support.kube.kubeconfig import write_kubeconfig
 from support.peers.s3_proxy import Response, serving
 from support.store.server import run_store
 
@@ -92,12 +92,6 @@ async def test_operator_reaches_the_api_server(route, tmp_path):
     from forebay_operator.kube.connection import connect
 
     with serving(lambda _: Response(200, {"content-type": "application/json"}, b'{"items": []}')) as url:
-        kubeconfig = {
-            "current-context": "fake",
-            "contexts": [{"name": "fake", "context": {"cluster": "fake"}}],
-            "clusters": [{"name": "fake", "cluster": {"server": route(url)}}],
-        }
-        (tmp_path / "config").write_text(json.dumps(kubeconfig))
-        os.environ["KUBECONFIG"] = str(tmp_path / "config")
+        os.environ["KUBECONFIG"] = write_kubeconfig(tmp_path, route(url))
         async with await connect() as client:
             assert (await CoreV1Api(client).list_namespace()).items == []
