@@ -11,6 +11,8 @@ from forebay.runtime.config.document import encode
 from integration.cli.command import forebay
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 store_only = pytest.mark.parametrize("deployment", ["store"], indirect=True)
 outfeed_only = pytest.mark.parametrize("deployment", ["outfeed"], indirect=True)
 

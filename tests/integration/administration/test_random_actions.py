@@ -16,6 +16,8 @@ import pytest
 from integration.cli.command import forebay
 from support.common.environment import SCALE, SEED
 
+pytestmark = pytest.mark.slow
+
 ACTIONS = int(os.environ.get("ADMIN_ACTIONS", 20 * SCALE))
 AUDIT_EVERY = 20
 SOURCES = ("orders", "ordres", "bills", "expiring", "capped")

@@ -5,8 +5,12 @@ Each holds three messages for `bills`, and ten for `orders`, which was detached.
 
 import lzma
 
+import pytest
+
 from integration.cli.command import forebay
 from support.common.environment import DATA
+
+pytestmark = pytest.mark.slow
 
 
 async def test_recorded_version_1_backup_restores_all_messages(deployment):

@@ -21,6 +21,8 @@ from support.peers.valkey import run_valkey
 from support.store.calls import numbered, publish, take
 from support.store.pods import StorePods
 
+pytestmark = pytest.mark.slow
+
 
 async def forebay(*words, stdin=b""):
     return await run_command(["forebay", *words], {}, stdin)

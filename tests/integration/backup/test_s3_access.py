@@ -14,6 +14,8 @@ from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import arrow_files, delta_location
 from support.peers.s3_proxy import Response, serving
 
+pytestmark = pytest.mark.slow
+
 KEYS = {"AWS_ACCESS_KEY_ID": "fixed", "AWS_SECRET_ACCESS_KEY": "b"}
 LOCATION = "s3://backups/main"
 LISTING = b"<ListBucketResult></ListBucketResult>"

@@ -26,6 +26,8 @@ from support.common.harness import InProcessHarness
 from support.store.calls import publish
 from support.store.server import StoreServer
 
+pytestmark = pytest.mark.slow
+
 LARGE = 24 << 20
 """More than the buffers between a server and a client hold."""
 

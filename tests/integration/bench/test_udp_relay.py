@@ -1,7 +1,11 @@
 import asyncio
 import socket
 
+import pytest
+
 from bench.programs import program
+
+pytestmark = pytest.mark.slow
 
 COUNT = 200
 

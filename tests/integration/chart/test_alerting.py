@@ -13,6 +13,8 @@ from support.common.environment import CHECKOUT
 from support.common.prerequisites import missing
 from support.kube.helm_chart import CHART, only
 
+pytestmark = pytest.mark.slow
+
 ALERTS = CHART / "files" / "alerts.yaml"
 RULES = {rule["alert"]: rule for group in yaml.safe_load(ALERTS.read_text())["groups"] for rule in group["rules"]}
 BASE_LABELS = {"namespace": "news", "pod": "hub-0", "peer": "b"}

@@ -30,6 +30,8 @@ from support.kube.helm_chart import (
 )
 from support.kube.operator_namespace import resource
 
+pytestmark = pytest.mark.slow
+
 NAMES = ["spills.forebay.dev", "outfeeds.forebay.dev", "peerfeeds.forebay.dev", "compactions.forebay.dev"]
 ADOPT = ("--set=crds.adopt=true", "--take-ownership")
 SPILL = {

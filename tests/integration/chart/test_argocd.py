@@ -11,6 +11,8 @@ from forebay.api.v1alpha1 import KINDS
 from support.common.environment import CHECKOUT
 from support.common.prerequisites import missing
 
+pytestmark = pytest.mark.slow
+
 PATCH = CHECKOUT / "examples/argocd/health.yaml"
 KEY = "resource.customizations.health.forebay.dev_"
 SCRIPT = yaml.safe_load(PATCH.read_text())["data"][f"{KEY}Store"]

@@ -7,6 +7,8 @@ import pytest
 from support.common.yaml_text import load_yaml
 from support.kube.helm_chart import CHART, of_kind, render
 
+pytestmark = pytest.mark.slow
+
 FILES = sorted((CHART / "files" / "crds").glob("*.yaml"))
 KEEP = "helm.sh/resource-policy"
 

@@ -8,6 +8,8 @@ from support.kube.compaction_objects import spark_run, spark_settings
 from support.kube.helm_chart import of_kind, render
 from support.kube.operator_objects import all_objects, pod_templates
 
+pytestmark = pytest.mark.slow
+
 STORAGE = {"to": [{"ipBlock": {"cidr": "192.0.2.0/24"}}], "ports": [{"port": 9000}]}
 
 

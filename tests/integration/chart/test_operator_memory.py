@@ -4,6 +4,8 @@ import pytest
 
 from support.kube.helm_chart import HelmError, only, render
 
+pytestmark = pytest.mark.slow
+
 TEAMS = [f"team-{number}" for number in range(101)]
 
 

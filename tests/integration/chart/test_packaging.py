@@ -7,6 +7,8 @@ import pytest
 from support.common.environment import VERSION
 from support.kube.helm_chart import CHART, helm
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def names(tmp_path_factory):

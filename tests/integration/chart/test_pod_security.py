@@ -6,6 +6,8 @@ import yaml
 from integration.chart.samples import each_sample, rendered
 from support.kube.helm_chart import only, render
 
+pytestmark = pytest.mark.slow
+
 
 def pod_specs(bodies):
     for body in bodies:

@@ -9,6 +9,8 @@ from integration.chart.samples import PODS, SAMPLES, each_sample, rendered
 from support.common.environment import VERSION
 from support.kube.helm_chart import CHART, chart_without_schemas, helm, of_kind, only, render
 
+pytestmark = pytest.mark.slow
+
 LONGEST_NAME = "a-release-whose-name-has-all-the-fifty-three-letters-"[:52] + "x"
 LABEL = re.compile(r"[a-z]([-a-z0-9]{0,61}[a-z0-9])?")
 

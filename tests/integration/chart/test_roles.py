@@ -7,6 +7,8 @@ from forebay_operator.permissions import PERMISSIONS, Scope
 from integration.chart.samples import SAMPLES, each_sample, rendered
 from support.kube.helm_chart import of_kind, render
 
+pytestmark = pytest.mark.slow
+
 ROLES = ("Role", "ClusterRole")
 WIDE = {"clusterWide", "allNamespaces"}
 

@@ -6,6 +6,8 @@ import pytest
 
 from support.kube.helm_chart import HelmError, render
 
+pytestmark = pytest.mark.slow
+
 INVALID_VALUES = {
     "unknown-top": ({"namespace": ["news"]}, "namespace"),
     "unknown-nested": ({"image": {"repo": "a"}}, "repo"),

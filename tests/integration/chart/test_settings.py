@@ -7,6 +7,8 @@ from integration.chart.samples import PODS, SAMPLES, SPREAD, rendered
 from support.common.environment import VERSION
 from support.kube.helm_chart import of_kind
 
+pytestmark = pytest.mark.slow
+
 
 def settings_of(sample, directory) -> Settings:
     (body,) = (each for each in of_kind(rendered(sample), "ConfigMap") if "settings.yaml" in each["data"])

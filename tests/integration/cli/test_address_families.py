@@ -9,6 +9,8 @@ from support.common.environment import CHECKOUT
 from support.common.prerequisites import missing
 from support.kube.pod_network import missing_network_prerequisites
 
+pytestmark = pytest.mark.slow
+
 SETUP = {
     "192.0.2.5": "echo 1 > /proc/sys/net/ipv6/conf/all/disable_ipv6; ip address add 192.0.2.5 dev lo",
     "2001:db8::5": "ip address add 2001:db8::5 dev lo nodad",

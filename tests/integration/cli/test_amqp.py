@@ -6,6 +6,7 @@ import sys
 from contextlib import asynccontextmanager
 
 import pika
+import pytest
 import yaml
 
 from forebay.client import Store
@@ -18,6 +19,8 @@ from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.common.processes import Running
+
+pytestmark = pytest.mark.slow
 
 EXPORT = CHECKOUT / "tests" / "data" / "rabbitmq" / "definitions-4.2.json"
 

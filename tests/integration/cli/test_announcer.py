@@ -17,6 +17,8 @@ from support.common.manifests import NAMESPACE
 from support.common.manifests import announcer as announcer_manifest
 from support.common.ports import free_port, loopbacks
 
+pytestmark = pytest.mark.slow
+
 CONDITION = pb.Forwarder.DESCRIPTOR.fields_by_name["condition"]
 HASH = "0123456789abcdef0123456789abcdef01234567"
 

@@ -19,7 +19,7 @@ from support.conduit.server import ConduitServer
 
 DIRECTORY = CHECKOUT / "examples" / "conduit"
 PORTS = (7448, 7449, 7450, 7451, 9449, 9451)
-pytestmark = pytest.mark.timeout(400)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
 
 
 class Example:

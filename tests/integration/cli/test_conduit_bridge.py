@@ -3,6 +3,7 @@
 import asyncio
 import json
 
+import pytest
 import zenoh
 
 from forebay.client.conduit import ConduitNodeSettings, Node
@@ -10,6 +11,8 @@ from integration.cli.command import forebay, started
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.conduit.zenoh_program import NO_SCOUTING, program
+
+pytestmark = pytest.mark.slow
 
 
 async def test_bridge_command_forwards_samples_both_ways_until_sigterm(tmp_path):

@@ -18,6 +18,8 @@ from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.common.processes import Running
 
+pytestmark = pytest.mark.slow
+
 
 def up_arguments(directory):
     ports = [f"--port={name}={free_port()}" for name in ("grpc", "health", "amqp", "mqtt", "management")]

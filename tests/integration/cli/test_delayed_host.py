@@ -10,6 +10,8 @@ from integration.runtime.echo import EchoService
 from support.common.eventually import eventually
 from support.common.fake_clock import settle
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def host():

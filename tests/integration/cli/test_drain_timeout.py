@@ -3,6 +3,10 @@
 import asyncio
 import sys
 
+import pytest
+
+pytestmark = pytest.mark.slow
+
 PROGRAM = """
 import asyncio, time
 import uvloop

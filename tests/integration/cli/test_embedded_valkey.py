@@ -16,6 +16,8 @@ from forebay.cli.hosting.managed_spills import EmbeddedValkeys
 from forebay.cli.spill.location import embedded_url
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 LIMITS = {"maxmemory": "100000000", "appendfsync": "everysec"}
 
 

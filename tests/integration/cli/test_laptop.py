@@ -11,6 +11,7 @@ from pathlib import Path
 import aiohttp
 import paho.mqtt.publish
 import pika
+import pytest
 import yaml
 
 from integration.cli.command import forebay
@@ -20,6 +21,8 @@ from support.common.eventually import eventually
 from support.common.manifests import manifest
 from support.common.ports import free_port
 from support.common.processes import Running
+
+pytestmark = pytest.mark.slow
 
 WITHOUT_LINUX = {"PYTHONPATH": str(Path(__file__).with_name("without_linux"))}
 TRACKER_CONNECT = struct.pack("!QII", 0x41727101980, 0, 7)

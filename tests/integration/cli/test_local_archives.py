@@ -22,6 +22,8 @@ from forebay.console.source import Ref, Resource
 from support.common.eventually import eventually
 from support.conduit.telemetry import MANIFEST
 
+pytestmark = pytest.mark.slow
+
 IDENTITY = ("Compaction", "default", "archive")
 EXAMPLE = {body["kind"]: body for body in yaml.safe_load_all(MANIFEST.read_text())}
 STORES = {("Store", "default", "plant"): read_object(EXAMPLE["Store"]).resource}

@@ -3,12 +3,16 @@
 import asyncio
 import json
 
+import pytest
+
 from forebay.client import Store
 from forebay.client.sync import SyncStore
 from integration.cli.command import forebay
 from integration.cli.test_amqp import serving
 from support.common.console import console_session
 from support.peers.mqtt_client import connect_mqtt
+
+pytestmark = pytest.mark.slow
 
 PAGE = "/r/Store/default/main"
 CLIENT_ID, TOPIC = "<b>oven</b>", "plant/oven-1/temp"

@@ -19,6 +19,8 @@ from support.common.manifests import NAMESPACE, outfeed, peerfeed, spill
 from support.common.ports import free_port, loopbacks
 from support.peers.valkey import run_valkey
 
+pytestmark = pytest.mark.slow
+
 REFERENCE = {"secretRef": {"name": "redis", "key": "url"}}
 
 

@@ -9,6 +9,8 @@ from cryptography import x509
 from integration.cli.command import ARTICLES, forebay, quickstart, started
 from support.common.certificate_authority import CertificateAuthority
 
+pytestmark = pytest.mark.slow
+
 
 async def test_serve_runs_a_single_service_and_reloads_on_sighup(tmp_path):
     port = quickstart(tmp_path)

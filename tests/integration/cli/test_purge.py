@@ -7,6 +7,8 @@ from integration.cli.command import forebay
 from integration.spill.conftest import connect
 from support.peers.valkey import run_valkey
 
+pytestmark = pytest.mark.slow
+
 # `--wait` limits both connecting and waiting for leases; only the second may run out.
 LONG_CONNECT_TIMEOUT = """
 from forebay.cli.spill import purge as purging

@@ -9,6 +9,8 @@ import pytest
 from integration.cli.command import ARTICLES, forebay, quickstart, started
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 COUNT = len(list(ARTICLES.glob("*.article")))
 # Starts the deadline once east has every article, however long the services take to get there.
 LATE_DEADLINE = f"""

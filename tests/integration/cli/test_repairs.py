@@ -12,6 +12,8 @@ from integration.cli.test_amqp import serving
 from support.common.console import console_session
 from support.peers.mqtt_client import connect_mqtt
 
+pytestmark = pytest.mark.slow
+
 PAGE = "/r/Store/default/main"
 NAME, SHOWN = "a\nb\x1b[2J", r"a\nb\x1b[2J"
 

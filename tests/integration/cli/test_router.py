@@ -13,6 +13,8 @@ from integration.cli.command import CHECKOUT, forebay, started
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 DIRECTORY = CHECKOUT / "examples" / "router"
 PORTS = (7720, 7721, 7722, 9720, 9721, 9722)
 

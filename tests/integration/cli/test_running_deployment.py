@@ -10,7 +10,7 @@ from integration.cli.command import ARTICLES, forebay, started
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="module")]
 
 FILES = sorted(ARTICLES.glob("*.article"))
 

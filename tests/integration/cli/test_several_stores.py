@@ -1,5 +1,6 @@
 """examples/several-stores with `forebay up` and the real archive job, but no JVM: the tutorials start one."""
 
+import pytest
 import yaml
 
 from forebay.client import Store, make_message
@@ -8,6 +9,8 @@ from support.common.environment import CHECKOUT, TESTS
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.spark.archives import table_rows
+
+pytestmark = pytest.mark.slow
 
 MANIFEST = CHECKOUT / "examples" / "several-stores" / "stores.yaml"
 ORDERS = [("east", 1), ("east", 2), ("west", 3)]

@@ -13,6 +13,8 @@ from support.common.commands import start_command
 from support.common.eventually import eventually
 from support.outfeed.server import OutfeedServer
 
+pytestmark = pytest.mark.slow
+
 FAULTS = """
 import asyncio, ctypes, threading, time
 from forebay.cli.hosting import shutdown_limit

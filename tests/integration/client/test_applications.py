@@ -23,6 +23,8 @@ from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 PROGRAMS = CHECKOUT / "tests" / "support" / "programs" / "applications"
 
 

@@ -21,6 +21,8 @@ from support.common.environment import FOREBAY
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def forebay(shared_store, broker):

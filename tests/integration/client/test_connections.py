@@ -39,6 +39,8 @@ from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 LOCALHOST = x509.DNSName("localhost")
 QUICK = ConsumeSettings(backoff=BackoffSettings(0.01, 0.05))
 

@@ -13,6 +13,8 @@ from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 
 async def until_idle(consumer):
     return [each.body async for each in consume.iter_deliveries(consumer, consume.ConsumeLimits(idle=0.01))]

@@ -10,6 +10,8 @@ from forebay.runtime.security.tls import server_credentials
 from integration.client.scripted_outfeed import ScriptedConfig, ScriptedOutfeed, listening
 from support.common.certificate_authority import CertificateAuthority
 
+pytestmark = pytest.mark.slow
+
 
 async def test_explain_returns_the_decision_and_rule_for_each_peer(client):
     explained = await client.explain(b"Subject: x\r\n\r\n")

@@ -11,6 +11,8 @@ from forebay.runtime.grpc.interceptor import as_status
 from integration.client.scripted_store import ScriptedStore, serving
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 BACKOFF = BackoffSettings(0.01, 0.05)
 PUBLISH, CONSUME = (
     PublishSettings(backoff=BACKOFF, retry_timeout=20),

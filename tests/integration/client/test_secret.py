@@ -15,6 +15,8 @@ from integration.client.test_connections import FakeStore, first_delivery
 from support.common.certificate_authority import CertificateAuthority, mount
 from support.router.server import RouterServer
 
+pytestmark = pytest.mark.slow
+
 AUTHORITY = CertificateAuthority()
 
 

@@ -11,6 +11,8 @@ from forebay.client.signals import between_callbacks
 from support.common.environment import CHECKOUT
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 PROGRAM = CHECKOUT / "tests" / "support" / "programs" / "applications" / "interrupted.py"
 
 

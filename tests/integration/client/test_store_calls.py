@@ -6,6 +6,8 @@ import pytest
 from forebay.client import Store, UnavailableError
 from integration.client.scripted_store import ScriptedStore, serving
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def store():

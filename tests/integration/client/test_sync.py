@@ -22,6 +22,8 @@ from integration.client.scripted_outfeed import listening
 from support.common.ports import free_port
 from support.store.server import run_store
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def server(tmp_path):

@@ -19,6 +19,8 @@ from integration.cli.command import forebay
 from support.common.eventually import eventually
 from support.store.server import run_store
 
+pytestmark = pytest.mark.slow
+
 PROPERTIES = {
     "content_type": "a/b",
     "content_encoding": "gzip",

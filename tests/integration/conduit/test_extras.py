@@ -10,6 +10,8 @@ from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.protocols.conduit.declarations.events import DeclarationChange, DeclarationKind
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 FAST = {"listen": "udp/127.0.0.1:0", "scout_interval": 0.1, "lease": 60}
 
 

@@ -21,6 +21,8 @@ from support.common.eventually import eventually
 from support.common.lossy_proxy import LossyProxy
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 URI = "/field/pump"
 
 

@@ -18,6 +18,8 @@ from integration.conduit.test_node import URI, collect, locator_of, numbered, se
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 SMALL = (ConduitSettings(window_samples=8), ConduitSettings())
 
 

@@ -11,6 +11,8 @@ from forebay.protocols.conduit.transport.tcp import TcpStreams
 from forebay.protocols.conduit.wire.locators import Locator
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def connected():

@@ -14,6 +14,8 @@ from forebay.runtime.errors import ForebayError
 from forebay.runtime.monitoring.status_page import Health
 from support.store.server import run_store
 
+pytestmark = pytest.mark.slow
+
 QUEUES = {"jobs": {}, "dead": {"deliveryLimit": 2}}
 
 

@@ -16,6 +16,8 @@ from support.conduit.server import ConduitServer
 from support.router.server import RouterServer
 from support.store.pods import StorePods
 
+pytestmark = pytest.mark.slow
+
 
 class FakeSource:
     """Lists the servers that a test has started, in place of a cluster or `forebay up`."""

@@ -10,6 +10,8 @@ from integration.console.installation import Installation, queue
 from support.common.certificate_authority import CertificateAuthority
 from support.common.console import console_session
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(("address", "remedy"), [("7600", "HOST:PORT"), ("0.0.0.0:7600", "--insecure")])
 async def test_up_refuses_an_invalid_or_public_console_address(tmp_path, address, remedy):

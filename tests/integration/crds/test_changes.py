@@ -9,6 +9,8 @@ import pytest
 from support.common.eventually import eventually
 from support.kube.access import KubectlError
 
+pytestmark = pytest.mark.slow
+
 FROM_SECRET = {"urlFrom": {"secretRef": {"name": "redis", "key": "url"}}}
 
 

@@ -8,6 +8,8 @@ import yaml
 from forebay.api.manifests import read_object
 from support.kube.client import KubeClient
 
+pytestmark = pytest.mark.slow
+
 EXAMPLES = Path(__file__).parents[3] / "examples"
 DIRECTORIES = [
     EXAMPLES / name

@@ -8,6 +8,8 @@ from support.common.invalid_manifests import DIRECTORY, INVALID_MANIFESTS
 from support.common.yaml_text import load_yaml
 from support.kube.access import KubectlError
 
+pytestmark = pytest.mark.slow
+
 
 def refusal(apiserver, *arguments, **options):
     with pytest.raises(KubectlError) as caught:

@@ -10,6 +10,8 @@ from forebay.api.manifests import read_object
 from support.common.environment import examples
 from support.kube.operator_objects import POD_OPTIONS
 
+pytestmark = pytest.mark.slow
+
 HEAD = {"apiVersion": "forebay.dev/v1alpha1", "metadata": {"name": "it"}}
 SMALLEST = {
     "Spill": {"urlFrom": {"secretRef": {"name": "a", "key": "url"}}},

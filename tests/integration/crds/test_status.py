@@ -7,6 +7,8 @@ import pytest
 from forebay.api.v1alpha1 import KINDS
 from support.kube.access import KubectlError
 
+pytestmark = pytest.mark.slow
+
 READY = {
     "type": "Ready",
     "status": "True",

@@ -10,6 +10,8 @@ from forebay.runtime import CertificateDirectory
 from forebay.runtime.security.tls import server_credentials
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 HASH = bytes(range(20))
 
 

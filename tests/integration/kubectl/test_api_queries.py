@@ -13,6 +13,8 @@ from integration.kubectl.conftest import condition, operator_labels, pod_spec
 from support.common.eventually import eventually
 from support.kube.access import program
 
+pytestmark = pytest.mark.slow
+
 READY = condition("Ready", reason="Applied")
 
 

@@ -2,11 +2,14 @@
 
 import signal
 
+import pytest
 from cryptography.x509 import DNSName
 
 from integration.console.installation import Installation, queue
 from integration.kubectl.conftest import condition
 from support.common.console import console_session
+
+pytestmark = pytest.mark.slow
 
 TIME = "2026-01-31T12:00:00Z"
 RUN = {"name": "nightly-1", "trigger": "Schedule", "generation": 1, "due": TIME, "created": TIME, "state": "Failed"}

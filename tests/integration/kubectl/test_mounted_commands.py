@@ -13,6 +13,8 @@ from support.conduit.server import ConduitProcess
 from support.router.server import RouterServer
 from support.store.server import StoreServer
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def deploy(namespace, authority, tmp_path):

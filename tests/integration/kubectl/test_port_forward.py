@@ -13,6 +13,8 @@ from integration.kubectl.command import STANDIN
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 LOOPBACK = "127.0.0.1"
 
 

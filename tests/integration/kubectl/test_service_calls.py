@@ -15,6 +15,8 @@ from forebay.runtime.security.tls import server_credentials
 from integration.client.scripted_outfeed import ScriptedOutfeed, listening
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 LOOPBACK = "127.0.0.1"
 
 

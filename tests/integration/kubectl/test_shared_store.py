@@ -15,6 +15,8 @@ from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.store.server import StoreServer
 
+pytestmark = pytest.mark.slow
+
 HOST = "main-store.platform.svc"
 PRINCIPAL = "app.team.example"
 PERMISSIONS = [{"virtualHost": "red", "configure": ".*", "write": ".*", "read": ".*"}]

@@ -18,6 +18,8 @@ from support.common.eventually import eventually
 from support.common.message_stores import body, collected, ids, message_id, opened
 from support.programs import gc_process
 
+pytestmark = pytest.mark.slow
+
 FILE = 1 << 20
 SETTINGS = StoreSettings(file_size=FILE, reserve=0)
 IN_PROGRESS_FILES = MAX_GC_BACKLOG + 4

@@ -21,6 +21,8 @@ from support.common.eventually import eventually
 from support.common.message_stores import SMALL, body, collected, ids, lost, message_id, opened, put, puts
 from support.common.power_loss import PowerLossFile
 
+pytestmark = pytest.mark.slow
+
 
 def miss_page_cache(monkeypatch, waiting=lambda: None):
     """Make all reads miss the page cache, and call `waiting` when one waits for the disk."""

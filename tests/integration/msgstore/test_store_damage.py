@@ -10,6 +10,8 @@ from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE
 from support.common.message_stores import SMALL, abandon, body, collected, ids, lost, message_id, opened, puts
 from support.common.power_loss import PowerLossDisk
 
+pytestmark = pytest.mark.slow
+
 RECORD = 200 + HEAD_SIZE
 PER_FILE = -(-(SMALL.file_size - FILE_HEAD_SIZE) // RECORD)
 """Messages in a full file."""

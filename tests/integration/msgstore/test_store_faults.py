@@ -9,6 +9,8 @@ from support.common.eventually import eventually
 from support.common.message_stores import ids, lost, message_id, opened, put, puts
 from support.common.power_loss import PowerLossDisk
 
+pytestmark = pytest.mark.slow
+
 
 async def test_put_on_a_full_disk_fails_and_stores_none_of_the_batch(disk, store):
     await store.put(puts(range(10)))

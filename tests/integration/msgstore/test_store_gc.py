@@ -14,6 +14,8 @@ from support.common.message_stores import SMALL, body, collected, ids, lost, ope
 from support.common.power_loss import PowerLossDisk, PowerLossFile
 from support.common.prerequisites import missing
 
+pytestmark = pytest.mark.slow
+
 FILES = StoreSettings(file_size=64 * 1024, reserve=0)
 
 

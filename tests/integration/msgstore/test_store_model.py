@@ -13,6 +13,8 @@ from support.common.environment import examples
 from support.common.message_stores import SMALL, abandon, body, ids, message_id, put
 from support.common.power_loss import PowerLossDisk
 
+pytestmark = pytest.mark.slow
+
 NUMBERS = st.lists(st.integers(0, 60), min_size=1, max_size=25)
 
 

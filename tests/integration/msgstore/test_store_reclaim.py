@@ -13,6 +13,8 @@ from support.common.eventually import eventually
 from support.common.message_stores import ids, lost, opened, puts
 from support.common.power_loss import PowerLossDisk
 
+pytestmark = pytest.mark.slow
+
 SIZE = 100_000
 SETTINGS = StoreSettings(reserve=0)
 LARGE = 8 << 20

@@ -2,9 +2,13 @@
 
 import asyncio
 
+import pytest
+
 from forebay.msgstore import MessageStore
 from support.common.eventually import eventually
 from support.common.message_stores import SMALL, abandon, collected, ids, lost, message_id, opened, put, puts
+
+pytestmark = pytest.mark.slow
 
 
 async def test_clean_restart_keeps_messages_and_references(disk):

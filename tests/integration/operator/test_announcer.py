@@ -9,7 +9,7 @@ from support.announcer.announce_client import announce, scrape
 from support.common.eventually import eventually
 from support.kube.operator_namespace import OperatorNamespace, announcer_manifest, forwarder, resource
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="module")]
 HASH, OTHER = bytes(range(20)), bytes(range(20, 40))
 PORT = 6969
 POD = "swarm-announcer-0"

@@ -6,11 +6,15 @@ from contextlib import asynccontextmanager
 from functools import partial
 from itertools import count
 
+import pytest
+
 from support.common.eventually import eventually
 from support.kube.access import in_thread
 from support.kube.apiserver import ApiServer
 from support.kube.client import MERGE, TOO_MANY_REQUESTS, Body, KubeClient, path
 from support.kube.operator_namespace import OperatorNamespace, outfeed_with_spill, peerfeed
+
+pytestmark = pytest.mark.slow
 
 HANDLED_SECONDS = 90
 """The target time to handle an edit after an outage; the deadline is twice that."""

@@ -12,6 +12,8 @@ from forebay_operator.pods.pod_clients import write_certificates
 from forebay_operator.principals import OPERATOR, server_name, server_names
 from integration.runtime.echo import EchoService, hosted
 
+pytestmark = pytest.mark.slow
+
 DAY = timedelta(days=1)
 SERVER = server_names("hub-outfeed", "news")
 

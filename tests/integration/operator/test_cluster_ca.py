@@ -19,6 +19,8 @@ from forebay_operator.login import login
 from support.common.certificate_authority import CertificateAuthority
 from support.kube.access import Access
 
+pytestmark = pytest.mark.slow
+
 Serve = Callable[..., Awaitable[Access]]
 FAILURES = (LeaseError, KubeError, aiohttp.ClientError)
 

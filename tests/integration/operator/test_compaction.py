@@ -23,6 +23,8 @@ from support.kube.operator_namespace import OperatorNamespace, resource, store_m
 from support.spark import spark_crd
 from support.store.calls import numbered, publish
 
+pytestmark = pytest.mark.slow
+
 STATS = {"entriesIn": 9, "bytesIn": 612, "dropped": {"duplicate": 3}, "seconds": 1.5}
 ONCE = {"job": "compact-spill", "targetRef": {"kind": "Spill", "name": "main"}}
 DELETE_TIMEOUT_SECONDS = 60

@@ -13,7 +13,7 @@ from support.common.eventually import eventually
 from support.conduit.calls import attached
 from support.kube.operator_namespace import OperatorNamespace, conduitnode_manifest, resource, secret
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="module")]
 PODS = [f"press-conduitnode-{number}" for number in range(2)]
 PORT, GRPC = 7448, 7449
 COUNT = 1000

@@ -8,6 +8,8 @@ import pytest
 from support.common.eventually import eventually
 from support.kube.operator_namespace import OperatorNamespace, outfeed_with_spill, peerfeed
 
+pytestmark = pytest.mark.slow
+
 PEERS = 40
 
 

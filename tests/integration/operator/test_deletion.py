@@ -1,7 +1,11 @@
 """Deletion completes with or without the operator."""
 
+import pytest
+
 from support.common.eventually import eventually
 from support.kube.operator_namespace import OperatorNamespace, outfeed_with_spill, peerfeed
+
+pytestmark = pytest.mark.slow
 
 DELETE_TIMEOUT_SECONDS = 120
 """The goal is 60."""

@@ -8,7 +8,7 @@ import pytest_asyncio
 from support.common.eventually import eventually
 from support.kube.operator_namespace import OperatorNamespace, outfeed_with_spill
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="module")]
 OWNED = (
     ("StatefulSet", "hub-outfeed"),
     ("StatefulSet", "main-valkey"),

@@ -10,7 +10,7 @@ from forebay.runtime import ConfigDocument, PermissionDeniedError
 from support.common.eventually import eventually
 from support.kube.operator_namespace import OperatorNamespace, outfeed_with_spill, peerfeed, secret
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="module")]
 serial = itertools.count(1)
 
 

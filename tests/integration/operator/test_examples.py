@@ -8,7 +8,7 @@ from support.common.eventually import eventually
 from support.kube.operator_namespace import EXAMPLES, OperatorNamespace, read_manifests, resource
 from support.kube.operator_objects import POD_OPTIONS
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="module")]
 FIXED = {"metadata": {"name": "without-expansion"}, "provisioner": "kubernetes.io/no-provisioner"}
 
 

@@ -10,6 +10,8 @@ from support.common.eventually import eventually
 from support.kube.client import Body
 from support.kube.operator_namespace import API, QUICKSTART, OperatorNamespace, read_manifests
 
+pytestmark = pytest.mark.slow
+
 QUIET_SECONDS = 60
 CHECKED_KINDS = (
     *("Spill", "Outfeed", "Peerfeed", "StatefulSet", "Service", "Secret", "ServiceAccount", "PodDisruptionBudget"),

@@ -11,6 +11,8 @@ from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.kube.access import Access
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def client(apiserver, monkeypatch):

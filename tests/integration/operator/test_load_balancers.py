@@ -1,7 +1,11 @@
 """Load balancer settings, against a real API server."""
 
+import pytest
+
 from support.common.eventually import eventually
 from support.kube.operator_namespace import store_manifest
+
+pytestmark = pytest.mark.slow
 
 
 async def test_load_balancer_class_can_be_changed_and_removed(cluster):

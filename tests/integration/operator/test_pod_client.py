@@ -40,6 +40,8 @@ from support.common.manifests import (
 from support.common.ports import free_port
 from support.peers.valkey import run_valkey
 
+pytestmark = pytest.mark.slow
+
 SERVICE = "news/main-outfeed"
 NAME = server_name("main-outfeed", "news")
 ENVIRONMENT = OutfeedEnvironment(lambda _: "", lambda _: "127.0.0.1")

@@ -1,8 +1,12 @@
 """The example of the README, on a cluster."""
 
+import pytest
+
 from support.common.eventually import eventually
 from support.kube.operator_namespace import OperatorNamespace
 from support.outfeed.examples import example_articles
+
+pytestmark = pytest.mark.slow
 
 LIMIT = 500_000
 """Largest article that west wants."""

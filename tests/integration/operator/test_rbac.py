@@ -22,6 +22,8 @@ from support.kube.operator_namespace import (
     storequeue,
 )
 
+pytestmark = pytest.mark.slow
+
 RbacPermission = tuple[str, str, str]
 """Group, resource and verb."""
 SPARK = ("compactions", "scheduledbackups", "sparkapplications")

@@ -18,6 +18,8 @@ from forebay_operator.settings import Settings
 from support.common.eventually import eventually
 from support.kube.client import APPLY, Body, KubeClient
 
+pytestmark = pytest.mark.slow
+
 RESTRICTED = {"pod-security.kubernetes.io/enforce": "restricted"}
 SETTINGS = Settings.model_validate(
     {

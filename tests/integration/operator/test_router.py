@@ -14,7 +14,7 @@ from support.common.certificate_authority import mount
 from support.common.eventually import eventually
 from support.kube.operator_namespace import OperatorNamespace, resource, router_manifest, routerlink, secret
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="module")]
 PODS = [f"east-router-{number}" for number in range(3)]
 PORT = 7720
 LINK_KEY = "sixteen octets, or more of them"

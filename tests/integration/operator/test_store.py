@@ -15,7 +15,7 @@ from support.common.eventually import eventually
 from support.kube.operator_namespace import OperatorNamespace, resource, secret, store_manifest, storequeue
 from support.store.calls import numbered, publish, queues, take
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="module")]
 CONFIRMED, REFUSED = pb.OUTCOME_CONFIRMED, pb.OUTCOME_REFUSED
 
 

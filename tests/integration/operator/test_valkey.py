@@ -17,6 +17,8 @@ from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.kube.operator_objects import container, managed_spill, objects_of_valkey
 
+pytestmark = pytest.mark.slow
+
 PASSWORD = 'a"b\\c d\nü'
 
 

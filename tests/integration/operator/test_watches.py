@@ -1,9 +1,13 @@
 """The operator's watches recover from deleted CRDs and namespaces."""
 
+import pytest
+
 from support.common.eventually import eventually
 from support.kube.access import in_thread
 from support.kube.apiserver import ApiServer
 from support.kube.operator_namespace import OperatorNamespace, outfeed_with_spill, peerfeed, resource
+
+pytestmark = pytest.mark.slow
 
 
 async def test_watch_resumes_after_a_crd_is_deleted_and_reinstalled(cluster: OperatorNamespace, apiserver: ApiServer):

@@ -3,10 +3,14 @@
 import asyncio
 import signal
 
+import pytest
+
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.outfeed.server import OutfeedServer
 from support.peers.valkey import run_valkey
+
+pytestmark = pytest.mark.slow
 
 
 async def test_reload_from_invalid_files_disconnects_a_revoked_feeder(tmp_path):

@@ -3,6 +3,8 @@
 import asyncio
 from functools import partial
 
+import pytest
+
 from integration.outfeed_service.waiting import (
     has_deferred,
     has_no_streams,
@@ -14,6 +16,8 @@ from integration.outfeed_service.waiting import (
 )
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
+
+pytestmark = pytest.mark.slow
 
 SMALL = {"rotateBytes": "4KB", "rotateAge": "1s"}
 

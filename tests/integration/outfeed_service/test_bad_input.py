@@ -11,6 +11,8 @@ from support.outfeed.articles import stuff
 from support.outfeed.corpus import synthetic
 from support.outfeed.nntp import NntpSender
 
+pytestmark = pytest.mark.slow
+
 GOOD = next(synthetic(1, 500))
 LIMIT = 20_000
 LONG_ID = b"<" + b"x" * 240 + b"@example.com>"

@@ -6,6 +6,8 @@ from integration.outfeed_service.waiting import has_spilled, ids, wait_for_dead_
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
 
+pytestmark = pytest.mark.slow
+
 COUNT = 200
 OPTIONS = {"reconnect": {"initial": "100ms", "maximum": "200ms"}}
 

@@ -24,6 +24,8 @@ from support.outfeed.corpus import synthetic
 from support.outfeed.server import IDENTITY
 from support.spill.compacting import CrashingClient, KilledError, article_selector, compact, stage
 
+pytestmark = pytest.mark.slow
+
 SMALL = {"rotateBytes": "4KB", "rotateAge": "1s"}
 BYTES = 4000
 

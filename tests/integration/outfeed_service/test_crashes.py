@@ -10,7 +10,7 @@ from support.common.environment import SCALE, SEED
 from support.outfeed.corpus import synthetic
 from support.outfeed.nntp import NntpSender
 
-pytestmark = pytest.mark.timeout(300 * SCALE)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(300 * SCALE)]
 
 KILL_DELAYS = (0.05, 0.4)
 """Maximum seconds before a kill: during the offer, or while its articles are being sent."""

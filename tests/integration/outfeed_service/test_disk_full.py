@@ -15,6 +15,8 @@ from support.outfeed.corpus import synthetic
 from support.outfeed.server import OutfeedServer
 from support.peers.process import run
 
+pytestmark = pytest.mark.slow
+
 SIZE = 96 << 20
 
 

@@ -8,6 +8,8 @@ from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.outfeed.corpus import synthetic
 
+pytestmark = pytest.mark.slow
+
 
 async def dead_letters(outfeed, peer):
     return list((await outfeed.stub.ListDeadLetters(pb.ListDeadLettersRequest(peer=peer))).dead_letters)

@@ -9,6 +9,8 @@ from integration.outfeed_service.waiting import has_spilled, ids, wait_for_dead_
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def start_and_offer(outfeed, peer):

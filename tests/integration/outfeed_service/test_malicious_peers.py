@@ -11,6 +11,8 @@ from support.outfeed.corpus import synthetic
 from support.peers import bad_peers
 from support.peers.bad_peers import BadServer
 
+pytestmark = pytest.mark.slow
+
 MIB = 1 << 20
 MAX_MEMORY_GROWTH = 64 * MIB
 """Bytes by which the service's memory may grow with a bad peer."""

@@ -19,7 +19,7 @@ MAX_MEMORY_GROWTH = 40 * MIB + PEERS * MIB // 2
 MAX_OVERHEAD = 64
 """Threads and file descriptors that belong to no peer."""
 
-pytestmark = pytest.mark.timeout(300 * SCALE)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(300 * SCALE)]
 
 
 @pytest.fixture

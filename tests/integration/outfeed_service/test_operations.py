@@ -12,6 +12,8 @@ from integration.outfeed_service.waiting import wait_for_dead_letters
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
 
+pytestmark = pytest.mark.slow
+
 
 async def page(outfeed, query=""):
     async with aiohttp.ClientSession() as session, session.get(outfeed.page_url(f"status{query}")) as response:

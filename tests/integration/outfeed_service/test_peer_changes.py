@@ -10,6 +10,8 @@ from integration.outfeed_service.waiting import has_no_streams, has_spilled, ids
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def two_peers(outfeed, recording_peer):

@@ -11,6 +11,8 @@ from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
 
+pytestmark = pytest.mark.slow
+
 
 async def window_is(outfeed, name, window):
     return (await outfeed.peers())[name].window == window

@@ -6,6 +6,8 @@ from integration.outfeed_service.waiting import has_spilled, ids, is_healthy
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
 
+pytestmark = pytest.mark.slow
+
 SOURCE = {"urlFrom": {"secretRef": {"name": "redis", "key": "value"}}}
 
 

@@ -8,6 +8,8 @@ from integration.outfeed_service.waiting import has_deferred, has_no_streams, ha
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
 
+pytestmark = pytest.mark.slow
+
 RESTARTS = {"no restart": None, "clean restart": "stop", "dirty restart": "kill"}
 FAULTS = {
     "keeps everything": lambda redis: None,

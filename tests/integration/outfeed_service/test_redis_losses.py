@@ -8,6 +8,8 @@ from support.common.eventually import eventually
 from support.outfeed.peerfeed_harness import PeerfeedHarness
 from support.spill.damage import on_keys, snapshot
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(
     ("damage", "lost"),

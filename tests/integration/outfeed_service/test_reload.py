@@ -8,6 +8,8 @@ from integration.outfeed_service.waiting import ids
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
 
+pytestmark = pytest.mark.slow
+
 COUNT = 3_000
 CHANGES = [
     pytest.param({"window": 7}, True, id="window"),

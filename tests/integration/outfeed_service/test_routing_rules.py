@@ -6,6 +6,8 @@ from integration.outfeed_service.waiting import ids
 from support.outfeed.articles import Article
 from support.outfeed.corpus import synthetic
 
+pytestmark = pytest.mark.slow
+
 HEAD = "From: a@test.example\r\nSubject: x\r\nDate: Wed, 01 Jul 2026 12:00:00 +0000\r\n"
 
 

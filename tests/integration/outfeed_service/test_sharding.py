@@ -11,6 +11,8 @@ from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from integration.outfeed_service.waiting import ids
 from support.outfeed.corpus import synthetic
 
+pytestmark = pytest.mark.slow
+
 EXAMPLE = Path(__file__).parents[3] / "examples" / "sharding"
 MANIFESTS = [manifest for path in sorted(EXAMPLE.glob("*.yaml")) for manifest in yaml.safe_load_all(path.read_text())]
 PEERFEEDS = {

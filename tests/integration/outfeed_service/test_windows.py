@@ -1,8 +1,12 @@
 """Full windows: a change of one peer, and a peer that takes a hundredth of what comes in."""
 
+import pytest
+
 from integration.outfeed_service.waiting import ids
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
+
+pytestmark = pytest.mark.slow
 
 WINDOW = 100
 

@@ -8,6 +8,8 @@ from forebay.client.router import OutboxSettings, OutcomeUnknownError, ProcessSe
 from support.common.eventually import eventually
 from support.router.threads import Inbox
 
+pytestmark = pytest.mark.slow
+
 PROBING = ProcessSettings(shutdown_timeout=0.5, outbox=OutboxSettings(repeat=0.5))
 
 

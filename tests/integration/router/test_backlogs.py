@@ -17,6 +17,8 @@ from support.peers.valkey import run_valkey
 from support.router.routers import NO_GRACE, Router
 from support.router.threads import Inbox
 
+pytestmark = pytest.mark.slow
+
 SETTINGS = replace(NO_GRACE, outlets=OutletLimits(high=50_000, low=25_000))
 PROCESS = ProcessSettings(shutdown_timeout=0.1, backoff=BackoffSettings(0.05, 0.2))
 BACKLOG = 50

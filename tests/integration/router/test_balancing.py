@@ -18,6 +18,8 @@ from support.common.eventually import eventually
 from support.router.domains import router_network
 from support.router.threads import Inbox
 
+pytestmark = pytest.mark.slow
+
 
 async def add_member(router, process, name, handler, pattern=""):
     thread = await process.thread(name, handler)

@@ -22,6 +22,8 @@ from support.common.eventually import eventually
 from support.router.routers import running_router
 from support.router.threads import Inbox, thread_process
 
+pytestmark = pytest.mark.slow
+
 LONG_TIMEOUTS = ProcessSettings(
     farewell=0.5,
     queue=QueueLimits(high=4, low=2),

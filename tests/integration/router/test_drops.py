@@ -6,6 +6,8 @@ from forebay.client.router import Dropped, Flag
 from support.common.eventually import eventually
 from support.router.threads import Inbox
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def sender_inbox():

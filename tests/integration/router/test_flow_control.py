@@ -2,10 +2,14 @@
 
 import asyncio
 
+import pytest
+
 from forebay.client.router import Dropped, FlowSettings, OutboxSettings, ProcessSettings, QueueLimits
 from forebay.pb.router.v1 import router_pb2 as pb
 from support.common.eventually import eventually
 from support.router.threads import Inbox
+
+pytestmark = pytest.mark.slow
 
 LIMITS = QueueLimits(high=4, low=2)
 SLOW = FlowSettings(repeat=60.0, longest_repeat=60.0, block_limit=60.0)

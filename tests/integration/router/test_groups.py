@@ -1,8 +1,12 @@
 """Messages to groups."""
 
+import pytest
+
 from forebay.client.router import Dropped, ProcessSettings, QueueLimits
 from support.common.eventually import eventually
 from support.router.threads import Inbox
+
+pytestmark = pytest.mark.slow
 
 
 async def add_member(process, name, group="news", pattern="", **options):

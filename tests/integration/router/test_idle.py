@@ -1,8 +1,12 @@
 """Eviction of the state of idle recipients."""
 
+import pytest
+
 from forebay.client.router import ProcessSettings
 from support.common.eventually import eventually
 from support.router.threads import Inbox
+
+pytestmark = pytest.mark.slow
 
 
 async def test_idle_recipient_state_is_evicted_and_recreated_on_the_next_send(attach):

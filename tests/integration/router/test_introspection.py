@@ -13,6 +13,8 @@ from support.common.eventually import eventually
 from support.router.routers import Router, running_router
 from support.router.threads import Inbox
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def client(router):

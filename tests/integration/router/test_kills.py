@@ -19,7 +19,7 @@ SETTINGS = ProcessSettings(
 )
 KILLS = 3 * SCALE
 
-pytestmark = pytest.mark.timeout(300 * SCALE)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(300 * SCALE)]
 
 
 def handled(inboxes):

@@ -2,6 +2,8 @@
 
 from contextlib import AsyncExitStack
 
+import pytest
+
 from forebay.client.router import Process
 from forebay.router.links.settings import LinkSettings, LinksSettings
 from forebay.router.settings import RouterSettings
@@ -11,6 +13,8 @@ from support.common.lossy_proxy import HOST, TcpProxy
 from support.router.domains import BACKOFF, RETRY
 from support.router.routers import Router
 from support.router.threads import Inbox
+
+pytestmark = pytest.mark.slow
 
 
 async def start(stack, domain, *links):

@@ -18,6 +18,8 @@ from support.common.eventually import eventually
 from support.router.domains import router_network
 from support.router.threads import Inbox
 
+pytestmark = pytest.mark.slow
+
 FAST_RETRY = ProcessSettings(
     farewell=5.0, backoff=BackoffSettings(0.05, 0.2), outbox=OutboxSettings(repeat=0.5, longest_repeat=1.0)
 )

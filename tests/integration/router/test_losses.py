@@ -9,6 +9,8 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from support.common.eventually import eventually
 from support.router.threads import Inbox
 
+pytestmark = pytest.mark.slow
+
 FAST_RETRY = ProcessSettings(farewell=5.0, outbox=OutboxSettings(repeat=0.2, longest_repeat=0.5, window_messages=64))
 
 

@@ -3,9 +3,13 @@
 import asyncio
 from contextlib import AsyncExitStack
 
+import pytest
+
 from forebay.client.router import Process
 from support.router.routers import running_router
 from support.router.threads import Inbox
+
+pytestmark = pytest.mark.slow
 
 THREADS = 10
 

@@ -23,6 +23,8 @@ from support.common.eventually import eventually
 from support.router.domains import router_network
 from support.router.threads import Inbox
 
+pytestmark = pytest.mark.slow
+
 FAST_RETRY = ProcessSettings(farewell=0.5, outbox=OutboxSettings(repeat=0.05, longest_repeat=0.05))
 
 

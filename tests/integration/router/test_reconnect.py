@@ -22,6 +22,8 @@ from support.common.ports import free_port
 from support.router.routers import HEARTBEAT, Router
 from support.router.threads import Inbox
 
+pytestmark = pytest.mark.slow
+
 FAST_RETRY = ProcessSettings(
     farewell=5.0, backoff=BackoffSettings(0.05, 0.2), outbox=OutboxSettings(repeat=0.5, longest_repeat=1.0)
 )

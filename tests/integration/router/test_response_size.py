@@ -7,6 +7,8 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
 from support.common.direct import insecure_channel
 
+pytestmark = pytest.mark.slow
+
 COUNT = 50
 TEXT = "x" * 100_000
 

@@ -7,6 +7,8 @@ import pytest
 from forebay.client.router import Dropped, DroppedError, Flag, NoReplyError
 from support.router.threads import Inbox
 
+pytestmark = pytest.mark.slow
+
 
 async def pair(attach, inbox, **options):
     one, two = await attach("one"), await attach("two")

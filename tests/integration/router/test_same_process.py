@@ -18,6 +18,8 @@ from forebay.protocols.router.endpoint.handlers import TURN_SECONDS
 from support.common.eventually import eventually
 from support.router.threads import Inbox
 
+pytestmark = pytest.mark.slow
+
 SMALL = ProcessSettings(farewell=0.5, queue=QueueLimits(high=4, low=2))
 
 

@@ -14,6 +14,8 @@ from support.common.direct import insecure_channel
 from support.common.eventually import eventually
 from support.router.threads import Inbox
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def stub(router):

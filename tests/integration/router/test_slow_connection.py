@@ -1,11 +1,15 @@
 """A process whose connection to its router is slow."""
 
+import pytest
+
 from forebay.client.router import OutboxSettings, Process, ProcessSettings
 from forebay.router.settings import RouterSettings
 from support.common.link_model import Link
 from support.common.lossy_proxy import TcpProxy
 from support.router.routers import running_router
 from support.router.threads import Inbox
+
+pytestmark = pytest.mark.slow
 
 SIZE = 400_000
 """Takes five seconds in each direction, which is more than the heartbeats allow."""

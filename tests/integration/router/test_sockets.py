@@ -22,6 +22,8 @@ from support.common.lossy_proxy import TcpProxy
 from support.router.routers import FixedService, Router
 from support.router.threads import Inbox
 
+pytestmark = pytest.mark.slow
+
 ANY_PORT = Address("", 0)
 
 

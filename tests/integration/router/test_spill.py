@@ -24,6 +24,8 @@ from support.router.routers import HEARTBEAT, Router
 from support.router.threads import Inbox, thread_process
 from support.spill.damage import on_keys
 
+pytestmark = pytest.mark.slow
+
 BODY = bytes(10_000)
 SENT = 1000
 LIMITS = OutletLimits(high=100_000, low=50_000, limit=200_000, response=50_000)

@@ -19,6 +19,8 @@ from support.router.domains import BACKOFF
 from support.router.routers import Router
 from support.router.threads import Inbox
 
+pytestmark = pytest.mark.slow
+
 # No neighbor times out while another link takes over, even on a busy machine.
 RETRY = RetrySettings(attempts=20, interval=0.5)
 CLOSED_PORT = "127.0.0.1:1"

@@ -10,6 +10,8 @@ from support.common.eventually import eventually
 from support.router.domains import router_network
 from support.router.threads import Inbox, thread_process
 
+pytestmark = pytest.mark.slow
+
 SETTINGS = ProcessSettings(
     farewell=1.0,
     queue=QueueLimits(high=4, low=2),

@@ -5,6 +5,8 @@ import pytest
 from forebay.router.links.udp import UdpEndpoint
 from forebay.runtime import SystemClock, UnavailableError
 
+pytestmark = pytest.mark.slow
+
 KEY = b"sixteen octets--"
 
 

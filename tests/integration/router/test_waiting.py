@@ -10,6 +10,8 @@ from support.common.eventually import eventually
 from support.router.routers import NO_GRACE
 from support.router.threads import Inbox
 
+pytestmark = pytest.mark.slow
+
 
 def crash(router, process):
     """Have the router lose a process, which then cannot return."""

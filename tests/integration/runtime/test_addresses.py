@@ -31,7 +31,7 @@ from support.peers.valkey import run_valkey
 from support.spill.tls_proxy import tls_proxy
 
 each_fault = pytest.mark.parametrize("fault", FAULTS)
-pytestmark = pytest.mark.timeout(60)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(60)]
 
 
 @pytest.fixture(autouse=True)

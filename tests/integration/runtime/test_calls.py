@@ -25,6 +25,8 @@ from integration.runtime.echo import NAME, connected, hosted
 from support.common.direct import blocking_channel
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 
 async def sent(*requests):
     for request in requests:

@@ -10,6 +10,8 @@ from forebay.runtime import ConfigDocument, Degradation, from_rpc_error
 from forebay.runtime.config.document import encode
 from integration.runtime.echo import connected, hosted
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def stub(client):

@@ -13,6 +13,8 @@ from support.outfeed.server import OutfeedServer
 from support.router.server import RouterProcess
 from support.store.server import StoreServer
 
+pytestmark = pytest.mark.slow
+
 OPEN_FILES = 128
 
 

@@ -13,6 +13,8 @@ from forebay.runtime import DrainSettings, DrainTimeoutError, Host, HostSettings
 from integration.runtime.echo import NAME, connected
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 SERVING, NOT_SERVING = HealthCheckResponse.SERVING, HealthCheckResponse.NOT_SERVING
 
 

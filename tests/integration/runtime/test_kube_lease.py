@@ -9,6 +9,8 @@ from forebay.runtime.leases.lease import LeaseStatus
 from support.common.fake_clock import FakeClock
 from support.kube.fake_lease_api import TOKEN, FakeLeaseApi
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def server():

@@ -17,6 +17,8 @@ from forebay_operator.health import HealthServer
 from support.common.fake_clock import FakeClock
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 LOOPBACK = "127.0.0.1"
 REQUESTS = [
     b"GET /healthz?token=secret HTTP/9\r\n\r\n",

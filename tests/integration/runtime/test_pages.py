@@ -12,6 +12,8 @@ from integration.runtime.echo import EchoService, connected, hosted
 from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 
 async def get(host, path, **options):
     url = f"http://127.0.0.1:{host.http_port}{path}"

@@ -16,6 +16,8 @@ from integration.runtime.echo import Client
 from support.common.environment import TESTS
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 
 class Process:
     """A running program and the entries of its log."""

@@ -10,6 +10,8 @@ from forebay.runtime import AddressError, GrpcSettings, Host, HostSettings, Task
 from integration.runtime.echo import EchoService, connected
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 
 async def test_sigterm_drains_all_services_of_the_process():
     services = EchoService(), EchoService()

@@ -14,6 +14,8 @@ from forebay.runtime import ClientChannel, HostSettings, TracingUnavailableError
 from forebay.runtime.monitoring.tracing import make_tracing
 from integration.runtime.echo import NAME, connected, hosted
 
+pytestmark = pytest.mark.slow
+
 trace_service = pytest.importorskip(
     "opentelemetry.proto.collector.trace.v1.trace_service_pb2", reason="needs the extra `tracing`"
 )

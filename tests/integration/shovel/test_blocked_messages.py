@@ -17,6 +17,8 @@ from integration.shovel.conftest import DEAD_LETTER, bodies, depth, messages, nu
 from support.common.eventually import eventually
 from support.shovel.server import ShovelProcess
 
+pytestmark = pytest.mark.slow
+
 OWN_ADDRESS = {"store": {"name": "target"}}
 
 

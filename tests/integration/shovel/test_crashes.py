@@ -21,6 +21,8 @@ from support.shovel.server import ShovelProcess
 from support.store.pods import StorePods
 from support.store.server import StoreServer
 
+pytestmark = pytest.mark.slow
+
 ROUND = 6000
 
 

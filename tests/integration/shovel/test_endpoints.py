@@ -24,6 +24,8 @@ from support.conduit.server import ConduitServer
 from support.outfeed.articles import compose_article
 from support.outfeed.server import OutfeedServer
 
+pytestmark = pytest.mark.slow
+
 FROM_THREAD = {"router": {"name": "router", "thread": "archive"}}
 HOP = {"x-shovel-hops": "1"}
 

@@ -15,6 +15,8 @@ from integration.shovel.conftest import bodies, depth, messages, numbered, publi
 from support.common.eventually import eventually
 from support.peers.mqtt_client import connect_mqtt
 
+pytestmark = pytest.mark.slow
+
 QUORUM = {"x-queue-type": "quorum"}
 TRANSIENT = b"".join(pika.BasicProperties(delivery_mode=1).encode())
 SHOP = {"virtualHosts": [{"name": "shop"}]}

@@ -12,6 +12,8 @@ from support.common.eventually import eventually
 from support.conduit.telemetry import run_fleet, write_with_free_ports
 from support.peers.valkey import run_valkey
 
+pytestmark = pytest.mark.slow
+
 KINDS = ("conduitnode", "shovel", "store")
 
 

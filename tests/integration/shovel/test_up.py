@@ -3,6 +3,7 @@
 import re
 import signal
 
+import pytest
 import yaml
 
 from forebay.client import Store
@@ -11,6 +12,8 @@ from support.common.environment import CHECKOUT, FOREBAY
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.common.processes import Running
+
+pytestmark = pytest.mark.slow
 
 
 async def test_a_reload_resumes_a_paused_shovel_and_the_console_shows_it(tmp_path):

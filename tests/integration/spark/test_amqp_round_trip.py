@@ -7,6 +7,8 @@ from support.spark.jobs import run_job
 from support.spark.queues import blocking_store
 from support.store.server import StoreServer
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def store(tmp_path_factory):

@@ -21,6 +21,8 @@ from support.spark.archives import Killed, committed_bodies, committed_files, re
 from support.spark.jobs import run_job
 from support.spark.queues import numbered
 
+pytestmark = pytest.mark.slow
+
 FIXTURE = CHECKOUT / "tests" / "data" / "archive-v1"
 both_formats = pytest.mark.parametrize("kind", ["parquet", "delta"])
 

@@ -21,6 +21,8 @@ from support.spark.delaying_proxy import delaying_proxy
 from support.spark.jobs import run_job
 from support.spark.queues import numbered
 
+pytestmark = pytest.mark.slow
+
 BATCH = 100
 SECONDS = 600
 

@@ -17,6 +17,8 @@ from forebay_spark.storage.local import LocalStorage
 from support.spark.archives import Killed, committed_bodies, run_archive
 from support.spark.queues import numbered
 
+pytestmark = pytest.mark.slow
+
 
 class DelayingStorage:
     """A fake network: the run dies when it sends one of its writes, and that write arrives with `deliver`."""

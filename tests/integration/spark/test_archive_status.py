@@ -16,6 +16,8 @@ from forebay_spark.archive.status import ArchiveStatus, QueueStatus
 from forebay_spark.errors import OptionError
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 STATUS = ArchiveStatus(
     {"rows": 9, "bodyErrors": 2},
     (

@@ -30,6 +30,8 @@ from support.spark.jobs import run_job
 from support.spark.queues import blocking_store, numbered
 from support.store.server import StoreServer
 
+pytestmark = pytest.mark.slow
+
 SCHEMA = "id BIGINT, total DECIMAL(8,2), placed_at TIMESTAMP"
 DAY = 86_400
 

@@ -35,6 +35,8 @@ from support.spill.contents import SERVICE, UID, Contents, entries, fill, stream
 from support.spill.oracle import Expected, expected
 from support.spill.strategies import EPOCH, contents
 
+pytestmark = pytest.mark.slow
+
 OWNERS = st.dictionaries(st.sampled_from(["a", "b/ü", "c", "d", "e", "f"]), contents(), min_size=1, max_size=6)
 FEW_EXAMPLES = settings(
     max_examples=examples(3),

@@ -3,6 +3,8 @@
 import asyncio
 from collections import Counter
 
+import pytest
+
 from forebay.spill import Kind, Spool, SpoolSettings
 from forebay_spark.compaction.compaction import CompactionLimits
 from forebay_spark.compaction.rewriter import CompactionTask
@@ -12,6 +14,8 @@ from forebay_spark.jobs import compact_spill
 from integration.spill.conftest import connect, drain
 from support.spill.contents import SERVICE, UID, token
 from support.spill.strategies import EPOCH
+
+pytestmark = pytest.mark.slow
 
 SMALL = SpoolSettings(rotate_bytes=5000, rotate_age=0)
 ARTICLES = 1500

@@ -11,6 +11,8 @@ from forebay_spark.compaction.spill_location import SpillLocation
 from support.spill.contents import SERVICE, UID, entries, fill, token
 from support.spill.strategies import EPOCH
 
+pytestmark = pytest.mark.slow
+
 ARTICLES = 30_000
 STEP = 50_000
 

@@ -24,6 +24,8 @@ from support.spark.jobs import run_job
 from support.spill.contents import UID, Contents, entries, fill, token
 from support.spill.strategies import EPOCH
 
+pytestmark = pytest.mark.slow
+
 OWNERS = [f"peer{number}" for number in range(3 * SCALE)]
 INTERRUPTED = OWNERS[-1]
 ARTICLES = 800

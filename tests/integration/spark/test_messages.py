@@ -11,6 +11,8 @@ from support.outfeed.feed_logs import key
 from support.spark.data_directories import opened
 from support.store.hub import HubHarness, queue
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def directory(tmp_path: Path) -> Path:

@@ -20,6 +20,8 @@ from support.spark.archives import Killed
 from support.spark.jobs import run_job
 from support.spark.outcome_logs import DAY, HOUR, START, outcome, sample, write
 
+pytestmark = pytest.mark.slow
+
 DAY_DIRECTORY = "day=2025-11-28"
 NEXT_DAY = "day=2025-11-29"
 

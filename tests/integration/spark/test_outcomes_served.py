@@ -24,6 +24,8 @@ from support.peers.s3_proxy import Response, send, serving
 from support.spark.jobs import run_job
 from support.spark.outcome_logs import outcome, write
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def outfeed(tmp_path, valkey):

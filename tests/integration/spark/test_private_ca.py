@@ -1,6 +1,10 @@
 """Backups reach an S3 server with a private CA. test_spark_submit.py covers the clients of the Spark jobs."""
 
+import pytest
+
 from forebay.cli.backup.object_storage import open_repository
+
+pytestmark = pytest.mark.slow
 
 
 def test_backups_trust_the_ca_of_their_secret(s3_server, bucket, tmp_path, monkeypatch):

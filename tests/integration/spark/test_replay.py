@@ -27,6 +27,8 @@ from support.spark.archive_files import row, write_part
 from support.spark.archives import run_archive
 from support.spark.jobs import run_job
 
+pytestmark = pytest.mark.slow
+
 FIXTURE = CHECKOUT / "tests" / "data" / "archive-v1"
 ORDERS = [b"early", b"noon", b"abroad", b"dusk", b"dawn", b"late"]
 

@@ -19,6 +19,8 @@ from forebay_spark.runtime.result import JobResult
 from support.spark.jobs import run_job
 from support.spark.outcome_logs import DAY, HOUR, START, outcome, sample, write
 
+pytestmark = pytest.mark.slow
+
 MIDNIGHT = datetime(2025, 11, 28, tzinfo=UTC)
 
 

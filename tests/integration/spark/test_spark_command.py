@@ -6,11 +6,15 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from forebay.spill.keys import Kind
 from forebay_spark.__main__ import main
 from support.spark.jvm import JAVA_OPTIONS
 from support.spill.contents import UID, entries, fill, token
 from support.spill.strategies import EPOCH
+
+pytestmark = pytest.mark.slow
 
 PROGRAM = "from forebay.cli.spark.commands import group; group()"
 

@@ -20,6 +20,8 @@ from support.spark.archives import table_rows
 from support.spark.cluster import kill_tree
 from support.spark.jvm import SPARK_PROPERTIES
 
+pytestmark = pytest.mark.slow
+
 SUBMIT = Path(pyspark.__file__).parent / "bin" / "spark-submit"
 READ_AND_RUN = """
 import runpy

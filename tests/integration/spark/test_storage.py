@@ -18,6 +18,8 @@ from support.common.ports import free_port
 from support.peers.s3_proxy import Response, send
 from support.peers.seaweedfs import ACCESS_KEY, SECRET_KEY
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def s3_root(bucket):

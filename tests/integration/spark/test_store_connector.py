@@ -15,6 +15,8 @@ from support.common.certificate_authority import CertificateAuthority
 from support.spark.queues import blocking_store, numbered
 from support.store.server import StoreServer
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module", autouse=True)
 def registered(spark):

@@ -24,6 +24,8 @@ from support.common.certificate_authority import CertificateAuthority
 from support.common.ports import free_port
 from support.spark.queues import numbered
 
+pytestmark = pytest.mark.slow
+
 
 def bodies_of(reader, partitions):
     return [body for part in partitions for batch in reader.read(part) for body in batch["body"].to_pylist()]

@@ -13,6 +13,8 @@ from support.spark.archives import Killed, committed_files
 from support.spark.jobs import run_job
 from support.spark.tables import QueueTable, before_first_commit
 
+pytestmark = pytest.mark.slow
+
 ANY_AGE = "--max-event-age", "36500d"
 
 

@@ -5,12 +5,15 @@ import re
 import tarfile
 
 import duckdb
+import pytest
 
 from forebay_spark.archive import read_archive
 from support.common.archives import extract_all
 from support.common.environment import CHECKOUT, SCALE, SEED
 from support.spark.archives import committed_files, delta_table, run_archive
 from support.spark.random_tables import SCHEMA, encode, random_filters, random_rows, wrong_answers
+
+pytestmark = pytest.mark.slow
 
 
 def test_readers_agree_on_random_filters_before_and_after_a_merge(spark, store, tmp_path):

@@ -17,6 +17,8 @@ from support.spark.jobs import run_job
 from support.spark.protobuf_orders import EXTENDED, ORDER, descriptor_set, encoded
 from support.spark.tables import QueueTable, before_first_commit
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def renamed(table):

@@ -23,6 +23,8 @@ from support.spark.archive_files import row, write_rows
 from support.spark.archives import committed_files
 from support.spark.tables import before_first_commit
 
+pytestmark = pytest.mark.slow
+
 UNMERGED = "--max-rows-per-batch", 1, "--file-size", "1KiB"
 
 

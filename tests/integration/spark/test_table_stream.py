@@ -35,6 +35,8 @@ from support.spark.table_streams import TableQuery
 from support.spark.tables import QueueTable
 from support.store.server import StoreServer
 
+pytestmark = pytest.mark.slow
+
 SCHEMA = "--schema", "id BIGINT"
 
 

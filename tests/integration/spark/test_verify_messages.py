@@ -14,6 +14,8 @@ from support.outfeed.feed_logs import key, records
 from support.spark.data_directories import flip, locate_body, message_file, message_files, opened
 from support.store.hub import HubHarness, queue
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def verify(spark):

@@ -18,6 +18,8 @@ from support.common.environment import examples
 from support.peers.valkey import new_valkey
 from support.spill.compacting import KINDS, Compaction, CrashingClient, KilledError, Selection, compact, stage
 
+pytestmark = pytest.mark.slow
+
 
 def is_retained(data: bytes) -> bool:
     return int(data) % 3 > 0

@@ -26,6 +26,8 @@ from support.kube.operator_objects import external_spill
 from support.peers.valkey import new_valkey, run_valkey
 from support.spill.tls_proxy import tls_proxy
 
+pytestmark = pytest.mark.slow
+
 
 def source(key):
     return {"secretRef": {"name": "redis-tls", "key": key}}

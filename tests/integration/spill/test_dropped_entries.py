@@ -11,6 +11,8 @@ from support.spill.compacting import Selection, compact
 from support.spill.damage import on_keys
 from support.spill.timing import overridden
 
+pytestmark = pytest.mark.slow
+
 EXPECTED_DROPS = [
     Dropped("duplicate", [b"b", b"b"], Kind.BACKLOG),
     Dropped("limit-age", [b"0"], Kind.BACKLOG),

@@ -8,6 +8,8 @@ from integration.spill.conftest import contents, drain
 from support.common.eventually import eventually
 from support.spill.damage import on_keys, snapshot
 
+pytestmark = pytest.mark.slow
+
 ENTRIES = [b"%020d" % number for number in range(20)]
 
 

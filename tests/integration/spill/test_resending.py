@@ -8,6 +8,8 @@ from forebay.spill import DeadLetter, Kind, Promotion, Spool, SpoolSettings
 from integration.spill.conftest import FAST_ROTATION, contents, drain
 from support.peers.valkey import Valkey
 
+pytestmark = pytest.mark.slow
+
 
 async def fill(spool: Spool, kind: Kind, *entries: bytes) -> None:
     """Append each entry to its own stream."""

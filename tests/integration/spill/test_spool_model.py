@@ -13,6 +13,8 @@ from integration.spill.conftest import contents
 from support.common.environment import examples
 from support.peers.valkey import new_valkey
 
+pytestmark = pytest.mark.slow
+
 ROTATE_BYTES = 20
 KINDS = st.sampled_from([Kind.BACKLOG, Kind.DEFERRED])
 PICKS = st.sets(st.integers(0, 9), max_size=4)

@@ -8,6 +8,8 @@ from support.common.eventually import eventually
 from support.peers.valkey import run_cluster
 from support.spill.timing import overridden
 
+pytestmark = pytest.mark.slow
+
 KEYS = "forebay:{outfeed/uid/owner}:"
 ROWS = [Row(b"soon", 1_700_000_000_000_001, b"s"), Row(b"later", 1_700_000_000_000_002, b"l" * 100)]
 

@@ -39,6 +39,8 @@ from support.spill.acl import documented_user
 from support.spill.timing import overridden
 from support.spill.tls_proxy import tls_proxy
 
+pytestmark = pytest.mark.slow
+
 OWNERS = [f"peer {number}" for number in range(12)]
 
 

@@ -10,6 +10,8 @@ from forebay.spill.redis.aof_sync import INTERVAL
 from integration.spill.conftest import contents, drain
 from support.peers.valkey import Valkey, run_valkey
 
+pytestmark = pytest.mark.slow
+
 
 async def streams(valkey: Valkey) -> list[str]:
     keys = await valkey.command("KEYS", "forebay:{outfeed/uid/peer}:[BDRX]*")

@@ -10,6 +10,8 @@ from integration.cli.command import CHECKOUT, forebay, started
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def store(command):

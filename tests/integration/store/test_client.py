@@ -2,11 +2,14 @@
 
 import asyncio
 
+import pytest
 import pytest_asyncio
 
 from forebay.client import PublishSettings, Store, make_message
 from forebay.runtime import BackoffSettings
 from support.common.eventually import eventually
+
+pytestmark = pytest.mark.slow
 
 COUNT = 20_000
 WINDOW = 500

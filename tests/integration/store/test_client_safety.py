@@ -19,6 +19,8 @@ from support.common.eventually import eventually
 from support.common.forwarder import forwarder
 from support.store.server import run_store
 
+pytestmark = pytest.mark.slow
+
 MIB = 1 << 20
 QUEUES = {
     "q": {"maxPriority": 1},

@@ -1,7 +1,11 @@
 """The claim and the positions of a queue outlast its absence from the configuration."""
 
+import pytest
+
 from forebay.client import LifecycleClient
 from support.store.server import run_store
+
+pytestmark = pytest.mark.slow
 
 
 async def test_a_drained_queue_keeps_its_claim_and_positions_while_it_is_detached():

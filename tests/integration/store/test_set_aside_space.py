@@ -2,12 +2,16 @@
 
 import asyncio
 
+import pytest
+
 from forebay.msgstore.disk import RealDisk
 from forebay.store.tenancy.disk_shares import DiskShares
 from forebay.util.sizes import MEBIBYTE
 from support.common.eventually import eventually
 from support.common.harness import InProcessHarness
 from support.store.server import StoreServer
+
+pytestmark = pytest.mark.slow
 
 LETTERS = 10
 

@@ -21,6 +21,8 @@ from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 
 def use_secret(server, authority, clients=None):
     chain, key = authority.issue("store", *SERVER_NAMES)

@@ -9,6 +9,8 @@ from forebay.store.listeners import relay
 from integration.store_access.clients import connect, connect_tls, connections, refusals, secure
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 BODY = bytes(range(256)) * 16_000
 
 

@@ -1,7 +1,11 @@
 """Request and reply with the ordinary permissions of a tenant."""
 
+import pytest
+
 from forebay.client import Store
 from integration.store_access.clients import secure
+
+pytestmark = pytest.mark.slow
 
 
 async def test_tenant_needs_no_permission_for_its_reply_queue(server, authority, tmp_path):

@@ -9,6 +9,8 @@ from forebay_operator.teams.confinement import confined
 from integration.store_access.clients import secure
 from support.kube.operator_harness import resource
 
+pytestmark = pytest.mark.slow
+
 NAME = "uid.red.user.forebay"
 
 

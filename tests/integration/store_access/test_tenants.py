@@ -13,6 +13,8 @@ from integration.store_access.clients import assert_ended, connect, connections,
 from support.common.eventually import eventually
 from support.peers.amqp_client import connect_amqp
 
+pytestmark = pytest.mark.slow
+
 EVERYTHING = dict.fromkeys(("configure", "write", "read"), ".*")
 
 

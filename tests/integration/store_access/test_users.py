@@ -5,6 +5,8 @@ from pika.exceptions import AMQPConnectionError, ChannelClosedByBroker
 
 from integration.store_access.clients import assert_ended, connect, refusals
 
+pytestmark = pytest.mark.slow
+
 
 async def test_wrong_password_is_refused_counted_and_logged_without_the_password(server):
     await server.start()

@@ -4,8 +4,12 @@ import asyncio
 from contextlib import closing
 from functools import reduce
 
+import pytest
+
 from forebay.store.amqp_codec import frames
 from forebay.store.amqp_codec.frames import END, FRAME, Method, method_frame
+
+pytestmark = pytest.mark.slow
 
 OPENING = b"".join(
     [

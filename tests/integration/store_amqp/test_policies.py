@@ -8,6 +8,8 @@ from pika.exceptions import ChannelClosedByBroker
 
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 PERSISTENT = pika.BasicProperties(delivery_mode=2)
 
 

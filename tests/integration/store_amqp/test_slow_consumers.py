@@ -8,6 +8,8 @@ from pika.spec import Basic, Connection, Queue
 
 from support.peers.amqp_client import connect_amqp
 
+pytestmark = pytest.mark.slow
+
 BODY = bytes(range(251)) * 50_000
 
 

@@ -10,6 +10,8 @@ from support.common.eventually import eventually
 from support.common.processes import Running
 from support.store.pods import StorePods
 
+pytestmark = pytest.mark.slow
+
 APPLICATION = "integration.store_amqp_faults.celery_app"
 HELD = 20
 """The number of the task that the worker holds during the failover, with a backlog behind it."""

@@ -13,6 +13,8 @@ from support.common.eventually import eventually
 from support.peers.amqp_client import connect_amqp
 from support.store.server import StoreServer
 
+pytestmark = pytest.mark.slow
+
 KILLS = 4 * SCALE
 QUEUES = ("consumed", "kept")
 

@@ -1,9 +1,13 @@
 """Mirrors know which data belongs to which queue."""
 
+import pytest
+
 from forebay.client import LifecycleClient
 from support.common.direct import insecure_channel
 from support.common.eventually import eventually
 from support.store.calls import numbered, publish, take
+
+pytestmark = pytest.mark.slow
 
 
 async def test_reattached_and_detached_queues_survive_a_failover(pods):

@@ -2,12 +2,16 @@
 
 import asyncio
 
+import pytest
+
 from forebay.client.store.client import make_message
 from forebay.pb.store.v1 import store_pb2 as pb
 from support.common.commands import run_command
 from support.common.direct import insecure_channel
 from support.common.eventually import eventually
 from support.store.calls import numbered, publish, take
+
+pytestmark = pytest.mark.slow
 
 
 async def bodies(server, queue="orders", count=1000):

@@ -15,6 +15,8 @@ from support.common.direct import insecure_channel
 from support.common.eventually import eventually
 from support.store.calls import SECONDS, numbered, publish, queues, take
 
+pytestmark = pytest.mark.slow
+
 
 async def test_calls_and_their_errors_pass_through_a_mirror(pods):
     mirror = pods.mirrors()[0]

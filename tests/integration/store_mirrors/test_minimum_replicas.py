@@ -9,6 +9,8 @@ from support.store.calls import SECONDS, numbered, publish, take
 from support.store.pods import StorePods
 from support.store.server import run_store
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def pair(tmp_path):

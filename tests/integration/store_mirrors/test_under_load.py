@@ -15,6 +15,8 @@ from support.common.environment import SEED
 from support.common.eventually import eventually
 from support.store.calls import SECONDS
 
+pytestmark = pytest.mark.slow
+
 ROUNDS = 2 * int(os.environ.get("SCALE", "1"))
 BATCH = 20
 GET_COUNT = 10

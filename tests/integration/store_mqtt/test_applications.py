@@ -10,6 +10,8 @@ from integration.store_access.clients import secure
 from integration.store_mqtt.calls import configure, crash
 from support.common.certificate_authority import CertificateAuthority
 
+pytestmark = pytest.mark.slow
+
 RETAIN = pika.BasicProperties(headers={"x-forebay-retain": True})
 PAIRS = [("tag", "b"), ("tag", "a")]
 

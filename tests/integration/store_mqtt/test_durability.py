@@ -15,6 +15,8 @@ from support.common.eventually import eventually
 from support.store.pods import StorePods
 from support.store.server import StoreServer
 
+pytestmark = pytest.mark.slow
+
 LARGE = bytes(50_000)
 
 

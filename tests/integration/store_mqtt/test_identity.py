@@ -11,6 +11,8 @@ from integration.store_mqtt.clients import DISCONNECT, packet, string
 from support.common.certificate_authority import CertificateAuthority
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 
 def permissions(write, read):
     return [

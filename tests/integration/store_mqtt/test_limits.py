@@ -8,6 +8,8 @@ from integration.store_mqtt.calls import call, configure, events, queued, wait_f
 from integration.store_mqtt.clients import CONNACK, DISCONNECT, PING, PUBACK, PUBREC, packet, string
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 BAD_PACKETS = [
     (b"\x30\xff\xff\xff\xff\x01", 0x81),
     (b"\x30\xff\xff\xff\x7f" + bytes(1 << 20), 0x95),

@@ -4,6 +4,8 @@ import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
 
+pytestmark = pytest.mark.slow
+
 
 async def move(server, address, body):
     async with server.client() as store:

@@ -11,6 +11,8 @@ from support.common.eventually import eventually
 from support.store.mqtt_pair import MqttPair
 from support.store.pods import StorePods
 
+pytestmark = pytest.mark.slow
+
 EVERYTHING = {"configure": ".*", "write": ".*", "read": ".*"}
 
 

@@ -2,7 +2,11 @@
 
 import asyncio
 
+import pytest
+
 from support.common.eventually import eventually
+
+pytestmark = pytest.mark.slow
 
 QUOTA_EXCEEDED = 0x97
 SHOP = ("shop", "shop")

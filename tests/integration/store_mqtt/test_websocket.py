@@ -14,6 +14,8 @@ from integration.store_mqtt.clients import DISCONNECT, TIMEOUT, Paho, packet, st
 from support.common.certificate_authority import CertificateAuthority
 from support.store.pods import StorePods
 
+pytestmark = pytest.mark.slow
+
 CONNECT = packet(0x10, string("MQTT") + bytes([4, 2, 0, 0]) + string(""))
 LARGE = bytes(range(256)) * 2000
 FOREIGN = "https://pages.example"

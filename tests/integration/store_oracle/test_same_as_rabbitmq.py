@@ -1,7 +1,11 @@
 """Behavior that RabbitMQ users rely on, tested against both RabbitMQ and a store."""
 
+import pytest
+
 from integration.store_oracle.brokers import Broker, QueueOptions
 from support.common.eventually import eventually
+
+pytestmark = pytest.mark.slow
 
 MAIN, DEAD = "main", "dead"
 

@@ -21,6 +21,8 @@ from integration.store_service.streams import (
     stub_of,
 )
 
+pytestmark = pytest.mark.slow
+
 MEBIBYTE = 1 << 20
 
 

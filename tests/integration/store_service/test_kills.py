@@ -20,7 +20,7 @@ FAST_BACKOFF = BackoffSettings(0.02, 0.2)
 SIZES = (10, 900, 5_000, 40_000)
 """Body sizes in bytes; the smaller two are embedded in the index."""
 
-pytestmark = pytest.mark.timeout(300 * SCALE)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(300 * SCALE)]
 
 
 class Traffic:

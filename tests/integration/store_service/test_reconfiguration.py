@@ -8,6 +8,8 @@ from forebay.store.service import StoreService
 from support.common.eventually import eventually
 from support.common.manifests import NAMESPACE, store
 
+pytestmark = pytest.mark.slow
+
 
 async def test_added_queue_accepts_messages_immediately(server, client):
     server.queue("jobs")

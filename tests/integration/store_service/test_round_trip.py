@@ -7,6 +7,8 @@ import pytest
 from forebay.client import NotKeptError, make_message
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 COUNT = 5000
 
 

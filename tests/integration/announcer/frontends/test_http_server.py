@@ -15,6 +15,8 @@ from support.common.eventually import eventually
 from support.common.http_client import parse
 from support.common.open_files import open_files
 
+pytestmark = pytest.mark.slow
+
 QUERY = "info_hash=torrent.............&left=5"
 
 

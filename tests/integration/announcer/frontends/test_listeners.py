@@ -16,6 +16,8 @@ from support.common.eventually import eventually
 from support.common.fake_clock import settle
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 LISTEN_OPTIONS = (TrustedProxies([]), HttpLimits(max_connections=10, idle=60.0))
 
 

@@ -8,6 +8,8 @@ from forebay.runtime import Address, AddressError
 from support.announcer.swarms import padded_id, split
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 V4, V6 = 4, 16
 
 

@@ -9,6 +9,8 @@ from forebay.announcer.upstream.http_upstream import HttpUpstream
 from forebay.announcer.upstream.udp_upstream import UdpUpstream
 from support.announcer.swarms import announce
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(params=["http", "udp"])
 async def send_announce(request, http, udp, clock):

@@ -9,6 +9,8 @@ from support.announcer.persisted_jobs import loaded, name, run_incarnation
 from support.common.eventually import eventually
 from support.spill.damage import on_keys
 
+pytestmark = pytest.mark.slow
+
 
 async def wait_until_loaded(instance):
     await eventually(loaded(instance))

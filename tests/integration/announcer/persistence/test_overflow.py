@@ -11,6 +11,8 @@ from support.announcer.dispatcher_harness import RESPONSE, failure, spec
 from support.announcer.persisted_jobs import loaded, name, run_incarnation
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 STREAM = "forebay:{announcer/uid/overflow}:"
 
 

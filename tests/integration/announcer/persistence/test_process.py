@@ -12,6 +12,8 @@ from support.announcer.trackers import GOOD, HttpTracker, Reply, failure_reply
 from support.common.eventually import eventually
 from support.peers.valkey import Valkey
 
+pytestmark = pytest.mark.slow
+
 WORKERS = 4
 NO_LIMITS = {"rateLimitThreshold": 100, "rateLimitBurst": 1_000_000, "throttleTop": 0}
 

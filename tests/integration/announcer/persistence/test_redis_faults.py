@@ -12,6 +12,8 @@ from support.common.eventually import eventually
 from support.peers.valkey import new_valkey
 from support.spill.timing import expire_leases
 
+pytestmark = pytest.mark.slow
+
 JOBS = "forebay:{announcer/uid/jobs}:"
 
 

@@ -11,6 +11,8 @@ from support.announcer.trackers import V4
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def server(make_announcer):

@@ -1,8 +1,12 @@
 """A full batch of announces fits a gRPC client with default limits."""
 
+import pytest
+
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from forebay.pb.announcer.v1.announcer_pb2_grpc import AnnouncerServiceStub
 from support.common.direct import insecure_channel
+
+pytestmark = pytest.mark.slow
 
 
 async def test_peer_lists_are_truncated_to_fit_the_grpc_message_limit(make_announcer):

@@ -7,6 +7,8 @@ from support.announcer.announce_requests import announce
 from support.announcer.trackers import GOOD, V4, Reply, failure_reply
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 
 async def scheduled(server):
     async with server.client() as client:

@@ -9,6 +9,8 @@ from support.announcer.announce_requests import announce
 from support.announcer.trackers import HttpTracker
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 
 async def degradation_reasons(server):
     return [each.reason for each in await server.degradations()]

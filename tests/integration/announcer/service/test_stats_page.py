@@ -9,6 +9,8 @@ from yarl import URL
 from support.announcer.announce_requests import announce, padded_id
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 KEY = "0123456789abcdef"
 
 

@@ -12,6 +12,8 @@ from support.announcer.dispatcher_harness import announce, spec
 from support.announcer.trackers import UdpTracker
 from support.common.addresses import BROKEN, FAULTS, NAME, WORKING, broken_address, resolve_to_both
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(autouse=True)
 async def resolver(monkeypatch):

@@ -8,6 +8,8 @@ import pytest
 from support.announcer.trackers import HttpTracker
 from support.common.fake_clock import settle
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("turns", range(6))
 async def test_stop_closes_a_connection_that_is_just_being_accepted(turns):

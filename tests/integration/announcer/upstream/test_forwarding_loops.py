@@ -19,6 +19,8 @@ from support.announcer.trackers import HttpTracker, bencoded_reply
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 TORRENT, CLIENT = b"t" * 20, inet_aton("192.0.2.5")
 PORT = (6881).to_bytes(2)
 REAL = inet_aton("192.0.2.9") + PORT

@@ -12,6 +12,8 @@ from forebay.announcer.upstream.http_request import get_request, parse_url
 from support.announcer.trackers import Reply, bencode
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def pool():

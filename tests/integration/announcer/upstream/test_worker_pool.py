@@ -4,6 +4,8 @@ import asyncio
 from contextlib import asynccontextmanager
 from random import Random
 
+import pytest
+
 from forebay.announcer.forwarding.dispatcher import Dispatcher
 from forebay.announcer.forwarding.forwarders import ForwarderCondition
 from forebay.announcer.forwarding.outcome import FailureCause
@@ -17,6 +19,8 @@ from support.announcer.trackers import HttpTracker, bencoded_reply
 from support.common.eventually import eventually
 from support.common.open_files import open_files
 from support.common.ports import free_port
+
+pytestmark = pytest.mark.slow
 
 
 class ForwardingStack:

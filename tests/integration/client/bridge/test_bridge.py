@@ -13,6 +13,8 @@ from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.conduit.zenoh_program import NO_SCOUTING, program
 
+pytestmark = pytest.mark.slow
+
 TIMEOUT = 20.0
 
 

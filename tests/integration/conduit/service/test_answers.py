@@ -9,6 +9,8 @@ from forebay.runtime import InvalidArgumentError, ResourceExhaustedError
 from integration.conduit.service.waiting import wait_for_peers
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def node_pair(make_node):

@@ -26,6 +26,8 @@ from integration.conduit.service.waiting import (
 )
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 URI = "/plant/press/force"
 PROGRAM = """
 import asyncio, sys

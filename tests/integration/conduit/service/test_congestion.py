@@ -12,6 +12,8 @@ from forebay.runtime import ResourceExhaustedError
 from integration.conduit.service.waiting import collect, has_remote_subscriber, numbered, wait_for_declaration
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 URI = "/plant/press/force"
 SMALL = [{"window": {"samples": 8}}]
 

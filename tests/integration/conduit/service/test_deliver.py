@@ -16,7 +16,7 @@ from integration.conduit.service.waiting import numbered, wait_for_recovery
 from support.common.eventually import eventually
 
 URI = "/plant/press/force"
-pytestmark = pytest.mark.usefixtures("long_redis_timeouts")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("long_redis_timeouts")]
 
 
 @pytest.fixture

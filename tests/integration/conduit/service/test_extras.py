@@ -12,6 +12,8 @@ from integration.conduit.service.waiting import (
 )
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 URI = "/plant/press/force"
 LARGE = bytes(range(256)) * 4096
 """1 MiB."""

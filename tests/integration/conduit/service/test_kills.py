@@ -12,6 +12,8 @@ from integration.conduit.service.waiting import collect, numbered
 from support.common.eventually import eventually
 from support.conduit.server import ConduitProcess
 
+pytestmark = pytest.mark.slow
+
 URI = "/plant/press/force"
 
 

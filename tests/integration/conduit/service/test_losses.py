@@ -13,6 +13,8 @@ from forebay.runtime.grpc.interceptor import CallGuard
 from integration.conduit.service.waiting import collect, numbered
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 URI = "/plant/press/force"
 
 

@@ -2,11 +2,15 @@
 
 import time
 
+import pytest
+
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.wire.messages import SubscriptionMode
 from integration.conduit.service.waiting import wait_for_declaration, wait_for_peers
 from support.common.eventually import eventually
 from support.common.lossy_proxy import LossyProxy
+
+pytestmark = pytest.mark.slow
 
 URI = "/plant/press/force"
 

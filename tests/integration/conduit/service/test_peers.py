@@ -12,6 +12,8 @@ from integration.conduit.service.waiting import collect, has_remote_subscriber, 
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 CHANGES = {
     pb.PEER_CHANGE_CONNECTED: "connected",
     pb.PEER_CHANGE_DISCONNECTED: "disconnected",

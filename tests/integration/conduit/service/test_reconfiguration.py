@@ -15,6 +15,8 @@ from integration.conduit.service.waiting import (
 )
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 URI = "/plant/press/force"
 KEYS = {"old": "an old key of 16 octets at least", "new": "a new key of 16 octets at least"}
 

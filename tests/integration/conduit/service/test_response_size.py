@@ -8,6 +8,8 @@ from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from support.common.direct import insecure_channel
 from support.conduit.calls import Reading, attached
 
+pytestmark = pytest.mark.slow
+
 LIMIT = 4 << 20
 
 

@@ -7,7 +7,7 @@ from integration.conduit.service.waiting import collect, numbered
 from support.common.eventually import eventually
 
 PERSISTENT = [{"uri": "/maps/**", "durability": "persistent"}]
-pytestmark = pytest.mark.usefixtures("long_redis_timeouts")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("long_redis_timeouts")]
 
 
 async def publish_once(press, uri, samples):

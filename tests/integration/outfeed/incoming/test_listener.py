@@ -16,6 +16,8 @@ from support.common.eventually import eventually
 from support.outfeed.articles import Article
 from support.outfeed.nntp import NntpSender
 
+pytestmark = pytest.mark.slow
+
 new_event_loop = uvloop.new_event_loop
 
 

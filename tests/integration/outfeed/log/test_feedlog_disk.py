@@ -6,10 +6,14 @@ import sys
 from asyncio.subprocess import PIPE
 from contextlib import suppress
 
+import pytest
+
 from forebay.msgstore.disk import RealDisk
 from forebay.outfeed.log.feed_log import FeedLog
 from support.common.environment import TESTS
 from support.outfeed.feed_logs import key, open_feed_log, record, replayed
+
+pytestmark = pytest.mark.slow
 
 
 async def test_concurrent_append_release_and_maintenance_keep_reference_counts_exact(tmp_path, scale):

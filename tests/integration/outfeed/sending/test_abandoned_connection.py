@@ -12,6 +12,8 @@ from forebay.outfeed.sending.connection import Connection, ConnectionSettings, P
 from support.common.eventually import eventually
 from support.outfeed.recording_feed import RecordingFeed
 
+pytestmark = pytest.mark.slow
+
 new_event_loop = uvloop.new_event_loop
 """The loop that the services use; with a socket of our own it closes the descriptor of an aborted transport itself."""
 

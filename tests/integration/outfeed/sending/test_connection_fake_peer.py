@@ -14,6 +14,8 @@ from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.outfeed.recording_feed import RecordingFeed, tokens
 
+pytestmark = pytest.mark.slow
+
 new_event_loop = uvloop.new_event_loop
 """The loop that the services use."""
 

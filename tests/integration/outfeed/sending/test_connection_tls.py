@@ -17,6 +17,8 @@ from support.common.eventually import eventually
 from support.outfeed.recording_feed import RecordingFeed, article, tokens
 from support.peers.recording_peer import RecordingPeer
 
+pytestmark = pytest.mark.slow
+
 COUNT = 50
 LOCAL = x509.IPAddress(ipaddress.ip_address("127.0.0.1"))
 

@@ -8,6 +8,8 @@ import pytest
 from forebay.outfeed.sending.dialer import SO_MAX_PACING_RATE, NetworkSettings, dial
 from support.common.servers import stop_server
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def listener():

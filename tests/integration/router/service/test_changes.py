@@ -9,6 +9,8 @@ from support.common.ports import free_port
 from support.router.server import KEY, RouterServer
 from support.router.threads import Inbox
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def pair(make_router):

@@ -1,6 +1,10 @@
 """A router's Spill, configured by manifests."""
 
+import pytest
+
 from support.common.eventually import eventually
+
+pytestmark = pytest.mark.slow
 
 
 async def test_unavailable_spill_degrades_the_router_but_threads_still_register(make_router, valkey):

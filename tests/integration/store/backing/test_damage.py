@@ -13,6 +13,8 @@ from forebay.store.backing.run import spans_of
 from support.store.backing_queues import contents, deliveries, fetch
 from support.store.queues import arrivals, content, numbers
 
+pytestmark = pytest.mark.slow
+
 ALL = set(range(30))
 SIZE = 100
 ENTRY = HEAD_SIZE + 16

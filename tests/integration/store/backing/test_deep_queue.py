@@ -8,6 +8,8 @@ import pytest
 from support.common.environment import TESTS
 from support.programs import deep_queue
 
+pytestmark = pytest.mark.slow
+
 COUNT = 500_000
 """The count at the default scale; full scale uses ten times as many."""
 

@@ -11,6 +11,8 @@ from support.common.power_loss import PowerLossDisk
 from support.store.backing_queues import contents, fetch
 from support.store.queues import BackingQueueHarness, arrivals, content, numbers
 
+pytestmark = pytest.mark.slow
+
 SEEDS = (None, 1)
 """Seeds for unsynced data: None discards it, and the others leave it in a random state."""
 

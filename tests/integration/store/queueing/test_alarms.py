@@ -7,6 +7,8 @@ from forebay.store.budgets.alarms import PressureAlarms
 from support.common.power_loss import PowerLossDisk
 from support.store.hub import CONFIRMED, HubHarness, RecordingConsumer, RecordingPublisher, message, queue
 
+pytestmark = pytest.mark.slow
+
 MEBIBYTE = 1 << 20
 
 

@@ -18,6 +18,8 @@ from support.store.hub import (
     queue,
 )
 
+pytestmark = pytest.mark.slow
+
 
 def numbered(count, first=0):
     return [b"%d" % number for number in range(first, first + count)]

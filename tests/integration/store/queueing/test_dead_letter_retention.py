@@ -12,6 +12,8 @@ from forebay.store.queueing.accounting.memory_usage import QueueMemory
 from support.common.eventually import eventually
 from support.store.hub import CONFIRMED, REFUSED, REJECT, REQUEUE, RecordingConsumer, queue
 
+pytestmark = pytest.mark.slow
+
 BODIES = [b"%d" % number for number in range(12)]
 SOURCE = queue("q", dead_letter_address="dead")
 FULL = {"max_length": 5, "overflow": "reject-publish"}

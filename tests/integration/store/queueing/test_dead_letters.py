@@ -5,6 +5,8 @@ import pytest
 from forebay.pb.store.v1 import store_pb2 as pb
 from support.store.hub import CONFIRMED, REFUSED, REJECT, REQUEUE, RecordingConsumer, queue
 
+pytestmark = pytest.mark.slow
+
 REJECTED, EXPIRED, MAXLEN, DELIVERY_LIMIT = (
     pb.DEATH_REASON_REJECTED,
     pb.DEATH_REASON_EXPIRED,

@@ -10,6 +10,8 @@ from forebay.store.queueing.publishing import gaps
 from forebay.store.queueing.publishing.messages import Messages
 from support.store.hub import CONFIRMED, DUPLICATE, REFUSED, UNROUTED, RecordingPublisher, message, queue
 
+pytestmark = pytest.mark.slow
+
 
 def numbered(first, count, address="q"):
     return [message(address, b"%d" % number) for number in range(first, first + count)]

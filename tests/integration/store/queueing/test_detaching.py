@@ -11,6 +11,8 @@ from forebay.store.backing.queue_directory import DATA, stored_queues
 from support.common.power_loss import PowerLossDisk
 from support.store.hub import CONFIRMED, UNROUTED, HubHarness, RecordingConsumer, RecordingPublisher, message, queue
 
+pytestmark = pytest.mark.slow
+
 BODIES = [b"a" * 10_000, b"b", b"c" * 10_000]
 
 

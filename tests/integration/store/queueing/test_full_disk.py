@@ -13,6 +13,8 @@ from support.common.ballast import FakeBallast, fill
 from support.common.power_loss import PowerLossDisk
 from support.store.hub import CONFIRMED, REJECT, HubHarness, RecordingConsumer, RecordingPublisher, message, queue
 
+pytestmark = pytest.mark.slow
+
 EMBEDDED, STORED = 3000, 20_000
 COUNT = 100
 

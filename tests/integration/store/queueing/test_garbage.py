@@ -3,7 +3,11 @@
 import random
 from contextlib import suppress
 
+import pytest
+
 from support.store.hub import CONFIRMED, RecordingConsumer, RecordingPublisher, message, queue
+
+pytestmark = pytest.mark.slow
 
 FILE = 16 << 20
 SIZE = 120_000

@@ -4,6 +4,8 @@ import pytest
 
 from support.store.hub import ACK, CONFIRMED, REFUSED, REQUEUE, RecordingConsumer, RecordingPublisher, message, queue
 
+pytestmark = pytest.mark.slow
+
 REJECT_PUBLISH = {"overflow": "reject-publish"}
 SIZE = 1000
 

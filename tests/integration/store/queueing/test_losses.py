@@ -9,6 +9,8 @@ from forebay.runtime import UnavailableError
 from forebay.store.service_metrics import service_metrics
 from support.store.hub import queue
 
+pytestmark = pytest.mark.slow
+
 
 def by_queue(queues, name):
     metrics = service_metrics(queues.hub.snapshot(), queues.hub.list())

@@ -3,6 +3,7 @@
 from unittest.mock import patch
 
 import psutil
+import pytest
 
 from forebay.api.v1alpha1 import StoreSpec
 from forebay.msgstore.queue_index import open_journals
@@ -11,6 +12,8 @@ from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.queueing import hub
 from forebay.store.queueing.accounting import memory_usage
 from support.store.hub import CONFIRMED, queue
+
+pytestmark = pytest.mark.slow
 
 NAMES = [f"q{number}" for number in range(20)]
 

@@ -25,6 +25,8 @@ from support.store.hub import (
     queue,
 )
 
+pytestmark = pytest.mark.slow
+
 SMALLEST = StoreSpec.model_validate({"memory": {"limit": "128MiB"}, "storage": {"freeLimit": "64MiB"}})
 SHARES = MemoryShares.of(SMALLEST)
 LARGE = bytes(500_000)

@@ -11,6 +11,8 @@ from support.common.archives import extract_all
 from support.common.environment import DATA
 from support.store.hub import RecordingConsumer, RecordingPublisher, message, queue
 
+pytestmark = pytest.mark.slow
+
 LOWER = 1 << 48
 """First position of the second highest priority level."""
 

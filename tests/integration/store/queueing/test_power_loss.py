@@ -8,6 +8,8 @@ import pytest
 from support.common.power_loss import PowerLossDisk
 from support.store.hub import ACK, CONFIRMED, REJECT, HubHarness, RecordingConsumer, RecordingPublisher, message, queue
 
+pytestmark = pytest.mark.slow
+
 SPECS = (queue("q", bindings=("a",)), queue("other", bindings=("a",)))
 BATCH = 8
 

@@ -7,6 +7,8 @@ from forebay.runtime.errors import InvalidArgumentError
 from forebay.store.queueing.publishing.messages import Messages
 from support.store.hub import CONFIRMED, REFUSED, UNROUTED, RecordingConsumer, RecordingPublisher, message, queue
 
+pytestmark = pytest.mark.slow
+
 LARGE = bytes(range(256)) * 40
 """Too large to be embedded."""
 

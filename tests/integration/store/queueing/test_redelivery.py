@@ -4,6 +4,8 @@ import pytest
 
 from support.store.hub import REQUEUE, RecordingConsumer, queue
 
+pytestmark = pytest.mark.slow
+
 JOBS = [b"poison", b"1", b"2"]
 
 

@@ -8,6 +8,8 @@ from support.common.eventually import eventually
 from support.common.power_loss import PowerLossDisk
 from support.store.hub import CONFIRMED, HubHarness, RecordingConsumer, RecordingPublisher, message, queue
 
+pytestmark = pytest.mark.slow
+
 
 async def test_restart_preserves_message_order_and_delivery_counts(queues):
     await queues.open(queue("q"), queue("p", max_priority=3))

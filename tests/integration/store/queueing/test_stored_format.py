@@ -2,10 +2,14 @@
 
 import tarfile
 
+import pytest
+
 from forebay.pb.store.v1 import store_pb2 as pb
 from support.common.archives import extract_all
 from support.common.environment import DATA
 from support.store.hub import CONFIRMED, DUPLICATE, RecordingPublisher, message, queue
+
+pytestmark = pytest.mark.slow
 
 
 def extract(name, directory):

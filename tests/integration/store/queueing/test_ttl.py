@@ -4,6 +4,8 @@ import pytest
 
 from support.store.hub import CONFIRMED, RecordingConsumer, RecordingPublisher, message, queue
 
+pytestmark = pytest.mark.slow
+
 
 async def send(queues, *messages):
     source = RecordingPublisher(queues.hub)
