@@ -97,7 +97,7 @@ def _start_session(job: str, master: str, conf: Mapping[str, str], *, s3: bool) 
                 **(LOCAL if _is_local(master) else {}),
                 **(_s3_class_path(master) if s3 else {}),
                 "spark.ui.showConsoleProgress": "false",
-                "spark.driver.extraJavaOptions": f"{JVM_OPTIONS} -Dlog4j2.configurationFile={logging}",
+                "spark.driver.extraJavaOptions": f"{JVM_OPTIONS} -Dlog4j2.configurationFile={logging.as_uri()}",
             }
             builder = builder.master(master).config(map=options)
         session = builder.config(map=dict(conf)).getOrCreate()
