@@ -17,9 +17,11 @@ from hypothesis.internal.conjecture import providers
 
 from support.common.environment import EXPLORE, SEED, examples
 from support.common.loops import wait_for_closing_connections
+from support.common.processes import PRELOADED
 
 pytest_plugins = [
-    f"support.suite.{name}" for name in ("selection", "file_times", "scheduling", "completeness", "process_state")
+    f"support.suite.{name}"
+    for name in ("selection", "file_times", "scheduling", "continuation", "completeness", "process_state")
 ]
 
 GC_THRESHOLD = 50_000
@@ -37,6 +39,7 @@ def pytest_configure(config: pytest.Config) -> None:
         if signal.getsignal(number) is signal.SIG_IGN:
             signal.signal(number, lambda *_: None)
     wait_for_closing_connections()
+    PRELOADED.append("support.suite.warm_up")
     # The default formatter highlights source and local variables, which blocks the event loop for up to seconds.
     structlog.dev.ConsoleRenderer.get_active().exception_formatter = structlog.dev.plain_traceback
     # redis-py would parse its package metadata for every connection.

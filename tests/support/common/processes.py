@@ -10,8 +10,11 @@ import sys
 import threading
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from functools import cache
 from multiprocessing import forkserver
 from pathlib import Path
+
+from support.common.environment import TESTS
 
 PRELOADED = [
     "__main__",
@@ -25,7 +28,7 @@ PRELOADED = [
     "aiohttp",
     "uvloop",
 ]
-"""Modules that the fork server imports once. Those of the tests are not on its path."""
+"""Modules that the fork server imports once."""
 PR_SET_PDEATHSIG = 1
 LIBC = ctypes.CDLL(None, use_errno=True)
 _forking = threading.Lock()
@@ -105,10 +108,11 @@ class Forked(Running):
         self.log = log
         log.touch()
         context = multiprocessing.get_context("forkserver")
-        context.set_forkserver_preload(PRELOADED)
         self.process = context.Process(target=_run_logged, args=(main, log), daemon=True)
         # multiprocessing has no parameter for the server.
         with _forking:
+            if server is None:
+                _start_fork_server()
             default = forkserver.connect_to_new_process
             forkserver.connect_to_new_process = server.connect_to_new_process if server else default
             try:
@@ -125,6 +129,21 @@ class Forked(Running):
         if self.status is None:
             raise subprocess.TimeoutExpired(self.process.name, within)
         return self.status
+
+
+@cache
+def _start_fork_server() -> None:
+    """Start the default server with the tests on its path. Older Pythons do not give it that of this process."""
+    forkserver.set_forkserver_preload(PRELOADED)
+    path = os.environ.get("PYTHONPATH")
+    os.environ["PYTHONPATH"] = f"{path}{os.pathsep}{TESTS}" if path else str(TESTS)
+    try:
+        forkserver.ensure_running()
+    finally:
+        if path is None:
+            del os.environ["PYTHONPATH"]
+        else:
+            os.environ["PYTHONPATH"] = path
 
 
 def _run_logged(main: Callable[[], None], log: Path) -> None:

@@ -1,25 +1,53 @@
-"""Fails a run unless each collected test ran exactly once. Outside CI, a test may be skipped with a reason."""
+"""Fails a run unless each collected test ran exactly once. Outside CI, a test may be skipped with a reason.
+
+In a run that continues another one, deselected tests count too: together, the two must run the full collection.
+"""
 
 from collections import Counter
 
 import pytest
 
 from support.common.environment import CI
+from support.suite.continuation import already_ran
+from support.suite.selection import is_extended
 
 MAX_LISTED = 50
+
+
+class FullCollection:
+    """Lists the tests before any is deselected, except the extended ones."""
+
+    def __init__(self) -> None:
+        self.names: set[str] = set()
+
+    def pytest_itemcollected(self, item: pytest.Item) -> None:
+        if not is_extended(item):
+            self.names.add(item.nodeid)
+
+    def pytest_collection_finish(self, session: pytest.Session) -> None:
+        if hasattr(session.config, "workeroutput"):
+            session.config.workeroutput["full_collection"] = self.names
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_testnodedown(self, node) -> None:
+        output = getattr(node, "workeroutput", {})  # A crashed worker has none.
+        self.names.update(output.get("full_collection", ()))
 
 
 class CompletenessCheck:
     """Compares the tests that the workers collected with those that they reported."""
 
-    def __init__(self) -> None:
+    def __init__(self, full: FullCollection, earlier: set[str]) -> None:
+        self.full = full
+        self.earlier = earlier
         self.collected: set[str] = set()
         self.skipped: set[str] = set()
         self.runs: Counter[str] = Counter()
 
     def problems(self) -> list[str]:
         excused = set() if CI else self.skipped
-        not_run = (self.collected | self.skipped) - self.runs.keys() - excused
+        required = self.collected | self.skipped | (self.full.names - self.earlier)
+        not_run = required - self.runs.keys() - excused
         repeated = [name for name, count in self.runs.items() if count > 1]
         return [f"NOT RUN {name}" for name in sorted(not_run)] + [f"REPEATED {name}" for name in repeated]
 
@@ -49,11 +77,17 @@ class CompletenessCheck:
         if exitstatus == pytest.ExitCode.OK:
             for problem in self.problems()[:MAX_LISTED]:
                 terminalreporter.write_line(problem, red=True)
-        terminalreporter.write_line(f"Ran {len(self.runs)} of {len(self.collected)} collected tests")
+        line = f"Ran {len(self.runs)} of {len(self.collected)} collected tests"
+        if full := self.full.names:
+            line += f"; with the earlier run, {len(full & (self.earlier | self.runs.keys()))} of all {len(full)}"
+        terminalreporter.write_line(line)
 
 
 def pytest_configure(config: pytest.Config) -> None:
     option = config.option
+    full = FullCollection()
+    if option.already_ran:
+        config.pluginmanager.register(full)
     only_lists = option.collectonly or option.setuponly or option.showfixtures or option.show_fixtures_per_test
     if not only_lists and not hasattr(config, "workerinput"):
-        config.pluginmanager.register(CompletenessCheck())
+        config.pluginmanager.register(CompletenessCheck(full, already_ran(config)))

@@ -12,8 +12,7 @@ import pytest
 from support.suite.selection import is_quick_tier
 
 DURATIONS = Path(__file__).with_name("durations.json")
-"""Elapsed seconds, for scheduling: of each directory in the quick tier, and of the long files in a complete run."""
-LONG_FILE_SECONDS = 20
+"""Elapsed seconds, for scheduling: of each directory in the quick tier, and of each file in a complete run."""
 
 
 @dataclass
@@ -100,7 +99,7 @@ class FileTimesReport:
         if is_quick_tier(session.config):
             durations["quick"] = self._directories()
         else:
-            durations["all"] = self._long_files()
+            durations["all"] = {name: round(file.elapsed) for name, file in self.files.items()}
         DURATIONS.write_text(json.dumps(durations, indent=2, sort_keys=True) + "\n")
 
     def _directories(self) -> dict[str, float]:
@@ -108,9 +107,6 @@ class FileTimesReport:
         for name, file in self.files.items():
             seconds[directory_of(name)] += file.elapsed
         return {directory: round(total, 1) for directory, total in seconds.items()}
-
-    def _long_files(self) -> dict[str, float]:
-        return {name: round(file.elapsed) for name, file in self.files.items() if file.elapsed >= LONG_FILE_SECONDS}
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

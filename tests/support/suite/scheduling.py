@@ -6,7 +6,7 @@ test, which takes as long as thousands of them.
 
 import zlib
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from functools import cache
 from pathlib import Path
 
@@ -30,6 +30,8 @@ GROUPS = {
     "tests/integration/kubectl/": "apiserver",
 }
 """Path prefixes whose tests run in one worker, because they share a fixture that takes seconds to start."""
+UNKNOWN_FILE_SECONDS = 60
+"""Assumed for a file without a recorded time. It may be long, so it starts before nearly all others."""
 
 
 def is_sharded(config: pytest.Config) -> bool:
@@ -60,6 +62,18 @@ def shard_of(file: str, shards: int) -> int:
     return measured_shards(shards).get(directory, zlib.crc32(directory.encode()) % shards)
 
 
+def group_of(file: str) -> str:
+    return next((group for prefix, group in GROUPS.items() if file.startswith(prefix)), file)
+
+
+def group_seconds(files: Iterable[str], recorded: Mapping[str, float]) -> Counter[str]:
+    """Return the expected duration of each group."""
+    seconds: Counter[str] = Counter()
+    for file in files:
+        seconds[group_of(file)] += recorded.get(file, UNKNOWN_FILE_SECONDS)
+    return seconds
+
+
 class ByShard(EachScheduling):
     """Lets each worker run all the tests that it has collected."""
 
@@ -76,14 +90,13 @@ class ByGroup(LoadScopeScheduling):
     def __init__(self, config: pytest.Config, log: object) -> None:
         super().__init__(config, log)
         self._seconds: Counter[str] = Counter()
-        for file, seconds in read_durations()["all"].items():
-            self._seconds[self._split_scope(file)] += seconds
 
     def _split_scope(self, nodeid: str) -> str:
-        file = file_of(nodeid)
-        return next((group for prefix, group in GROUPS.items() if file.startswith(prefix)), file)
+        return group_of(file_of(nodeid))
 
     def _assign_work_unit(self, node) -> None:
+        if not self._seconds:
+            self._seconds = group_seconds(set(map(file_of, self.collection)), read_durations()["all"])
         longest = max(self.workqueue, key=self._seconds.__getitem__)
         self.workqueue.move_to_end(longest, last=False)
         # xdist scans a worker's units after every test, so drop the finished ones.

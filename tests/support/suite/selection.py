@@ -1,6 +1,7 @@
 """Selects tests by tier and by area."""
 
 import re
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -9,6 +10,8 @@ from support.common.environment import TESTS
 
 QUICK_TIER = "not slow and not external"
 """The marker expression of `make test`."""
+EXTENDED = "extended"
+"""A test with this marker runs only if the marker expression names it."""
 INTEGRATION = "tests/integration/"
 """A test below this path gets the marker `slow`, unless it has the marker `quick`."""
 EXTERNAL_FIXTURES = {"apiserver", "inn_sender", "make_inn", "need_helm", "s3_server", "small_disk", "tiny_disk"}
@@ -26,6 +29,15 @@ AREA_PARTS = {
 
 def is_quick_tier(config: pytest.Config) -> bool:
     return config.option.markexpr == QUICK_TIER
+
+
+def is_extended(item: pytest.Item) -> bool:
+    return item.get_closest_marker(EXTENDED) is not None
+
+
+def deselect(config: pytest.Config, items: list[pytest.Item], is_unwanted: Callable[[pytest.Item], bool]) -> None:
+    config.hook.pytest_deselected(items=[item for item in items if is_unwanted(item)])
+    items[:] = [item for item in items if not is_unwanted(item)]
 
 
 def areas() -> list[str]:
@@ -72,5 +84,6 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         if item.nodeid.startswith(INTEGRATION) and not item.get_closest_marker("quick"):
             item.add_marker(pytest.mark.slow)
     if area := config.option.area:
-        config.hook.pytest_deselected(items=[item for item in items if not mentions(item.nodeid, area)])
-        items[:] = [item for item in items if mentions(item.nodeid, area)]
+        deselect(config, items, lambda item: not mentions(item.nodeid, area))
+    if EXTENDED not in config.option.markexpr:
+        deselect(config, items, is_extended)

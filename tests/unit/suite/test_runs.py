@@ -23,14 +23,14 @@ PARALLEL = "--numprocesses=2"
 
 @pytest.fixture
 def run(tmp_path):
-    def run(files, *options, ci=""):
-        (tmp_path / "pytest.ini").write_text(f"[pytest]\npythonpath = '{TESTS}'\nmarkers = slow\n quick\n")
+    def run(files, *options, ci="", **variables):
+        (tmp_path / "pytest.ini").write_text(f"[pytest]\npythonpath = '{TESTS}'\nmarkers = slow\n quick\n extended\n")
         for name, text in files.items():
             (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
             (tmp_path / name).write_text(f"import os, pytest\n{text}")
         plugins = "-p", "xdist", "-p", "support.plugin", "--disable-plugin-autoload"
         command = [sys.executable, "-m", "pytest", "-rp", "--basetemp=temporary", *plugins, *options]
-        environment = {"PATH": os.environ["PATH"], "CI": ci}
+        environment = {"PATH": os.environ["PATH"], "CI": ci, **variables}
         return subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
 
     return run
@@ -86,6 +86,35 @@ def test_repeated_test_fails_the_run(run):
     result = run({"test_twice.py": PASSES}, "--keep-duplicates", "test_twice.py", "test_twice.py")
     assert result.returncode == 1
     assert listed("REPEATED", result) == ["test_twice.py::test"]
+
+
+def test_continued_run_has_the_other_tests_and_repeats_only_shortened_property_tests(run):
+    tests = """
+from hypothesis import given, strategies
+def test_property(): given(strategies.none())(lambda _: None)()
+def test_quick(): pass
+@pytest.mark.slow
+def test_slow(): pass
+@pytest.mark.extended
+def test_extended(): pass
+"""
+    run({"test_a.py": tests}, "--numprocesses=1", "-m", QUICK_TIER, "--save-ran=ran", FEW_EXAMPLES="1")
+    result = run({}, "--numprocesses=1", "--already-ran=ran")
+    assert result.returncode == 0
+    assert listed("PASSED", result) == ["test_a.py::test_property", "test_a.py::test_slow"]
+    assert "with the earlier run, 3 of all 3" in result.stdout
+
+
+def test_continued_run_fails_if_a_test_is_in_neither_run(run, tmp_path):
+    (tmp_path / "ran").write_text("test_a.py::test")
+    result = run({f"test_{name}.py": PASSES for name in "abc"}, "--already-ran=ran", "--deselect=test_b.py")
+    assert result.returncode == 1
+    assert listed("NOT RUN", result) == ["test_b.py::test"]
+
+
+def test_extended_test_runs_on_request(run):
+    result = run({"test_a.py": f"@pytest.mark.extended\n{PASSES}"}, "-m", "extended")
+    assert listed("PASSED", result) == ["test_a.py::test"]
 
 
 def test_area_selects_by_path_or_name(run):
