@@ -16,6 +16,7 @@ from support.common.ports import free_port
 from support.common.prerequisites import missing
 from support.common.processes import die_with_parent
 from support.peers.rabbitmq import CONDA_FORGE
+from support.peers.recorded_tool import PORT, Recorder, Replayer
 
 
 @pytest.fixture
@@ -97,17 +98,34 @@ async def busy(server):
         yield server
 
 
-@pytest.mark.external
+@pytest.mark.extended
 def test_rabbitmqadmin_2_lists_checks_declares_and_deletes(busy, tmp_path):
-    port = busy.listen("management")
-    command = [installed("rabbitmqadmin"), "--host=127.0.0.1", f"--port={port}", "--non-interactive"]
+    recorder = Recorder("rabbitmqadmin", busy.listen("management"))
+    command = [installed("rabbitmqadmin"), "--host=127.0.0.1", "--non-interactive"]
 
     def run(words, fails=False):
         options = {"capture_output": True, "text": True, "timeout": 120, "env": {"HOME": str(tmp_path)}}
-        result = subprocess.run([*command, *words.split()], check=False, **options)
+        arguments = words.replace(PORT, str(busy.listen("management"))).split()
+        with recorder.command(words) as port:
+            result = subprocess.run([*command, f"--port={port}", *arguments], check=False, **options)
         assert bool(result.returncode) == fails, (words, result.stderr)
         return " ".join((result.stdout + result.stderr).split())
 
+    check_rabbitmqadmin_2(run)
+
+
+def test_recorded_requests_of_rabbitmqadmin_2_list_check_declare_and_delete(busy):
+    replayer = Replayer("rabbitmqadmin", busy.listen("management"))
+
+    def run(words, fails=False):
+        *_, response = replayer.command(words).values()
+        assert (response.status >= 400) == fails, (words, response)
+        return response.body.decode()
+
+    check_rabbitmqadmin_2(run)
+
+
+def check_rabbitmqadmin_2(run):
     shown = {
         "show overview": "Forebay",
         "list nodes": "forebay@",
@@ -132,7 +150,7 @@ def test_rabbitmqadmin_2_lists_checks_declares_and_deletes(busy, tmp_path):
         run(f"list {listing}")
     for check in ("local_alarms", "cluster_wide_alarms", "node_is_quorum_critical"):
         run(f"health_check {check}")
-    run(f"health_check port_listener --port {port}")
+    run(f"health_check port_listener --port {PORT}")
     run("health_check protocol_listener --protocol amqp")
     assert "no listener" in run("health_check port_listener --port 1", fails=True)
     assert "no listener" in run("health_check protocol_listener --protocol stomp", fails=True)
@@ -148,10 +166,11 @@ def test_rabbitmqadmin_2_lists_checks_declares_and_deletes(busy, tmp_path):
     assert "jobs" not in run("list queues")
 
 
-@pytest.mark.external
+@pytest.mark.extended
 def test_telegraf_gathers_its_default_metrics_without_an_error(busy):
-    command = installed("telegraf-input"), f"http://127.0.0.1:{busy.listen('management')}", "monitor", "monitor"
-    report = json.loads(subprocess.run(command, capture_output=True, timeout=120, check=True).stdout)
+    with Recorder("telegraf", busy.listen("management")).command("gather") as port:
+        command = installed("telegraf-input"), f"http://127.0.0.1:{port}", "monitor", "monitor"
+        report = json.loads(subprocess.run(command, capture_output=True, timeout=120, check=True).stdout)
     assert report["errors"] == []
     found = {each["name"].removeprefix("rabbitmq_"): each["fields"] | each["tags"] for each in report["metrics"]}
     assert found.keys() == {"overview", "node", "queue", "exchange"}
@@ -160,6 +179,17 @@ def test_telegraf_gathers_its_default_metrics_without_an_error(busy):
     assert (found["queue"]["messages_deliver"], found["overview"]["messages_delivered"]) == (1, 1)
     assert found["queue"]["node"] == found["node"]["node"]
     assert all(found["node"][key] > 0 for key in ("running", "mem_total", "fd_used", "disk_free"))
+
+
+def test_recorded_requests_of_telegraf_get_its_default_metrics(busy):
+    responses = Replayer("telegraf", busy.listen("management")).command("gather")
+    overview, [queue], [node] = (json.loads(responses[f"/api/{name}"].body) for name in ("overview", "queues", "nodes"))
+    assert (overview["queue_totals"]["messages"], overview["object_totals"]["connections"]) == (2, 1)
+    assert [each["protocol"] for each in overview["listeners"]].count("amqp") == 1
+    assert [queue[key] for key in ("messages_ready", "messages_unacknowledged", "consumers")] == [1, 1, 1]
+    assert (queue["message_stats"]["deliver"], overview["message_stats"]["deliver"]) == (1, 1)
+    assert queue["node"] == node["name"]
+    assert all(node[key] > 0 for key in ("running", "mem_used", "fd_used", "disk_free"))
 
 
 async def test_flower_shows_the_length_of_a_queue(server, tmp_path):

@@ -4,7 +4,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../../.."
 
 mapfile -t packages < cluster/packages.txt
-packages+=(aria2 ca-certificates curl git make opentracker prometheus python3-venv)
+packages+=(aria2 ca-certificates curl git make openjdk-17-jre-headless opentracker prometheus python3-venv)
 packages+=(chromium docker-registry lua5.1 mosquitto mosquitto-clients transmission-cli transmission-daemon wrk)
 command -v npm >/dev/null || packages+=(nodejs npm)
 
@@ -17,4 +17,3 @@ support/peers/scripts/install-redis.sh
 support/peers/scripts/install-seaweedfs.sh
 support/peers/scripts/install-actionlint.sh
 support/peers/scripts/install-clients.sh
-support/peers/scripts/install-monitors.sh
