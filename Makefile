@@ -17,6 +17,9 @@ REGISTRY ?= localhost
 IMAGE_PREFIX := $(shell tr '[:upper:]' '[:lower:]' <<< '$(REGISTRY)')
 IMAGE ?= $(IMAGE_PREFIX)/forebay:$(VERSION)
 SPARK_IMAGE ?= $(IMAGE_PREFIX)/forebay-spark:$(VERSION)
+# The commits from which tests/e2e upgrades.
+LAST_RELEASE := fe767f64
+OLDER_RELEASES := 84a5cdb f5426c90 8fb472d3 913130e8
 DIST ?= build/dist
 HELM ?= helm
 # Builds the image: docker, podman or buildah, whichever is installed.
@@ -46,6 +49,7 @@ run: venv ## Send orders over gRPC, AMQP and MQTT to a worker, a table and a que
 	@$(BIN)/python examples/pipeline/demo.py
 
 ALL_TESTS = $(BIN)/pytest --numprocesses $(WORKERS) $(if $(AREA),--area='$(AREA)') $(ARGS)
+E2E_TESTS = FOREBAY_IMAGE=$(IMAGE) FOREBAY_SPARK_IMAGE=$(SPARK_IMAGE) $(BIN)/pytest --durations=15 tests/e2e $(ARGS)
 QUICK_TESTS = FEW_EXAMPLES=1 $(ALL_TESTS) -m 'not slow and not external'
 
 .PHONY: test
@@ -64,15 +68,26 @@ test-all: venv ## Run the slow tests and those against external programs too (SC
 test-slow: venv ## Run only the tests that `make test` leaves out
 	$(ALL_TESTS) -m 'slow or external'
 
-EXTENDED := test-explore test-schedules test-workloads fuzz conformance test-delta-spark soak
+EXTENDED := test-explore test-schedules test-workloads fuzz conformance test-delta-spark soak test-peers test-upgrades
 
 .PHONY: test-extended
 test-extended: ## Run everything that a release requires besides .ci/run; takes hours (root)
 	$(MAKE) --jobs=1 --keep-going $(EXTENDED)
 
+.PHONY: test-peers
+test-peers: venv ## Run the tests marked `extended`: against older releases, and rabbitmqadmin and Telegraf, which it compiles
+	tests/support/peers/scripts/install-monitors.sh
+	$(ALL_TESTS) -m extended
+
+.PHONY: test-upgrades
+test-upgrades: cluster cluster-images ## Upgrade from the releases before the last one, on a test cluster that it starts and deletes (root)
+	tests/cluster/released-images.sh $(IMAGE) $(OLDER_RELEASES)
+	tests/cluster/released-images.sh $(SPARK_IMAGE) $(lastword $(OLDER_RELEASES))
+	. tests/cluster/lib.sh && trap tests/cluster/down.sh EXIT && KUBECONFIG=$$DIR/admin.conf $(E2E_TESTS) -m extended
+
 .PHONY: test-schedules
 test-schedules: venv ## Simulate COUNT fault schedules of a mirrored Store (default 10,000), from the seed FIRST
-	cd tests && $(abspath $(BIN))/python -m support.store.simulation.schedule $(or $(FIRST),0) $(or $(COUNT),10000)
+	cd tests && "$(abspath $(BIN))/python" -m support.store.simulation.schedule $(or $(FIRST),0) $(or $(COUNT),10000)
 
 WORKLOAD_AREAS = $(or $(AREA),store outfeed announcer router conduit system)
 
@@ -81,14 +96,14 @@ test-workloads: $(WORKLOAD_AREAS:%=workloads-%) ## Run COUNT workloads (Store 20
 
 .PHONY: workloads-store
 workloads-store: venv
-	cd tests && $(abspath $(BIN))/python -m support.store.workload $(or $(FIRST),0) $(or $(COUNT),200)
+	cd tests && "$(abspath $(BIN))/python" -m support.store.workload $(or $(FIRST),0) $(or $(COUNT),200)
 
 .PHONY: workloads-system
 workloads-system: venv
-	cd tests && $(abspath $(BIN))/python -m support.workload.system $(or $(FIRST),0) $(or $(COUNT),100) $(AGAINST)
+	cd tests && "$(abspath $(BIN))/python" -m support.workload.system $(or $(FIRST),0) $(or $(COUNT),100) $(AGAINST)
 
 workloads-%: venv
-	cd tests && $(abspath $(BIN))/python -m support.workload $* $(or $(FIRST),0) $(or $(COUNT),50)
+	cd tests && "$(abspath $(BIN))/python" -m support.workload $* $(or $(FIRST),0) $(or $(COUNT),50)
 
 .PHONY: test-explore
 test-explore: venv ## Run the property tests with new random examples, ten times as many
@@ -102,11 +117,11 @@ test-package: venv ## Install the distributions from wheels and git URLs outside
 .PHONY: test-delta-spark
 test-delta-spark: venv ## Read and change an archive's table with delta-spark; needs Java 17 or 21, and Maven Central
 	$(BIN)/uv pip install --quiet --python $(BIN)/python --no-deps --target build/pyspark pyspark==4.0.1
-	PYTHONPATH=$(CURDIR)/build/pyspark:$(CURDIR)/tests $(BIN)/python -m support.programs.applications.delta_spark
+	PYTHONPATH="$(CURDIR)/build/pyspark:$(CURDIR)/tests" $(BIN)/python -m support.programs.applications.delta_spark
 
 .PHONY: conformance
 conformance: venv ## Run the test suites of AMQP clients against a Store (root); SUITES selects, BROKER=rabbitmq compares
-	cd tests && $(abspath $(BIN))/python -m conformance $(if $(BROKER),--broker $(BROKER)) $(ARGS) $(SUITES)
+	cd tests && "$(abspath $(BIN))/python" -m conformance $(if $(BROKER),--broker $(BROKER)) $(ARGS) $(SUITES)
 
 .PHONY: fuzz
 fuzz: venv ## Fuzz each parser with INPUTS inputs (default a million); TARGETS selects from tests/fuzz/targets.py
@@ -198,9 +213,14 @@ release-arguments:
 cluster: ## Start a single-node Kubernetes on this machine (root; see CONTRIBUTING.md)
 	@tests/cluster/up.sh
 
-.PHONY: cluster-images
-cluster-images: venv ## Build IMAGE and SPARK_IMAGE without a registry, and load them into that cluster
+.PHONY: test-images
+test-images: venv
 	@UV=$(BIN)/uv tests/cluster/images.sh $(IMAGE) $(SPARK_IMAGE)
+
+.PHONY: cluster-images
+cluster-images: test-images ## Build IMAGE and SPARK_IMAGE without a registry, and load them into that cluster
+	@for image in $(IMAGE) $(SPARK_IMAGE); do \
+		tests/cluster/load-image.sh $$image && tests/cluster/released-images.sh $$image $(LAST_RELEASE) || exit; done
 
 .PHONY: cluster-down
 cluster-down: ## Stop that cluster and delete its data
@@ -208,7 +228,7 @@ cluster-down: ## Stop that cluster and delete its data
 
 .PHONY: e2e
 e2e: venv ## Run the end-to-end tests on the cluster of KUBECONFIG, which has IMAGE and SPARK_IMAGE
-	FOREBAY_IMAGE=$(IMAGE) FOREBAY_SPARK_IMAGE=$(SPARK_IMAGE) $(BIN)/pytest --durations=15 tests/e2e
+	$(E2E_TESTS)
 
 .PHONY: check
 check: venv manual ## Check format, lint, types, layers, protos, generated files and the manual

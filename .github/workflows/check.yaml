@@ -4,17 +4,25 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
 
 permissions:
   contents: read
 
 jobs:
-  check:
+  ci:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [tests, package, cluster]
+    uses: ./.github/workflows/debian.yaml
+    with:
+      command: .ci/run ${{ matrix.part }}
+
+  # .ci/run has the quick tests only with Python 3.11.
+  quick:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
-    strategy:
-      matrix:
-        python: ["3.11", "3.13"]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -22,5 +30,5 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: ${{ matrix.python }}
+          python-version: "3.13"
       - run: make check test

@@ -8,20 +8,35 @@ permissions:
   contents: read
 
 jobs:
-  test:
-    # A disposable Debian 12 machine with micromamba, whose runner is root: the tests start a kubelet.
-    runs-on: [self-hosted, linux, x64]
-    timeout-minutes: 1200
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0 # Compatibility tests read earlier releases.
-          persist-credentials: false
-      - run: .ci/run
-      - run: make test-extended
+  check:
+    uses: ./.github/workflows/check.yaml
+
+  # The targets of `make test-extended`. A hosted job may take six hours, so each kind of workload has its own.
+  extended:
+    strategy:
+      fail-fast: false
+      matrix:
+        target:
+          - test-explore
+          - test-schedules
+          - test-workloads AREA=store
+          - test-workloads AREA=outfeed
+          - test-workloads AREA=announcer
+          - test-workloads AREA=router
+          - test-workloads AREA=conduit
+          - test-workloads AREA=system
+          - fuzz
+          - conformance
+          - test-delta-spark
+          - soak
+          - test-peers
+          - test-upgrades
+    uses: ./.github/workflows/debian.yaml
+    with:
+      command: tests/support/peers/scripts/install.sh; make ${{ matrix.target }}
 
   release:
-    needs: [test]
+    needs: [check, extended]
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     permissions:

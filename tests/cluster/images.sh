@@ -1,12 +1,11 @@
 #!/bin/bash
-# images.sh IMAGE SPARK_IMAGE: builds Forebay's images with buildah and loads them into the test cluster.
+# images.sh IMAGE SPARK_IMAGE: builds Forebay's images with buildah, for the test cluster.
 # No registry is used. The base images are stand-ins made from Debian, conda-forge and PyPI, with the versions of
-# Python and Spark that the Containerfile names. IMAGE-COMMIT, for upgrade tests, has the sources of a release,
-# and so has SPARK_IMAGE-COMMIT for the latest one.
+# Python and Spark that the Containerfile names.
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd)
 . "$HERE/lib.sh"
-running containerd || fail "the test cluster is not running; start it with make cluster"
+need_root
 cd "$HERE/../.."
 python=$(sed -nE 's/^ARG BASE=.*:([0-9.]+).*/\1/p' Containerfile)
 spark=$(sed -nE 's/^ARG SPARK_BASE=.*:([0-9.]+).*/\1/p' Containerfile)
@@ -49,22 +48,7 @@ if ! has "$spark_base"; then
   build_base spark "$spark_base"
 fi
 
-releases=(84a5cdb f5426c90 8fb472d3 913130e8)
 # Otherwise each run would leave 2 GB of unnamed images behind.
-buildah rmi "${releases[@]/#/$1-}" "$2-${releases[-1]}" "$1" "$2" >/dev/null 2>&1 || true
+buildah images --format '{{.Name}}:{{.Tag}}' | grep -xE "($1|$2)(-[0-9a-f]{7,})?" | xargs -r buildah rmi >/dev/null || true
 make --silent image image-spark BUILDER=buildah IMAGE="$1" BASE="$base" \
   SPARK_IMAGE="$2" SPARK_BASE="$spark_base" MICROMAMBA="$micromamba"
-"$HERE/load-image.sh" "$1"
-"$HERE/load-image.sh" "$2"
-
-build_released() { # image commit
-  mkdir -p "$context/$2"
-  git archive "$2" services/forebay operator/forebay_operator spark/forebay_spark | tar -x -C "$context/$2"
-  version=$(git show "$2:pyproject.toml" | sed -n 's/^version = "\([^"]*\)".*/\1/p')
-  buildah build -q -f "$HERE/released.Containerfile" --build-arg BASE="$1" --build-arg VERSION="$version" \
-    -t "$1-$2" "$context/$2" >/dev/null
-  "$HERE/load-image.sh" "$1-$2" --incremental
-}
-
-for released in "${releases[@]}"; do build_released "$1" "$released"; done
-build_released "$2" "${releases[-1]}"

@@ -14,6 +14,8 @@ SERVICE_CIDR=172.31.0.0/24
 SERVICE_API_IP=172.31.0.1
 DNS_IP=172.31.0.10
 export BUILDAH_ISOLATION=chroot
+# With their small heaps, buildah and other Go programs would spend much of their time collecting garbage.
+export GOGC=400
 export PATH=$BIN:$PATH
 
 fail() { echo "Error: $*" >&2; exit 1; }

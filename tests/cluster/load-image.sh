@@ -5,6 +5,7 @@
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd)
 . "$HERE/lib.sh"
+running containerd || fail "the test cluster is not running; start it with make cluster"
 T=$(mktemp -d); trap 'rm -rf "$T"' EXIT
 if [ "${2:-}" = --incremental ]; then
   # buildah writes no layer that the directory has, and containerd needs none that it has.

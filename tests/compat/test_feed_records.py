@@ -57,6 +57,7 @@ def drain(port, name, payloads):
 
 
 @pytest.mark.slow
+@pytest.mark.extended
 async def test_records_stay_true_while_a_pod_of_an_earlier_release_is_the_primary(tmp_path):
     released = released_code.extract(RELEASE, tmp_path / "released", "services", "tests/support")
     pods = StorePods(tmp_path, mirrors=1, server=UpgradedServer)

@@ -1,4 +1,4 @@
-"""A mirrored Store of 0.4.0 processes is upgraded pod by pod, under traffic."""
+"""A mirrored Store of released processes is upgraded pod by pod, under traffic."""
 
 import asyncio
 import json
@@ -16,6 +16,7 @@ from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime.config.document import encode
 from support.common.eventually import eventually
 from support.common.processes import Running
+from support.kube.helm_chart import LAST_RELEASE
 from support.store.calls import SECONDS, publish, queues, take
 from support.store.pods import StorePods
 from support.store.server import StoreServer
@@ -101,8 +102,9 @@ async def restart(pods, server, traffic, code=None):
     await traffic.goes_on()
 
 
-async def test_rolling_upgrade_loses_no_message_dead_letter_or_delayed_message(tmp_path):
-    released = extract(RELEASE, tmp_path / "released", "services", "tests/support")
+@pytest.mark.parametrize("release", [LAST_RELEASE, pytest.param(RELEASE, marks=pytest.mark.extended)])
+async def test_rolling_upgrade_loses_no_message_dead_letter_or_delayed_message(tmp_path, release):
+    released = extract(release, tmp_path / "released", "services", "tests/support")
     pods = StorePods(tmp_path, mirrors=1, server=UpgradedServer)
     for server in pods.pods.values():
         server.code = released

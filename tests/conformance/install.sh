@@ -45,7 +45,8 @@ install_go() (
   cp -r --no-preserve=mode "$(go env GOMODCACHE)/$GO_MODULE/." .
   # This broker fixture gives two tests no connection unless the product is named RabbitMQ.
   sed -i 's/ok && server == "RabbitMQ"/ok \&\& server != ""/' integration_test.go
-  CGO_ENABLED=0 go test -c -vet=off -tags integration -o "$target/tests"
+  # With the compiler flags of test_client_examples.py, the standard library is compiled only once.
+  CGO_ENABLED=0 go test -c -vet=off -trimpath -gcflags='all=-N -l -dwarf=false' -tags integration -o "$target/tests"
 )
 
 install_amqplib() {

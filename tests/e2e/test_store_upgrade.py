@@ -1,4 +1,4 @@
-"""The CRDs, the operator, a mirrored Store and a team's archive are upgraded from version 0.4.0 under traffic."""
+"""The CRDs, the operator, a mirrored Store and a team's archive are upgraded from a release under traffic."""
 
 import time
 from collections import Counter
@@ -29,7 +29,7 @@ from e2e.store_client import StoreClient, client_in
 from forebay.pb.store.v1.store_pb2 import DeleteQueueRequest
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from support.kube.apiserver import install_crds
-from support.kube.helm_chart import FOURTH_RELEASE, chart_of
+from support.kube.helm_chart import FOURTH_RELEASE, LAST_RELEASE, chart_of
 from support.kube.operator_namespace import resource
 from support.store.calls import queues
 
@@ -83,11 +83,11 @@ def team_manifests() -> list[Body]:
     ]
 
 
-@pytest.fixture
-def old(cluster: Cluster, tmp_path: Path) -> Iterator[Release]:
+@pytest.fixture(params=[LAST_RELEASE, pytest.param(FOURTH_RELEASE, marks=pytest.mark.extended)])
+def old(cluster: Cluster, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Release]:
     try:
-        install_crds(cluster.kubeconfig, chart_of(FOURTH_RELEASE, tmp_path) / "files" / "crds")
-        with installed(cluster, [BROKER, TEAM], FOURTH_RELEASE) as old:
+        install_crds(cluster.kubeconfig, chart_of(request.param, tmp_path) / "files" / "crds")
+        with installed(cluster, [BROKER, TEAM], request.param) as old:
             yield old
     finally:
         install_crds(cluster.kubeconfig)  # The other tests share them.
@@ -95,7 +95,7 @@ def old(cluster: Cluster, tmp_path: Path) -> Iterator[Release]:
 
 @pytest.fixture
 def broker(old: Release, tmp_path: Path) -> ClusterNamespace:
-    """The Store of version 0.4.0, and the pod for its clients."""
+    """The Store of the old release, and the pod for its clients."""
     broker = ClusterNamespace(old.cluster, BROKER, tmp_path)
     broker.apply(*broker_manifests(), client_pod(old, pause=0.2))
     install_libraries(broker)
@@ -105,7 +105,7 @@ def broker(old: Release, tmp_path: Path) -> ClusterNamespace:
 
 @pytest.fixture
 def team(old: Release, broker: ClusterNamespace, tmp_path: Path) -> ClusterNamespace:
-    """The archive of version 0.4.0, and the pod for reading its table."""
+    """The archive of the old release, and the pod for reading its table."""
     team = ClusterNamespace(old.cluster, TEAM, tmp_path)
     team.apply(*team_manifests(), reader_pod(old, {"persistentVolumeClaim": {"claimName": "lake"}}))
     return team

@@ -28,6 +28,8 @@ from e2e.store_client import client_in
 from support.kube.helm_chart import FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE
 from support.store.calls import numbered
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture
 def old(cluster: Cluster, commit: str) -> Iterator[Release]:

@@ -5,8 +5,10 @@ import re
 import pytest
 import yaml
 
+from compat.fixtures import RELEASES
 from support.common.environment import CHECKOUT, TESTS
-from support.suite.scheduling import balance
+from support.kube.helm_chart import LAST_RELEASE
+from support.suite.scheduling import balance, group_seconds
 from support.suite.selection import mentions
 
 
@@ -15,14 +17,36 @@ def test_every_test_file_is_in_a_directory_that_ci_runs(pytestconfig):
     assert directories == {*pytestconfig.getini("testpaths"), "tests/package", "tests/e2e"}
 
 
-def test_release_requires_ci_and_every_documented_extended_target():
-    jobs = yaml.safe_load((CHECKOUT / ".github/workflows/release.yaml").read_text())["jobs"]
-    assert "test" in jobs["release"]["needs"]
-    commands = [step.get("run") for step in jobs["test"]["steps"]]
-    assert {".ci/run", "make test-extended"} <= set(commands)
-    [targets] = re.findall(r"^EXTENDED := (.*)", (CHECKOUT / "Makefile").read_text(), re.MULTILINE)
+def jobs_of(workflow):
+    return yaml.safe_load((CHECKOUT / f".github/workflows/{workflow}.yaml").read_text())["jobs"]
+
+
+def words_in(file, pattern):
+    [words] = re.findall(pattern, (CHECKOUT / file).read_text(), re.MULTILINE)
+    return words.split()
+
+
+def test_pull_requests_run_every_part_of_ci():
+    assert jobs_of("check")["ci"]["strategy"]["matrix"]["part"] == words_in(".ci/run", r"^parts=\$\{\*:-(.*)\}")
+
+
+def test_release_requires_ci_and_every_extended_target():
+    jobs = jobs_of("release")
+    assert jobs["release"]["needs"] == ["check", "extended"]
+    assert jobs["check"]["uses"].endswith("/check.yaml")
+    targets = set(words_in("Makefile", r"^EXTENDED := (.*)")) - {"test-workloads"}
+    workloads = {f"test-workloads AREA={area}" for area in words_in("Makefile", r"^WORKLOAD_AREAS = .*,(.*)\)")}
+    assert set(jobs["extended"]["strategy"]["matrix"]["target"]) == targets | workloads
+
+
+def test_every_extended_target_is_documented():
     section = (CHECKOUT / "CONTRIBUTING.md").read_text().partition("### Extended tests")[2].partition("\n#")[0]
-    assert re.findall(r"^\| `make (\S+)`", section, re.MULTILINE) == targets.split()
+    assert re.findall(r"^\| `make (\S+)`", section, re.MULTILINE) == words_in("Makefile", r"^EXTENDED := (.*)")
+
+
+def test_ci_upgrades_from_the_last_release():
+    assert words_in("Makefile", r"^LAST_RELEASE := (.*)") == [LAST_RELEASE]
+    assert [*words_in("Makefile", r"^OLDER_RELEASES := (.*)"), LAST_RELEASE] == list(RELEASES)
 
 
 @pytest.mark.parametrize(
@@ -36,6 +60,11 @@ def test_release_requires_ci_and_every_documented_extended_target():
 )
 def test_area_matches_whole_words(nodeid, expected):
     assert mentions(nodeid, "store") is expected
+
+
+def test_file_without_a_recorded_time_starts_before_the_short_ones():
+    seconds = group_seconds(["short", "new", "long"], {"short": 5, "long": 500})
+    assert [name for name, _ in seconds.most_common()] == ["long", "new", "short"]
 
 
 def test_shards_get_equal_shares_of_the_measured_time():
