@@ -3,12 +3,14 @@
 The fixture `drift.tar.xz` has the volumes of a primary and of its in-sync mirror after `create_and_remove`.
 """
 
-from contextlib import closing, suppress
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, closing, suppress
 from pathlib import Path
 
 from pika.exceptions import ChannelClosedByBroker
 
-from compat.channels import amqp_channel, bodies, publish
+from compat.channels import amqp_channel, bodies, publish, wait_for_messages
 from integration.store_mqtt.clients import PUBACK, Paho, Raw
 from support.store.pods import StorePods
 from support.store.server import StoreServer
@@ -24,7 +26,7 @@ EXPECTED = {
     "retained": [b"kept"],
     "backlog": [b"waiting", b"kept"],
 }
-"""What `inspect` finds on a correct replica."""
+"""What `_inspect` finds on a correct replica."""
 
 
 def configure(pods: StorePods) -> None:
@@ -80,7 +82,21 @@ def has_freed_images(volume: Path) -> bool:
     return False
 
 
-def inspect(server: StoreServer) -> dict[str, list]:
+@asynccontextmanager
+async def checked_handover(pods: StorePods) -> AsyncIterator[None]:
+    """Assert that the pod that takes over during the block has what was kept, and nothing that was removed."""
+    former = pods.primary
+    # This device does not reconnect. Once its will has arrived, a will that was wrongly kept is due too.
+    with closing(await asyncio.to_thread(Paho, former.mqtt_port, "silent", will="wills")):
+        yield
+    assert pods.primary is not former
+    with amqp_channel(pods.primary) as channel:
+        wills = await wait_for_messages(channel, "wills", 1)
+        assert await asyncio.to_thread(_inspect, pods.primary) == EXPECTED
+        assert wills + bodies(channel, "wills") == [b"silent"]
+
+
+def _inspect(server: StoreServer) -> dict[str, list]:
     """Return what clients find. That changes it, so call this once."""
     port = server.mqtt_port
     with amqp_channel(server) as channel, closing(Paho(port)) as client:

@@ -10,7 +10,9 @@ from itertools import count
 import pytest
 from grpc.aio import AioRpcError
 
+from compat import drift
 from compat.released_code import extract
+from compat.volumes import DRIFT_RELEASE
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime.config.document import encode
@@ -148,4 +150,29 @@ async def test_rolling_upgrade_loses_no_message_dead_letter_or_delayed_message(t
         if work:
             work.cancel()
             await asyncio.wait([work])
+        await pods.close()
+
+
+async def test_rolling_upgrade_brings_back_nothing_that_was_removed_and_frees_the_mirror(tmp_path):
+    released = extract(DRIFT_RELEASE, tmp_path / "released", "services", "tests/support")
+    pods = StorePods(tmp_path, mirrors=1, server=UpgradedServer)
+    for server in pods.pods.values():
+        server.code = released
+    drift.configure(pods)
+    try:
+        await pods.start()
+        await pods.wait_in_sync()
+        primary, [mirror] = pods.primary, pods.mirrors()
+        await asyncio.to_thread(drift.create_and_remove, primary)
+        await mirror.stop()
+        await pods.wait_out_of_sync(mirror._pods.name)
+        assert not drift.has_freed_images(mirror.data)
+        mirror.code = None
+        await pods.ensure_running(mirror)
+        await pods.wait_in_sync()
+        async with drift.checked_handover(pods):
+            await primary.stop()
+            await pods.wait_for_failover(primary._pods.name)
+        await eventually(lambda: drift.has_freed_images(mirror.data), within=120)
+    finally:
         await pods.close()
