@@ -173,15 +173,23 @@ async def test_invalid_message_in_a_batch_fails_no_other(real, fields, kind):
     assert await bodies(real) == [b"a", b"b"]
 
 
-async def test_single_message_is_not_stored_if_an_earlier_publisher_has_used_its_number(real):
+async def test_rerun_skips_the_single_messages_that_are_stored_and_adds_the_rest(real):
     name = token_hex(8)
     async with real.publisher(name) as publisher:
         await publisher.publish(job("a"))
     async with real.publisher(name) as publisher:
-        with pytest.raises(NotStoredError, match="resume_publisher"):
-            await publisher.publish(job("a"))
-    async with real.publisher(name, first=1) as publisher:
         assert await publisher.publish(job("a")) == pb.OUTCOME_DUPLICATE
+        assert await publisher.publish(job("b")) == pb.OUTCOME_CONFIRMED
+    assert await bodies(real) == [b"a", b"b"]
+
+
+async def test_single_message_is_refused_if_a_different_one_has_its_number(real):
+    name = token_hex(8)
+    async with real.publisher(name) as publisher:
+        await publisher.publish(job("a"))
+    async with real.publisher(name) as publisher:
+        with pytest.raises(NotStoredError, match="for a different message"):
+            await publisher.publish(job("b"))
 
 
 @pytest.mark.parametrize("first", [None, 1])
@@ -263,14 +271,10 @@ async def test_publishers_of_the_same_messages_may_share_a_name(real):
     assert list(map(int, await bodies(real))) == list(range(100))
 
 
-@pytest.mark.parametrize("has_stored_one", [True, False])
-async def test_duplicate_of_a_resent_message_is_trusted_once_the_numbers_are_its_own(store, scripted, has_stored_one):
-    scripted.faults = [None, (int(has_stored_one), True, UnavailableError("gone"))]
+async def test_first_message_of_a_named_publisher_succeeds_if_its_confirm_was_lost(store, scripted):
+    scripted.faults = [None, (0, True, UnavailableError("gone"))]
     async with store.publisher("billing") as publisher:
-        if has_stored_one:
-            await publisher.publish(job("first"))
-        [outcome] = await asyncio.gather(publisher.publish(job("resent")), return_exceptions=True)
-    assert outcome == pb.OUTCOME_DUPLICATE if has_stored_one else outcome.may_arrive
+        assert await publisher.publish(job("resent")) == pb.OUTCOME_DUPLICATE
 
 
 def test_confirm_is_judged_apart_for_resent_and_new_messages():

@@ -443,8 +443,7 @@ class Store(TopologyCalls, Closing):
             name: Publisher name for deduplication. A queue skips a message that it has stored under this name and
                 number, and refuses a different one. Defaults to a random name. While another publisher has the name,
                 this one waits for the retry timeout.
-            first: Sequence number of the first message; 1 by default. Pass it to repeat messages under their numbers.
-                Otherwise `publish` refuses to take an earlier publisher's message for its own.
+            first: Sequence number of the first message; 1 by default.
             settings: Batch, window and retry settings.
             exclusive: False if all publishers with this name mean the same message by a number. They may then run at
                 once, and the store compares only the numbers.

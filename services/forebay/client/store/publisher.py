@@ -64,7 +64,7 @@ class Publisher:
         exclusive: bool = True,
     ) -> None:
         """See `Store.publisher` for the arguments."""
-        self._name = PublisherName(as_name("name", name or ""), exclusive=exclusive, has_first=first is not None)
+        self._name = PublisherName(as_name("name", name or ""), exclusive=exclusive)
         self.name = self._name.text
         self.counts = PublishCounts()
         """Counts of the outcomes received so far."""
@@ -200,7 +200,7 @@ class Publisher:
             timeout: Seconds to wait. None means no limit of its own.
 
         Returns:
-            `OUTCOME_CONFIRMED`, or `OUTCOME_DUPLICATE` if it was resent, or repeated with `first`.
+            `OUTCOME_CONFIRMED`, or `OUTCOME_DUPLICATE` if the store already has it under this name and number.
 
         Raises:
             NotStoredError: The message was unrouted or refused.
@@ -235,7 +235,6 @@ class Publisher:
             raise with_fate(self._error, may_arrive=False) from self._error.__cause__
         if len(single.content) > MAX_MESSAGE_BYTES:
             raise oversized(self.next_number, single.content)
-        self._name.note_single_message()
         self._submitted += 1
         self._singles[single] = self._submitted
         self._has_work.set()

@@ -10,16 +10,11 @@ CONFLICTS = frozenset({"PUBLISHER_IN_USE", "PUBLISHER_REPLACED"})
 class PublisherName:
     """A name that the application has chosen, or a random one."""
 
-    def __init__(self, name: str, *, exclusive: bool, has_first: bool) -> None:
-        """`has_first` says that the application has chosen the first number, as it does to repeat a sequence."""
+    def __init__(self, name: str, *, exclusive: bool) -> None:
         self.text = name or token_hex(8)
         self._owner = token_hex(16) if name and exclusive else ""
-        self._has_first = has_first
         self.must_acquire = bool(self._owner)
-        self._is_new_sequence = False
-        """Whether a number that the store knows from an earlier publisher stands for another message."""
-        self._is_ahead = False
-        """Whether the numbers have passed those of all earlier publishers."""
+        self._is_resumed = False
 
     def request(self, *, forwarding: bool) -> bytes:
         """Return the first request of a call."""
@@ -32,22 +27,15 @@ class PublisherName:
         """Return whether a call has failed because of a conflict over the name that is to be waited out."""
         return reason in CONFLICTS and (self.must_acquire or not self._owner)
 
-    def note_single_message(self) -> None:
-        """Note a message with an outcome of its own, which is new unless the application has chosen its number."""
-        if self._owner and not self._has_first:
-            self._is_new_sequence = True
-
     def note_resumed(self) -> None:
-        """Note that the numbers continue after the last one in the store."""
-        self._is_new_sequence = self._is_ahead = True
+        """Note that the numbers continue after the last one in the store, so that every message is new."""
+        self._is_resumed = True
 
     def judge(self, confirm: pb.Confirm, *, was_resent: bool) -> pb.Confirm:
         """Return a confirm, or a refusal if it reports duplicates that may be another publisher's messages."""
-        if confirm.outcome == pb.OUTCOME_CONFIRMED:
-            self._is_ahead = True
-        if confirm.outcome != pb.OUTCOME_DUPLICATE or not self._is_new_sequence or (was_resent and self._is_ahead):
+        if confirm.outcome != pb.OUTCOME_DUPLICATE or not self._is_resumed or was_resent:
             return confirm
         problem = f"the store already has this number from a publisher named {self.text!r}"
-        remedy = "omit the name, continue with `resume_publisher`, or pass `first` to repeat the same messages"
+        remedy = "give each publisher its own name, or call `resume_publisher` again"
         reason = f"{problem}: {remedy}"
         return pb.Confirm(first=confirm.first, count=confirm.count, outcome=pb.OUTCOME_REFUSED, reason=reason)
