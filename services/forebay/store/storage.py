@@ -34,6 +34,7 @@ from forebay.msgstore.reclaimer import Reclaimer
 from forebay.msgstore.reserve import Reserve
 from forebay.msgstore.scrubber import Scrubber
 from forebay.msgstore.wal.log import WriteAheadLog
+from forebay.msgstore.wal.logged_index import LoggedIndex
 from forebay.msgstore.wal.logged_indexes import LoggedIndexes
 from forebay.msgstore.wal.trimmer import LogTrimmer
 from forebay.msgstore.worker import Worker
@@ -108,7 +109,7 @@ class Storage:
     bodies: CountedBodies
     environment: QueueEnvironment
     """Template with which queues are opened."""
-    preloaded: dict[str, QueueIndex]
+    preloaded: dict[str, LoggedIndex]
     """Indexes that recovery or a mirror has opened, by directory. Queues take them over without reading a file."""
     indexes: IndexUsage
     reserve: Reserve
@@ -154,7 +155,7 @@ class Storage:
                     (environment.directory for environment in self._levels(uid)),
                     key=lambda path: not path.endswith("/p0"),
                 )
-                index = self._preload(home)
+                index = self.preload(home)
                 renew_after_restore(index.mark, index.marks())
                 index.sync()
             except (MessageStoreError, OSError) as error:
@@ -185,7 +186,7 @@ class Storage:
         try:
             wal = await in_thread(lambda: WriteAheadLog(disk, persistent.deferred, spare, fault))
             logged = LoggedIndexes(disk, wal, persistent, usage, spare, fault)
-            preloaded: dict[str, QueueIndex] = {**await in_thread(logged.recover)}
+            preloaded = await in_thread(logged.recover)
         except Exception:
             persistent.hold(UNCOUNTED)
             await asyncio.gather(in_thread(persistent.close), in_thread(transient.close))
@@ -193,7 +194,10 @@ class Storage:
         await in_thread(spare.resume)
 
         def open_index(_: Disk, directory: str) -> QueueIndex:
-            return preloaded.pop(directory) if directory in preloaded else logged.open(directory)
+            if (index := preloaded.pop(directory, None)) is None:
+                return logged.open(directory)
+            index.finish_replay()
+            return index
 
         bodies = CountedBodies(persistent)
         environment = QueueEnvironment(disk, "", bodies, transient, clock, checked, open_index)
@@ -257,7 +261,7 @@ class Storage:
         Raises `MessageStoreError` or `OSError` if a queue cannot be read.
         """
         others = await in_thread(
-            lambda: [self._preload(each.directory) for uid in detached for each in self._levels(uid)]
+            lambda: [self.preload(each.directory) for uid in detached for each in self._levels(uid)]
         )
         references = chain.from_iterable(queue.references() for queue in (*queues, *others))
         async with self.trimmer.lock:
@@ -268,10 +272,11 @@ class Storage:
             return [[] for _ in queues]
         return await in_thread(lambda: [[id for id, _ in queue.references() if id in missing] for queue in queues])
 
-    def _preload(self, directory: str) -> QueueIndex:
+    def preload(self, directory: str) -> LoggedIndex:
         """Open an index, and keep it open for its queue, because recovery reports damage only once. Blocks."""
-        self.preloaded[directory] = index = self.environment.open_index(self.disk, directory)
-        return index
+        if directory not in self.preloaded:
+            self.preloaded[directory] = self.logged.open(directory)
+        return self.preloaded[directory]
 
     async def inspect(self, uid: str) -> StoredQueue:
         """Read the index of a detached queue. Raises `MessageStoreError` or `OSError`."""

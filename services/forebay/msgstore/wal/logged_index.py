@@ -2,13 +2,16 @@
 
 The index numbers its sections in the log. A checkpoint syncs the log, writes the segments, and then records the last
 section that they include. Recovery replays the later ones, which is harmless if the segments already have a part.
+
+Every change passes `_record`, which gives it to both the log and the follower. A replica therefore misses none, whoever
+makes it.
 """
 
 import errno
-from collections.abc import Callable, Collection, Generator, Iterator
+from collections.abc import Callable, Collection, Generator, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from itertools import groupby
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk import Disk
@@ -50,6 +53,16 @@ class LoggedPosition(JournalPosition):
     owner: "LoggedIndex"
 
 
+class IndexFollower(Protocol):
+    """Receives the changes of an index as they are made. It must not call the index."""
+
+    def changed(self, change: Change, released: Sequence[bytes] | None) -> None:
+        """Take a change. For `released`, see `LoggedIndex.acknowledge`."""
+
+    def moved(self, seqs: range, released: Sequence[bytes] | None) -> None:
+        """Take a removal that must become durable together with the changes so far."""
+
+
 class LoggedIndex(QueueIndex):
     """A `QueueIndex` and a `LogWriter`. Open it through `LoggedIndexes`. Writes do not wait for its checkpoints."""
 
@@ -71,8 +84,9 @@ class LoggedIndex(QueueIndex):
     ) -> None:
         self.directory = directory
         self.unlogged: list[Change] = []
-        self.moved: set[range] = set()
-        """Entries whose acknowledgement a move logs, so that `acknowledge` skips them once."""
+        self.moved: dict[range, Sequence[bytes]] = {}
+        """Entries whose acknowledgement a move logs, with the bodies that they release, until `acknowledge`."""
+        self._follower: IndexFollower | None = None
         self.in_use = True
         """False after `close`. If its checkpoint did not fit, `save_logged` can still make up for it."""
         self._may_checkpoint_on_close = may_checkpoint_on_close
@@ -140,13 +154,27 @@ class LoggedIndex(QueueIndex):
         self.note_logged(changes)
 
     def finish_replay(self) -> None:
-        """Include the replayed entries in the results of recovery."""
+        """Include the changes from the log, or from a primary, in the results of recovery."""
         self._move_young()
         self.recovered_bytes = self._totals.message_bytes
         self.report.messages = len(self)
         self.report_usage()
 
     # Changes
+    def set_follower(self, follower: IndexFollower | None) -> None:
+        """Pass all changes to a follower, beginning with those that no commit has taken."""
+        self._follower = follower
+        if follower:
+            for change in self._changes:
+                follower.changed(change, None)
+
+    def _record(self, change: Change, released: Sequence[bytes] | None = None, *, logged: bool = False) -> None:
+        """Add a change to the next commit. `logged` means that a move has written it to the log already."""
+        if not logged:
+            self._changes.append(change)
+        if self._follower:
+            self._follower.changed(change, released)
+
     def publish_batch(self, batch: EntryBatch) -> None:
         """See `QueueIndex`."""
         first = batch.first
@@ -160,7 +188,7 @@ class LoggedIndex(QueueIndex):
                 self._move_young_locked()
                 self._add_to_segments(batch)
             self.next_seq = max(self.next_seq, stop)
-            self._changes.append((PUBLISH, first, stop - first, batch) if batch.persistent else (HORIZON, stop, 0, 0))
+            self._record((PUBLISH, first, stop - first, batch) if batch.persistent else (HORIZON, stop, 0, 0))
 
     def deliver(self, seqs: range, deliveries: int) -> None:
         """See `QueueIndex`."""
@@ -170,14 +198,15 @@ class LoggedIndex(QueueIndex):
                 self._table.deliver(seqs, deliveries)
             if young.count:
                 young.deliver(seqs.start, seqs.stop, deliveries)
-            self._changes.append((DELIVER, seqs.start, len(seqs), deliveries))
+            self._record((DELIVER, seqs.start, len(seqs), deliveries))
 
-    def acknowledge(self, seqs: range) -> None:
-        """See `QueueIndex`. A checkpoint may store it before the log does, so a move uses `note_moved` instead."""
-        if self.moved and seqs in self.moved:
-            self.moved.remove(seqs)
-            self.note_moved(seqs)  # Transient messages may have been paged out since the record was written.
-            return
+    def acknowledge(self, seqs: range, released: Sequence[bytes] | None = None) -> None:
+        """See `QueueIndex`. A checkpoint may store it before the log does, so a move uses `note_moved` first.
+
+        `released` has the IDs of all persistent bodies of these entries in the message store, if the caller knows them.
+        A replica then need not read its own entries.
+        """
+        logged = bool(self.moved) and self.moved.pop(seqs, None) is not None
         with self._buffer_lock:
             young = self._young
             if seqs.start < young.first or not young.count:
@@ -185,7 +214,12 @@ class LoggedIndex(QueueIndex):
                 self._segments_changed = True
             if young.count:
                 young.acknowledge(seqs.start, seqs.stop)
-            self._changes.append((ACKNOWLEDGE, seqs.start, len(seqs), 0))
+            self._record((ACKNOWLEDGE, seqs.start, len(seqs), 0), released, logged=logged)
+
+    def announce_move(self, seqs: range) -> None:
+        """Pass a removal from `moved` to the follower, because a commit is about to log it."""
+        if self._follower:
+            self._follower.moved(seqs, self.moved.get(seqs))
 
     def note_moved(self, seqs: range) -> None:
         """See `LogWriter`."""
@@ -201,7 +235,7 @@ class LoggedIndex(QueueIndex):
             self.shared.home.mark(name, value)
             return
         with self._buffer_lock:
-            self._changes.append((MARK, value, len(name), name))
+            self._record((MARK, value, len(name), name))
 
     def _unwritten_marks(self) -> list[tuple[bytes, int]]:
         return [(name, value) for kind, value, _, name in (*self.unlogged, *self._changes) if kind == MARK]

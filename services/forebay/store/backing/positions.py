@@ -10,8 +10,33 @@ REMOVE_MESSAGES = 8192
 """Maximum number of messages that `remove_before` removes in one step."""
 
 
-class Level(BackingQueue, Protocol):
-    """One priority level of a queue that can be read by position."""
+class Level(Protocol):
+    """One priority level of a queue that can be read by position. Nothing here makes a durable change."""
+
+    def __len__(self) -> int:
+        """See `BackingQueue`."""
+        ...
+
+    @property
+    def octets(self) -> int:
+        """See `BackingQueue`."""
+        ...
+
+    def head(self) -> Run | None:
+        """See `BackingQueue`."""
+        ...
+
+    def drop(self, count: int) -> list[Run]:
+        """See `BackingQueue`."""
+        ...
+
+    async def warm_victims(self) -> None:
+        """See `BackingQueue`."""
+        ...
+
+    def requeue(self, spans: Sequence[Span]) -> None:
+        """See `BackingQueue`."""
+        ...
 
     @property
     def next_seq(self) -> int:
@@ -78,6 +103,5 @@ def remove_before(queue: BackingQueue, priority: int, seq: int) -> int | None:
         if run.last >= seq:
             later.append(run.part(max(0, seq - run.first), len(run)).span)
     level.requeue(later)
-    # Through the queue, not the level, so that wrappers such as replication see it.
     queue.ack(spans_of(removed))
     return total(removed)

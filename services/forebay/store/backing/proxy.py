@@ -1,4 +1,4 @@
-"""Base class for wrappers around a backing queue."""
+"""Base class for custom backing queues that wrap another."""
 
 from collections.abc import Iterator, Sequence
 

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from forebay.msgstore import JournalPosition, QueueIndex
+from forebay.msgstore.wal.logged_index import LoggedIndex
 from forebay.store.backing.arrivals import Arrivals
 from forebay.store.backing.index_pager import run_to_batch
 from forebay.store.backing.protocol import Batch, Bodies
@@ -46,6 +47,15 @@ class QueueWriter:
         if self._rates.arrived >= UPDATE_AFTER_PUBLISHES:
             self._rates.update()
         return [make_span((0, first, count))]
+
+    def acknowledge(self, seqs: range, bodies: Bodies, released: list[bytes]) -> None:
+        """Remove messages from the index, and their references to persistent bodies once that is durable."""
+        if isinstance(self._index, LoggedIndex):
+            self._index.acknowledge(seqs, released)
+        else:
+            self._index.acknowledge(seqs)
+        if released:
+            self.releases.append((bodies, released))
 
     def take(self) -> Batch | None:
         """See `BackingQueue`."""

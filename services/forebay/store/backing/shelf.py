@@ -128,9 +128,8 @@ class Shelf:
         self.count -= len(positions)
         self.size_bytes -= size_bytes
         for seqs in ranges(sorted(positions)):
-            self._index.acknowledge(seqs)
-        if self._ids and (ids := [self._ids.pop(each) for each in positions if each in self._ids]):
-            self._writer.releases.append((self._bodies, ids))
+            released = [self._ids.pop(each) for each in seqs if each in self._ids] if self._ids else []
+            self._writer.acknowledge(seqs, self._bodies, released)
 
 
 def _block(number: int) -> range:

@@ -191,13 +191,17 @@ class VariableQueue:
         """Acknowledge consecutive messages in the index and schedule the release of their contents."""
         count = 0
         filed = False
+        released: list[bytes] = []
         for run in runs:
             count += len(run.ids)
             filed |= run.filed
             if run.stored and (ids := run.released()):
-                self._writer.releases.append((self._bodies if run.persistent else self._transient, ids))
+                if run.persistent:
+                    released += ids
+                else:
+                    self._writer.releases.append((self._transient, ids))
         if filed:
-            self._index.acknowledge(range(runs[0].first, runs[0].first + count))
+            self._writer.acknowledge(range(runs[0].first, runs[0].first + count), self._bodies, released)
         self._rates.acknowledged += count
 
     def requeue(self, spans: Sequence[Span]) -> None:

@@ -5,6 +5,7 @@ from dataclasses import replace
 from enum import Enum
 
 from forebay.msgstore import Disk, QueueIndex
+from forebay.msgstore.wal.logged_index import LoggedIndex
 from forebay.runtime.errors import FieldError
 from forebay.runtime.tasks import in_thread
 from forebay.store.backing.protocol import BackingQueue
@@ -13,7 +14,6 @@ from forebay.store.backing.registry import QueueEnvironment, open_queue
 from forebay.store.errors import StoredQueueConflictError
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.replication.primary.followers import Followers
-from forebay.store.replication.primary.mirror_queue import MirrorQueue
 
 
 class Role(Enum):
@@ -33,7 +33,7 @@ def decide(spec: QueueSpec, *, exists: bool) -> Role:
 async def open_backing(
     role: Role, spec: QueueSpec, environment: QueueEnvironment, followers: Followers | None = None
 ) -> BackingQueue:
-    """Open the backing queue. With `followers`, a durable queue is wrapped so that its changes are replicated.
+    """Open the backing queue. With `followers`, the indexes of a durable queue are replicated.
 
     Raises `FieldError`, `StoredQueueConflictError`, and the errors of `QueueIndex`.
     """
@@ -47,11 +47,13 @@ async def open_backing(
 
 
 async def _open_mirrored(spec: QueueSpec, environment: QueueEnvironment, followers: Followers) -> BackingQueue:
-    indexes: list[QueueIndex] = []
+    indexes: list[LoggedIndex] = []
 
     def open_index(disk: Disk, directory: str) -> QueueIndex:
-        indexes.append(environment.open_index(disk, directory))
-        return indexes[-1]
+        index = environment.open_index(disk, directory)
+        if isinstance(index, LoggedIndex):
+            indexes.append(index)
+        return index
 
     queue = await open_queue(spec.implementation, replace(environment, open_index=open_index), spec.max_priority)
     if len(indexes) != spec.max_priority + 1:
@@ -59,7 +61,7 @@ async def _open_mirrored(spec: QueueSpec, environment: QueueEnvironment, followe
         problem = f"{spec.implementation} has its own storage format, which mirrors cannot keep: use variable"
         raise FieldError("spec.implementation", problem)
     followers.attach(spec.uid, indexes)
-    return MirrorQueue(queue, spec.uid, followers.pending)
+    return queue
 
 
 def _prepare(role: Role, spec: QueueSpec, environment: QueueEnvironment) -> None:

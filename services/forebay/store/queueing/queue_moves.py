@@ -12,7 +12,6 @@ from forebay.store.queueing.commit.moves import Move, Moves
 from forebay.store.queueing.commit.participant import CommitParticipant
 from forebay.store.queueing.commit.waiters import CommitWaiter
 from forebay.store.queueing.queue_core import QueueCore
-from forebay.store.replication.primary import changes
 
 
 class QueueMoves:
@@ -64,9 +63,7 @@ class QueueMoves:
         index = self._indexes[span.level]
         seqs = range(span.first, span.first + span.count)
         move.removals.append((index, seqs))
-        index.moved.add(seqs)
-        if self._followers:
-            move.mirror_changes += changes.moved(self._core.spec.uid, runs)
+        index.moved[seqs] = [id for run in runs if run.persistent for id in run.released()]
 
     def _acknowledge(self, move: Move, spans: Sequence[Span], on_removed: Callable[[], None] | None) -> None:
         # Also in a queue that has crashed, because this releases the bodies before it closes.

@@ -275,6 +275,7 @@ class World:
             assert found == expected, f"{name} differs from the primary"
             assert all(map(int.__ge__, counts, deliveries)), f"{name} has missed deliveries"
             for index in replica.storage.preloaded.values():
+                index.finish_replay()  # as at a promotion
                 assert index.recovered_bytes == sum(entry.size for entry in _entries(index)), f"{name} miscounts bytes"
             assert replica.storage.persistent.stats.messages == len(found[1]), f"{name} leaks bodies"
 

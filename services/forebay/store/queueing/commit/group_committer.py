@@ -9,7 +9,6 @@ from typing import Literal, Protocol
 import structlog
 
 from forebay.msgstore import DiskFullError, Put, StoreFailedError
-from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.store.queueing.commit.checkpoints import Checkpoints
 from forebay.store.queueing.commit.contents import PendingContents
@@ -26,9 +25,6 @@ log = structlog.stdlib.get_logger(__name__)
 
 class Followers(Protocol):
     """Replicas that must store a change before it is committed; see `replication.primary.followers`."""
-
-    pending: list[pb.QueueChange]
-    """The changes that `ship` sends."""
 
     @property
     def store_moves(self) -> bool:
@@ -200,7 +196,8 @@ class GroupCommitter:
             for participant in list(changed):
                 participant.mark_sequences()
             for move in moves:  # Also a postponed one, for a mirror that has caught up since.
-                self.followers.pending += move.mirror_changes
+                for index, seqs in move.removals:
+                    index.announce_move(seqs)
             self.followers.ship(puts)
         return batches
 

@@ -8,13 +8,10 @@ they are written together with the move, or not at all.
 import asyncio
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from forebay.msgstore.wal.logged_index import LoggedIndex
 from forebay.store.queueing.commit.participant import CommitParticipant
-
-if TYPE_CHECKING:
-    from forebay.pb.store.v1 import mirror_pb2 as pb
 
 
 class Move:
@@ -25,8 +22,6 @@ class Move:
         """The logged queues that receive messages, each with the index that is tied."""
         self.sources: dict[CommitParticipant, None] = {}
         self.removals: list[tuple[LoggedIndex, range]] = []
-        self.mirror_changes: list[pb.QueueChange] = []
-        """The removals, for the mirrors."""
         self.atomic = True
         """Whether the record holds all arrivals. If not, the sources must wait for their confirms instead."""
         self.stores_removals = True

@@ -14,7 +14,7 @@ from typing import TypeVar
 
 from forebay.api.v1alpha1 import IndexStorage
 from forebay.lifecycle import catalog_file
-from forebay.msgstore import DiskFullError, EntryBatch, Put, QueueIndex
+from forebay.msgstore import DiskFullError, EntryBatch, Put
 from forebay.msgstore.queue_index.shared_marks import share_marks
 from forebay.msgstore.wal.logged_index import LoggedIndex, LoggedPosition
 from forebay.pb.store.v1 import mirror_pb2 as pb
@@ -25,11 +25,13 @@ from forebay.store.backing.loader import batch_to_run
 from forebay.store.backing.ranges import chunks, held_by
 from forebay.store.replication.mirror.checkpoints import Checkpoints
 from forebay.store.replication.primary.catch_up import find_index, message_id
-from forebay.store.replication.primary.changes import EMBEDDED_ID, marks_digest
+from forebay.store.replication.primary.changes import marks_digest
 from forebay.store.replication.steps import ReceivedStep
 from forebay.store.storage import Storage, closed_on_error
 
-ID_BYTES = len(EMBEDDED_ID)
+ID_BYTES = 16
+EMBEDDED_ID = bytes(ID_BYTES)
+"""Releases before 0.6.0 list this ID for a removed message that has no body in the message store."""
 READ_MESSAGES = 1024
 OPENED_AT_ONCE = 16
 """Queues that are created side by side, so that a mirror keeps up with its primary."""
@@ -46,14 +48,14 @@ class Replica:
     def __init__(self, directory: Path, storage: Storage) -> None:
         self.directory = directory
         self.storage = storage
-        self.queues: dict[str, list[QueueIndex]] = {}
+        self.queues: dict[str, list[LoggedIndex]] = {}
         """The index of each priority level, by the ID of the queue."""
         self.failed = False
         """A step has failed, so the replica has to be reopened."""
         self.checkpoints = Checkpoints()
         self.chore: object | None = None
         """Identifies the housekeeping that a step is waiting for: queues being created or erased, or a trim."""
-        self._changed: dict[QueueIndex, None] = {}
+        self._changed: dict[LoggedIndex, None] = {}
         self._moved: list[tuple[LoggedIndex, range]] = []
         self._released: list[bytes] = []
 
@@ -72,25 +74,19 @@ class Replica:
         for uid in self.storage.stored():
             path = queue_directory.queue_path(uid)
             for directory in queue_directory.index_directories(disk, path):
-                self._index_in(directory)
+                self.storage.preload(directory)
             levels = queue_directory.stored_max_priority(disk.names(path)) + 1
             # A crash while a queue with priorities was created may have left only level 0.
             directories = _directories(uid, levels, nested=bool(queue_directory.level_names(disk, path)))
-            self.queues[uid] = [self._index_in(directory) for directory in directories]
+            self.queues[uid] = [self.storage.preload(directory) for directory in directories]
             share_marks(self.queues[uid])
-
-    def _index_in(self, directory: str) -> QueueIndex:
-        preloaded = self.storage.preloaded
-        if directory not in preloaded:
-            preloaded[directory] = self.storage.environment.open_index(self.storage.disk, directory)
-        return preloaded[directory]
 
     async def close(self) -> None:
         """Write everything and close it."""
         await self.checkpoints.stop()
         await self.storage.close()
 
-    def _indexes(self) -> Iterator[QueueIndex]:
+    def _indexes(self) -> Iterator[LoggedIndex]:
         for levels in self.queues.values():
             yield from levels
 
@@ -153,8 +149,7 @@ class Replica:
     def _withhold_changes(self) -> None:
         """Keep the indexes from writing their parts of a failed step when they close, which could split a move."""
         for index in self._changed:
-            if isinstance(index, LoggedIndex):
-                index.tie()
+            index.tie()
 
     def _is_routine(self, change: pb.QueueChange) -> bool:
         """Return whether no checkpoint can store a change, or the earlier ones, before the log has the step."""
@@ -235,8 +230,8 @@ class Replica:
         elif len(present) == len(next_seqs) and all(map(int.__ge__, (each.next_seq for each in present), next_seqs)):
             return
 
-        def open_levels() -> list[QueueIndex]:
-            levels = [self._index_in(directory) for directory in directories]
+        def open_levels() -> list[LoggedIndex]:
+            levels = [self.storage.preload(directory) for directory in directories]
             share_marks(levels)
             for index, next_seq in zip(levels, next_seqs, strict=True):
                 if next_seq > index.next_seq:  # so that this replica, once promoted, does not reuse a number
@@ -246,34 +241,31 @@ class Replica:
 
         self.queues[uid] = await in_thread(open_levels)
 
-    async def _publish(self, index: QueueIndex, entries: pb.MirrorEntries) -> None:
+    async def _publish(self, index: LoggedIndex, entries: pb.MirrorEntries) -> None:
         batch = _batch(entries)
-        size = sum(batch.sizes)
-        for held in index.holding(batch.seqs):
-            size -= sum(batch.sizes[held.start - batch.first : held.stop - batch.first])
         if index.has_acknowledged(batch.seqs):
             await in_thread(partial(index.republish, batch))
         else:
             index.publish_batch(batch)
-        index.recovered_bytes += size
         for seq, times in enumerate(entries.deliveries, entries.first):
             if times:
                 index.deliver(range(seq, seq + 1), times)
         self._changed[index] = None
 
-    async def _acknowledge(self, index: QueueIndex, change: pb.MirrorAcknowledged, *, moved: bool) -> None:
+    async def _acknowledge(self, index: LoggedIndex, change: pb.MirrorAcknowledged, *, moved: bool) -> None:
         # Numbers that are not held must not be journaled: they may still arrive while the mirror is catching up.
         held = index.holding(_range(change.first, change.count))
-        if change.total_bytes and sum(map(len, held)) == change.count:
-            size, ids = change.total_bytes, [id for id in _split(change.stored) if id != EMBEDDED_ID]
-        else:
-            size, ids = await in_thread(partial(_read_sizes_and_ids, index, held)) if held else (0, [])
+        if not held:
+            return
+        ids = [id for id in _split(change.stored) if id != EMBEDDED_ID]
+        is_listed = change.lists_stored or change.total_bytes > 0
+        if not is_listed or (ids and sum(map(len, held)) < change.count):
+            ids = await in_thread(partial(_read_stored_ids, index, held))
         for seqs in held:
-            if moved and isinstance(index, LoggedIndex):
+            if moved:
                 self._moved.append((index, seqs))
             else:
                 index.acknowledge(seqs)
-        index.recovered_bytes -= size
         self._released += ids
         self._changed[index] = None
 
@@ -320,12 +312,12 @@ def _directories(uid: str, levels: int, *, nested: bool) -> list[str]:
     return [f"{path}/p{level}" for level in range(levels)] if nested else [path]
 
 
-def _inventory(index: QueueIndex) -> pb.LevelInventory:
+def _inventory(index: LoggedIndex) -> pb.LevelInventory:
     bounds = [bound for seqs in held_by(index) for bound in (seqs.start, seqs.stop)]
     return pb.LevelInventory(bounds=bounds, marks_digest=marks_digest(index.marks()))
 
 
-def _held(index: QueueIndex | None, seqs: range) -> bytearray:
+def _held(index: LoggedIndex | None, seqs: range) -> bytearray:
     """Return a flag for each number: 1 if the index holds it."""
     flags = bytearray(len(seqs))
     for held in () if index is None else index.holding(seqs):
@@ -333,14 +325,13 @@ def _held(index: QueueIndex | None, seqs: range) -> bytearray:
     return flags
 
 
-def _read_sizes_and_ids(index: QueueIndex, ranges: Sequence[range]) -> tuple[int, list[bytes]]:
-    """Return the total size of these messages, and the IDs of those in the message store. Blocks."""
-    size, ids = 0, []
+def _read_stored_ids(index: LoggedIndex, ranges: Sequence[range]) -> list[bytes]:
+    """Return the IDs of those of these messages that are in the message store. Blocks."""
+    ids = []
     for chunk in chunks(ranges, READ_MESSAGES):
         for run in (batch_to_run(batch) for seqs in chunk for batch in index.read_batches(seqs)):
-            size += run.size_bytes
             ids += run.released()
-    return size, ids
+    return ids
 
 
 def _batch(entries: pb.MirrorEntries) -> EntryBatch:

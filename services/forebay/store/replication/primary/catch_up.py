@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 
 from forebay.lifecycle.set_aside import SetAside
 from forebay.msgstore import QueueIndex
+from forebay.msgstore.wal.logged_index import LoggedIndex
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.tasks import in_thread
 from forebay.store.backing.loader import MessageLoader, batch_to_run
@@ -132,7 +133,7 @@ class CatchUp:
                     setup.append(changes.all_marks(uid, number, marks))
                 setup += delivery_counts(uid, number, index, keep)
                 removals += (
-                    [changes.dropped(uid, Span(number, each.start, len(each))) for each in chunk]
+                    [changes.acknowledged(uid, Span(number, each.start, len(each))) for each in chunk]
                     for chunk in chunks(subtract(level.held, keep), BATCH_MESSAGES * 8)
                 )
         repair = bool(removals) or any(self._missing.values())
@@ -203,7 +204,7 @@ async def _find_copies(level: _Level, waiting: SetAside, ask: Ask) -> None:
     level.copies = merged([*level.copies, *held])
 
 
-def find_index(queues: Mapping[str, Sequence[QueueIndex]], uid: str, level: int) -> QueueIndex | None:
+def find_index(queues: Mapping[str, Sequence[LoggedIndex]], uid: str, level: int) -> LoggedIndex | None:
     """Return the index of a priority level, or None if there is no such queue or level."""
     levels = queues.get(uid, ())
     return levels[level] if level < len(levels) else None

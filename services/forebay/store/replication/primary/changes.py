@@ -5,15 +5,41 @@ Only persistent messages are replicated: like a restart, a failover loses transi
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from hashlib import blake2b
-from itertools import compress, groupby
+from itertools import compress
 
-from forebay.msgstore import Put, QueueIndex
+from forebay.msgstore import EntryBatch, Put, QueueIndex
+from forebay.msgstore.queue_index.records import ACKNOWLEDGE, DELIVER, MARK, PUBLISH
+from forebay.msgstore.wal.records import Change
 from forebay.pb.store.v1 import mirror_pb2 as pb
-from forebay.store.backing.arrivals import Arrivals
-from forebay.store.backing.run import Arrival, Run, Span
+from forebay.store.backing.index_pager import run_to_batch
+from forebay.store.backing.run import Run, Span
 
-EMBEDDED_ID = bytes(16)
-"""Placeholder ID for a content that is embedded in the index instead of being in the message store."""
+
+class LevelRecorder:
+    """The `IndexFollower` of one priority level. It appends each change to `pending`."""
+
+    __slots__ = ("_level", "_pending", "_uid")
+
+    def __init__(self, uid: str, level: int, pending: list[pb.QueueChange]) -> None:
+        self._uid = uid
+        self._level = level
+        self._pending = pending
+
+    def changed(self, change: Change, released: Sequence[bytes] | None) -> None:
+        """See `IndexFollower`. The remaining kind of change only skips the numbers of transient messages."""
+        kind, number, length, value = change
+        if kind == PUBLISH:
+            self._pending.append(_published(self._uid, self._level, value))
+        elif kind == DELIVER:
+            self._pending.append(delivery_count(self._uid, Span(self._level, number, length), value))
+        elif kind == ACKNOWLEDGE:
+            self._pending.append(acknowledged(self._uid, Span(self._level, number, length), released))
+        elif kind == MARK:
+            self._pending.append(marked(self._uid, value, number))
+
+    def moved(self, seqs: range, released: Sequence[bytes] | None) -> None:
+        """See `IndexFollower`."""
+        self._pending.append(moved(self._uid, Span(self._level, seqs.start, len(seqs)), released))
 
 
 def opened(uid: str, indexes: Sequence[QueueIndex]) -> pb.QueueChange:
@@ -21,32 +47,21 @@ def opened(uid: str, indexes: Sequence[QueueIndex]) -> pb.QueueChange:
     return pb.QueueChange(uid=uid, opened=pb.MirrorOpened(next=[index.next_seq for index in indexes]))
 
 
-def published(uid: str, spans: Sequence[Span], arrivals: Sequence[Arrival]) -> Iterator[pb.QueueChange]:
-    """Yield the changes that publish these arrivals under the corresponding spans."""
-    start = 0
-    for span in spans:
-        stop = start + span.count
-        part = arrivals if span.count == len(arrivals) else arrivals[start:stop]
-        for run in Arrivals.of(part).runs(span.first):
-            yield from copied(uid, run.at_level(span.level))
-        start = stop
-
-
 def copied(uid: str, run: Run) -> Iterator[pb.QueueChange]:
     """Yield the change that publishes a run, unless it is transient. Its contents must be loaded."""
-    if not run.persistent or run.contents is None:
-        return
-    bodies = run.contents
-    if run.stored:
-        bodies = [b"" if out else content for out, content in zip(run.stored, bodies, strict=True)]
+    if run.persistent and run.contents is not None:
+        yield _published(uid, run.level, run_to_batch(run))
+
+
+def _published(uid: str, level: int, batch: EntryBatch) -> pb.QueueChange:
     # Filled in place, because passing a message to a constructor would copy the bodies again.
-    change = pb.QueueChange(uid=uid, level=run.level)
+    change = pb.QueueChange(uid=uid, level=level)
     entries = change.published
-    entries.first, entries.ids = run.first, b"".join(run.ids)
-    entries.sizes.extend(run.sizes)
-    entries.expiries.extend(run.expiries or ())
-    entries.bodies.extend(bodies)
-    yield change
+    entries.first, entries.ids = batch.first, b"".join(batch.ids)
+    entries.sizes.extend(batch.sizes)
+    entries.expiries.extend(batch.expiries or ())
+    entries.bodies.extend([body or b"" for body in batch.bodies] if batch.bodies else [b""] * len(batch.ids))
+    return change
 
 
 def contents(runs: Iterable[Run]) -> Iterator[Put]:
@@ -57,32 +72,19 @@ def contents(runs: Iterable[Run]) -> Iterator[Put]:
                 yield Put(id, (data,))
 
 
-def acknowledged(uid: str, runs: Iterable[Run]) -> Iterator[pb.QueueChange]:
-    """Yield the changes that remove these messages."""
-    for run in runs:
-        if run.persistent:
-            change = pb.MirrorAcknowledged(
-                first=run.first, count=len(run), stored=_stored(run), total_bytes=run.size_bytes
-            )
-            yield pb.QueueChange(uid=uid, level=run.level, acknowledged=change)
+def acknowledged(uid: str, span: Span, released: Sequence[bytes] | None = None) -> pb.QueueChange:
+    """Remove messages. Without `released`, the mirror finds their bodies in its own index."""
+    return pb.QueueChange(uid=uid, level=span.level, acknowledged=_removal(span, released))
 
 
-def moved(uid: str, runs: Iterable[Run]) -> Iterator[pb.QueueChange]:
+def moved(uid: str, span: Span, released: Sequence[bytes] | None) -> pb.QueueChange:
     """Like `acknowledged`, for the source of a move."""
-    for change in acknowledged(uid, runs):
-        yield pb.QueueChange(uid=uid, level=change.level, moved=change.acknowledged)
+    return pb.QueueChange(uid=uid, level=span.level, moved=_removal(span, released))
 
 
-def delivered(uid: str, runs: Iterable[Run]) -> Iterator[pb.QueueChange]:
-    """Yield the changes that update the delivery counts of fetched messages."""
-    for run in runs:
-        if not run.persistent:
-            continue
-        first = run.first
-        for times, group in groupby(delivery_counts(run)):
-            count = len(list(group))
-            yield delivery_count(uid, Span(run.level, first, count), times)
-            first += count
+def _removal(span: Span, released: Sequence[bytes] | None) -> pb.MirrorAcknowledged:
+    stored = b"".join(released or ())
+    return pb.MirrorAcknowledged(first=span.first, count=span.count, stored=stored, lists_stored=released is not None)
 
 
 def delivery_count(uid: str, span: Span, times: int) -> pb.QueueChange:
@@ -94,13 +96,6 @@ def delivery_count(uid: str, span: Span, times: int) -> pb.QueueChange:
 def marked(uid: str, name: bytes, value: int) -> pb.QueueChange:
     """Set a mark on every level of a queue."""
     return pb.QueueChange(uid=uid, marked=pb.MirrorMark(name=name, value=value))
-
-
-def dropped(uid: str, span: Span) -> pb.QueueChange:
-    """Remove messages that the primary does not hold, and so cannot describe."""
-    return pb.QueueChange(
-        uid=uid, level=span.level, acknowledged=pb.MirrorAcknowledged(first=span.first, count=span.count)
-    )
 
 
 def all_marks(uid: str, level: int, marks: Mapping[bytes, int]) -> pb.QueueChange:
@@ -117,14 +112,3 @@ def marks_digest(marks: Mapping[bytes, int]) -> bytes:
 def removed(uid: str) -> pb.QueueChange:
     """Delete a queue."""
     return pb.QueueChange(uid=uid, removed=pb.MirrorRemoved())
-
-
-def delivery_counts(run: Run) -> list[int]:
-    """Return each message's delivery count, including the current delivery if it counts."""
-    return [times + run.counted for times in run.deliveries] if run.deliveries else [int(run.counted)] * len(run)
-
-
-def _stored(run: Run) -> bytes:
-    if not run.stored:
-        return b""
-    return b"".join(id if out else EMBEDDED_ID for id, out in zip(run.ids, run.stored, strict=True))

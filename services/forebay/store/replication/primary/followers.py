@@ -2,7 +2,8 @@
 
 from collections.abc import Callable, Sequence
 
-from forebay.msgstore import MessageStore, Put, QueueIndex
+from forebay.msgstore import MessageStore, Put
+from forebay.msgstore.wal.logged_index import LoggedIndex
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.store.replication import steps
 from forebay.store.replication.primary import changes
@@ -18,7 +19,7 @@ class Followers:
         self,
         in_sync: InSyncSet,
         bodies: MessageStore,
-        queues: dict[str, list[QueueIndex]],
+        queues: dict[str, list[LoggedIndex]],
         catalog: bytes,
         repairs: Repairs,
     ) -> None:
@@ -39,19 +40,22 @@ class Followers:
         self._running: set[str] = set()
         self._writing: Sequence[Put] = ()
         for indexes in queues.values():
-            _set_replicated(indexes, replicated=True)
+            for index in indexes:
+                index.replicated = True
 
-    def attach(self, uid: str, indexes: list[QueueIndex]) -> None:
+    def attach(self, uid: str, indexes: list[LoggedIndex]) -> None:
         """Start replicating a queue that has been opened."""
         if uid in self._running:
             self.restarts += 1
             for link in self.in_sync.links.values():
                 link.fail(f"queue {uid} was restarted")
         self._running.add(uid)
-        _set_replicated(self.queues.get(uid, ()), replicated=False)
-        _set_replicated(indexes, replicated=True)
+        _stop_replicating(self.queues.get(uid, ()))
         self.queues[uid] = indexes
         self.pending.append(changes.opened(uid, indexes))
+        for level, index in enumerate(indexes):
+            index.replicated = True
+            index.set_follower(changes.LevelRecorder(uid, level, self.pending))
 
     def detach(self, uid: str, *, clean: bool) -> None:
         """Note that a queue was closed. Mirrors keep it. `clean` means that it wrote all of its changes."""
@@ -62,7 +66,7 @@ class Followers:
         """Make the mirrors erase a queue."""
         self._running.discard(uid)
         if (indexes := self.queues.pop(uid, None)) is not None:
-            _set_replicated(indexes, replicated=False)
+            _stop_replicating(indexes)
             self.pending.append(changes.removed(uid))
 
     def ship(self, puts: Sequence[Put]) -> None:
@@ -133,6 +137,7 @@ class Followers:
         return [unwritten.get(id) if body is None else body for id, body in zip(ids, found, strict=True)]
 
 
-def _set_replicated(indexes: Sequence[QueueIndex], *, replicated: bool) -> None:
+def _stop_replicating(indexes: Sequence[LoggedIndex]) -> None:
     for index in indexes:
-        index.replicated = replicated
+        index.replicated = False
+        index.set_follower(None)
