@@ -104,7 +104,7 @@ class StoreService(BaseService[Store, Selection]):
         if cluster:
             relay = Relay(cluster, self._primary_name)
             volume = Volume(directory, self.resource, self._clock, self._disk)
-            links = ServiceLinks(self._minimum.count, self._wait_for_recorder)
+            links = ServiceLinks(self._minimum.count, self._wait_for_recorder, self._flush_queues)
             self._pod = Pod(cluster, volume, self._clock, links, relay.offer)
         self._refusal: Degradation | None = None
         """Why a Store without mirrors does not serve its data."""
@@ -130,6 +130,7 @@ class StoreService(BaseService[Store, Selection]):
             self._connections,
             self._members,
             lambda: self._lifecycle.report.losses,
+            self._pod.comparisons if self._pod else tuple,
         )
         self._calls: OpenCalls | None = None
         """Set once the gRPC server listens."""
@@ -291,6 +292,10 @@ class StoreService(BaseService[Store, Selection]):
     async def _wait_for_recorder(self) -> LossRecorder:
         await self._has_recorder.wait()
         return self._recorder
+
+    async def _flush_queues(self) -> None:
+        if self._serving:
+            await self._serving.hub.flush()
 
     def _minimum_changed(self) -> None:
         if self._serving:

@@ -121,6 +121,9 @@ async def show_store(address: str, tls: Path | None, output: Output) -> None:
     print_table("", ("", ">"), ((name.replace("_", " "), getattr(status, name)) for name in names))
     if status.members:
         echo_line(f"primary: {status.members[0]}; in-sync replicas: {', '.join(status.members)}")
+    compared = {each.mirror: _comparison_text(each) for each in status.comparisons}
+    for mirror, text in (dict.fromkeys(status.members[1:], "none yet") | compared).items():
+        echo_line(f"last comparison of {mirror}: {text}")
     for alarm in status.alarms:
         echo_line(f"{alarm.kind} since {alarm.since.ToJsonString()}: {alarm.message}")
     for loss in status.losses:
@@ -128,6 +131,11 @@ async def show_store(address: str, tls: Path | None, output: Output) -> None:
     if rows := usage_rows(status):
         echo()
         print_listing([column.lower() for column in USAGE_COLUMNS], rows)
+
+
+def _comparison_text(comparison: pb.MirrorComparison) -> str:
+    result = f"different ({comparison.difference})" if comparison.difference else "equal"
+    return f"{result} at {comparison.time.ToJsonString()}; repairs so far: {comparison.repairs}"
 
 
 async def get_messages(queue: str, count: int, address: str, tls: Path | None, output: Output) -> None:

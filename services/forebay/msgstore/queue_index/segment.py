@@ -39,6 +39,7 @@ ENTRY_OVERHEAD, BATCH_OVERHEAD = 140, 600
 _MAX_LENGTH = 0xFFFF
 _NONE, _PUBLISHED, _ACKNOWLEDGED = 0, 1, 2
 _HELD = re.compile(b"\x01+")
+_UNSET = re.compile(b"\x00+")
 _NO_STATE, _NO_OFFSET, _NO_DELIVERIES = bytearray(1), array("I", [0]), array("H", [0])
 _NO_LENGTH, _NO_SIZE, _NOT_TRANSIENT = _NO_DELIVERIES, _NO_OFFSET, _NO_STATE
 
@@ -331,6 +332,16 @@ class Segment:
         state, base, start, stop = self._state.locate(seqs)
         first = base + start
         return [range(first + match.start(), first + match.end()) for match in _HELD.finditer(state[start:stop])]
+
+    def persistent_ranges(self, seqs: range) -> list[range]:
+        """Like `holding`, without the transient entries."""
+        if self._transient is None:
+            return [seqs] if self.live == ENTRIES else self.holding(seqs)
+        return [
+            range(held.start + match.start(), held.start + match.end())
+            for held in self.holding(seqs)
+            for match in _UNSET.finditer(self._transient.read(held))
+        ]
 
     def saved(self, seqs: range) -> Iterator[tuple[int, int]]:
         """Yield (sequence number, file offset) for each held entry in a range that is in the segment file."""
@@ -636,6 +647,12 @@ class SegmentTable:
     def holding(self, seqs: range) -> list[range]:
         """Return the held sequence numbers in a range."""
         return [held for segment, part in self.known(seqs) for held in segment.holding(part)]
+
+    def persistent_ranges(self, seqs: range) -> Iterator[list[range]]:
+        """Yield the numbers of the held persistent entries for each segment in a range, which may be very long."""
+        for number in self.numbers():
+            if part := range(max(seqs.start, number * ENTRIES), min(seqs.stop, (number + 1) * ENTRIES)):
+                yield self._segments[number].persistent_ranges(part)
 
     def next_expiry(self, seqs: range) -> int:
         """Return a lower bound on the earliest expiry in a range, or 0 if nothing expires."""

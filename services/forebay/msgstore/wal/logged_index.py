@@ -11,6 +11,7 @@ import errno
 from collections.abc import Callable, Collection, Generator, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from itertools import groupby
+from math import inf
 from typing import TYPE_CHECKING, Protocol
 
 from forebay.msgstore.damage_log import DamageLog
@@ -526,6 +527,16 @@ class LoggedIndex(QueueIndex):
         with self._buffer_lock:
             older = self._table.holding(seqs) if self._totals.live else []
             return older + self._young.holding(seqs)
+
+    def persistent_ranges(self, seqs: range, enough: float = inf) -> list[range]:
+        """Like `holding`, without the transient entries. Once it has `enough` ranges, it omits the later segments."""
+        found: list[range] = []
+        with self._buffer_lock:
+            for ranges in self._table.persistent_ranges(seqs):
+                found += ranges
+                if len(found) >= enough:
+                    return found
+            return found + self._young.holding(seqs)
 
     def _move_young_in(self, seqs: range) -> None:
         with self._buffer_lock:

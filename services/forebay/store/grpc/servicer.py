@@ -66,6 +66,7 @@ class StoreServicer(GeneratedServicer):
         connections: Connections,
         members: Callable[[], Sequence[str]],
         losses: Callable[[], Sequence[Loss]],
+        comparisons: Callable[[], Sequence[pb.MirrorComparison]] = tuple,
     ) -> None:
         """`broker` and `mqtt` raise `UnavailableError` unless this pod serves. `members` lists the in-sync replicas."""
         self._broker = broker
@@ -73,6 +74,7 @@ class StoreServicer(GeneratedServicer):
         self._principal = principal
         self._connections = connections
         self._members = members
+        self._comparisons = comparisons
         self._losses = losses
         self._publishing: set[PublishStream | SendCall] = set()
         self._consuming: set[ConsumeStream] = set()
@@ -192,6 +194,7 @@ class StoreServicer(GeneratedServicer):
         """Return the status of the store."""
         session = self._session(context)
         status = store_status(session.broker.snapshot(), self._members())
+        status.comparisons.extend(self._comparisons())
         status.usage.extend(list_usage(self._connections, session.principal))
         if session.principal is UNRESTRICTED:  # They name the queues of all tenants.
             status.losses.extend(map(str, self._losses()))

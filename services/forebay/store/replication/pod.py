@@ -10,6 +10,7 @@ from forebay.api.v1alpha1 import AccessRule, StoreSpec
 from forebay.api.v1alpha1.store import FsyncMode
 from forebay.lifecycle.report import NAMES_SHOWN
 from forebay.lifecycle.set_aside import SetAside
+from forebay.pb.store.v1.store_pb2 import MirrorComparison
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.service import Degradation
@@ -79,7 +80,7 @@ class Pod:
         await self.volume.replica.checkpoints.stop()
         set_aside = await finished(self._take_repaired())
         self.primary = Primary(
-            self._cluster, self.volume, await self.volume.catalog(), set_aside, self._clock, self._service
+            self._cluster, self.volume, await self.volume.replica.catalog(), set_aside, self._clock, self._service
         )
         await self._configure_primary()
         return self.primary
@@ -123,6 +124,11 @@ class Pod:
     def members(self) -> tuple[str, ...]:
         """Return the in-sync pods, this one first, if it is the primary."""
         return self.primary.in_sync.members if self.primary else ()
+
+    def comparisons(self) -> list[MirrorComparison]:
+        """Return the last comparison of each configured mirror that has one, if this pod is the primary."""
+        results = self.primary.comparison.results if self.primary else {}
+        return [results[name] for name in self._candidate.peers if name in results]
 
     def degradations(self) -> list[Degradation]:
         """Return the problems of replication that this pod knows of."""
@@ -185,3 +191,22 @@ class Pod:
             for name, seconds in self.primary.in_sync.delays.seconds.items():
                 waits.add_metric([name], seconds)
             yield waits
+            yield from self._comparison_metrics()
+
+    def _comparison_metrics(self) -> Iterable[Metric]:
+        times = GaugeMetricFamily(
+            "forebay_store_mirror_comparison_timestamp_seconds",
+            "Start of the last complete comparison of a mirror with the primary, or 0.",
+            labels=["mirror"],
+        )
+        repairs = CounterMetricFamily(
+            "forebay_store_mirror_repairs",
+            "Comparisons in which a mirror differed from the primary.",
+            labels=["mirror"],
+        )
+        results = {each.mirror: each for each in self.comparisons()}
+        for name in self._candidate.peers:
+            result = results.get(name, MirrorComparison())
+            times.add_metric([name], result.time.ToMilliseconds() / 1000)
+            repairs.add_metric([name], result.repairs)
+        return times, repairs

@@ -45,6 +45,9 @@ SIZES = {
     "forebay.msgstore.queue_index.usage.MIN_GARBAGE_BYTES": 500,
     "forebay.msgstore.queue_index.usage.IDLE_GARBAGE_BYTES": 500,
     "forebay.store.replication.steps.REQUEST_BYTES": 2000,
+    "forebay.store.replication.primary.comparison.INTERVAL_SECONDS": 2.0,
+    "forebay.store.replication.primary.differences.WINDOW_RANGES": 3,
+    "forebay.store.replication.primary.differences.PART_COST": 100,
 }
 """So small that a few dozen messages take several segments, checkpoints and steps."""
 

@@ -18,6 +18,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import ServiceError
 from forebay.store.backing.ranges import held_by
+from forebay.store.replication.primary.comparison import DIFFERS
 from support.store.hub import CONFIRMED, DUPLICATE, RecordingConsumer, RecordingPublisher, message
 from support.store.simulation.loop import PROCESS, VirtualLoop
 from support.store.simulation.network import ApiServer, Network
@@ -26,6 +27,7 @@ from support.store.simulation.node import IDENTITY, Node, simulated
 QUEUES = {"plain": {"bindings": ["plain", "both"]}, "ranked": {"bindings": ["ranked", "both"], "maxPriority": 1}}
 """Messages to the address `both` share their bodies in the message store."""
 TRANSIENT = b"transient"
+COMPARISON_SECONDS = 30
 SHARED_MEMORY = Path("/dev/shm")
 
 
@@ -61,6 +63,8 @@ class World:
         """Bodies that may be stored twice: a crash can keep a message without its number, with or without mirrors."""
         self.copies = defaultdict(set)
         """For each pair of queue and body: the pods that have been given it, or have stored it as a mirror."""
+        self.provoked_repairs = 0
+        """The number of differences between replicas that the test has caused on purpose."""
         self._revision = self._created = 0
         self._unconfirmed, self._next_number = [], 1
 
@@ -279,6 +283,15 @@ class World:
                 assert index.recovered_bytes == sum(entry.size for entry in _entries(index)), f"{name} miscounts bytes"
             assert replica.storage.persistent.stats.messages == len(found[1]), f"{name} leaks bodies"
 
+    async def compare_replicas(self):
+        """Run the Store's own comparison, unless the primary is stuck. Assert that no repair so far was a surprise."""
+        if primary := self.primary:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(COMPARISON_SECONDS):
+                    await self.on(primary, primary.pod.primary.comparison.compare())
+        repairs = [line for line in self.log if DIFFERS in line]
+        assert len(repairs) == self.provoked_repairs, f"expected {self.provoked_repairs} repairs: {repairs}"
+
 
 def _entries(index):
     return [entry for seqs in held_by(index) for entry in index.read(seqs) if entry.persistent]
@@ -295,7 +308,7 @@ async def _describe(process):
     assert None not in bodies, f"{process.name} lacks bodies"
     held = [(key, entry._replace(deliveries=0)) for key, entry in entries]
     marks = {key: index.marks() for key, index in indexes.items()}
-    return (held, bodies, marks, await volume.catalog()), [entry.deliveries for _, entry in entries]
+    return (held, bodies, marks, await volume.replica.catalog()), [entry.deliveries for _, entry in entries]
 
 
 def _short(pairs):
@@ -358,6 +371,7 @@ def simulate(scenario, seed=0, mirrors=2):
         world = World(loop, Path(root), mirrors, log)
         try:
             result = loop.run_until_complete(scenario(world))
+            loop.run_until_complete(world.compare_replicas())
             if world.errors:
                 raise world.errors[0]
         except Exception as error:

@@ -7,7 +7,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class FollowRequest(_message.Message):
-    __slots__ = ("begin", "contents", "changes", "step", "complete", "catalog", "probes", "required_bytes", "repair", "checkpoint")
+    __slots__ = ("begin", "contents", "changes", "step", "complete", "catalog", "probes", "required_bytes", "repair", "checkpoint", "inventory")
     BEGIN_FIELD_NUMBER: _ClassVar[int]
     CONTENTS_FIELD_NUMBER: _ClassVar[int]
     CHANGES_FIELD_NUMBER: _ClassVar[int]
@@ -18,6 +18,7 @@ class FollowRequest(_message.Message):
     REQUIRED_BYTES_FIELD_NUMBER: _ClassVar[int]
     REPAIR_FIELD_NUMBER: _ClassVar[int]
     CHECKPOINT_FIELD_NUMBER: _ClassVar[int]
+    INVENTORY_FIELD_NUMBER: _ClassVar[int]
     begin: FollowBegin
     contents: _containers.RepeatedCompositeFieldContainer[MirrorContent]
     changes: _containers.RepeatedCompositeFieldContainer[QueueChange]
@@ -28,7 +29,8 @@ class FollowRequest(_message.Message):
     required_bytes: int
     repair: bool
     checkpoint: ReplicaSetRecord
-    def __init__(self, begin: _Optional[_Union[FollowBegin, _Mapping]] = ..., contents: _Optional[_Iterable[_Union[MirrorContent, _Mapping]]] = ..., changes: _Optional[_Iterable[_Union[QueueChange, _Mapping]]] = ..., step: _Optional[int] = ..., complete: _Optional[bool] = ..., catalog: _Optional[bytes] = ..., probes: _Optional[_Iterable[_Union[MirrorProbe, _Mapping]]] = ..., required_bytes: _Optional[int] = ..., repair: _Optional[bool] = ..., checkpoint: _Optional[_Union[ReplicaSetRecord, _Mapping]] = ...) -> None: ...
+    inventory: InventoryRequest
+    def __init__(self, begin: _Optional[_Union[FollowBegin, _Mapping]] = ..., contents: _Optional[_Iterable[_Union[MirrorContent, _Mapping]]] = ..., changes: _Optional[_Iterable[_Union[QueueChange, _Mapping]]] = ..., step: _Optional[int] = ..., complete: _Optional[bool] = ..., catalog: _Optional[bytes] = ..., probes: _Optional[_Iterable[_Union[MirrorProbe, _Mapping]]] = ..., required_bytes: _Optional[int] = ..., repair: _Optional[bool] = ..., checkpoint: _Optional[_Union[ReplicaSetRecord, _Mapping]] = ..., inventory: _Optional[_Union[InventoryRequest, _Mapping]] = ...) -> None: ...
 
 class FollowBegin(_message.Message):
     __slots__ = ("epoch", "primary", "relaxed", "cluster", "queues", "records_losses")
@@ -47,7 +49,7 @@ class FollowBegin(_message.Message):
     def __init__(self, epoch: _Optional[int] = ..., primary: _Optional[str] = ..., relaxed: _Optional[bool] = ..., cluster: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., records_losses: _Optional[bool] = ...) -> None: ...
 
 class FollowResponse(_message.Message):
-    __slots__ = ("step", "queues", "full_copy", "ids", "accepts_pieces", "sync_seconds", "accepts_moves", "pause_seconds")
+    __slots__ = ("step", "queues", "full_copy", "ids", "accepts_pieces", "sync_seconds", "accepts_moves", "inventory", "pause_seconds")
     STEP_FIELD_NUMBER: _ClassVar[int]
     QUEUES_FIELD_NUMBER: _ClassVar[int]
     FULL_COPY_FIELD_NUMBER: _ClassVar[int]
@@ -55,6 +57,7 @@ class FollowResponse(_message.Message):
     ACCEPTS_PIECES_FIELD_NUMBER: _ClassVar[int]
     SYNC_SECONDS_FIELD_NUMBER: _ClassVar[int]
     ACCEPTS_MOVES_FIELD_NUMBER: _ClassVar[int]
+    INVENTORY_FIELD_NUMBER: _ClassVar[int]
     PAUSE_SECONDS_FIELD_NUMBER: _ClassVar[int]
     step: int
     queues: _containers.RepeatedCompositeFieldContainer[QueueInventory]
@@ -63,8 +66,9 @@ class FollowResponse(_message.Message):
     accepts_pieces: bool
     sync_seconds: float
     accepts_moves: bool
+    inventory: InventoryResponse
     pause_seconds: float
-    def __init__(self, step: _Optional[int] = ..., queues: _Optional[_Iterable[_Union[QueueInventory, _Mapping]]] = ..., full_copy: _Optional[bool] = ..., ids: _Optional[_Iterable[bytes]] = ..., accepts_pieces: _Optional[bool] = ..., sync_seconds: _Optional[float] = ..., accepts_moves: _Optional[bool] = ..., pause_seconds: _Optional[float] = ...) -> None: ...
+    def __init__(self, step: _Optional[int] = ..., queues: _Optional[_Iterable[_Union[QueueInventory, _Mapping]]] = ..., full_copy: _Optional[bool] = ..., ids: _Optional[_Iterable[bytes]] = ..., accepts_pieces: _Optional[bool] = ..., sync_seconds: _Optional[float] = ..., accepts_moves: _Optional[bool] = ..., inventory: _Optional[_Union[InventoryResponse, _Mapping]] = ..., pause_seconds: _Optional[float] = ...) -> None: ...
 
 class QueueInventory(_message.Message):
     __slots__ = ("uid", "levels")
@@ -81,6 +85,42 @@ class LevelInventory(_message.Message):
     bounds: _containers.RepeatedScalarFieldContainer[int]
     marks_digest: bytes
     def __init__(self, bounds: _Optional[_Iterable[int]] = ..., marks_digest: _Optional[bytes] = ...) -> None: ...
+
+class InventoryRequest(_message.Message):
+    __slots__ = ("windows", "outline")
+    WINDOWS_FIELD_NUMBER: _ClassVar[int]
+    OUTLINE_FIELD_NUMBER: _ClassVar[int]
+    windows: _containers.RepeatedCompositeFieldContainer[LevelWindow]
+    outline: bool
+    def __init__(self, windows: _Optional[_Iterable[_Union[LevelWindow, _Mapping]]] = ..., outline: _Optional[bool] = ...) -> None: ...
+
+class InventoryResponse(_message.Message):
+    __slots__ = ("windows", "outline")
+    WINDOWS_FIELD_NUMBER: _ClassVar[int]
+    OUTLINE_FIELD_NUMBER: _ClassVar[int]
+    windows: _containers.RepeatedCompositeFieldContainer[LevelInventory]
+    outline: ReplicaOutline
+    def __init__(self, windows: _Optional[_Iterable[_Union[LevelInventory, _Mapping]]] = ..., outline: _Optional[_Union[ReplicaOutline, _Mapping]] = ...) -> None: ...
+
+class LevelWindow(_message.Message):
+    __slots__ = ("uid", "level", "start", "stop")
+    UID_FIELD_NUMBER: _ClassVar[int]
+    LEVEL_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    STOP_FIELD_NUMBER: _ClassVar[int]
+    uid: str
+    level: int
+    start: int
+    stop: int
+    def __init__(self, uid: _Optional[str] = ..., level: _Optional[int] = ..., start: _Optional[int] = ..., stop: _Optional[int] = ...) -> None: ...
+
+class ReplicaOutline(_message.Message):
+    __slots__ = ("queues_digest", "catalog_digest")
+    QUEUES_DIGEST_FIELD_NUMBER: _ClassVar[int]
+    CATALOG_DIGEST_FIELD_NUMBER: _ClassVar[int]
+    queues_digest: bytes
+    catalog_digest: bytes
+    def __init__(self, queues_digest: _Optional[bytes] = ..., catalog_digest: _Optional[bytes] = ...) -> None: ...
 
 class MirrorProbe(_message.Message):
     __slots__ = ("uid", "level", "seq")

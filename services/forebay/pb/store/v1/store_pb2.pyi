@@ -827,7 +827,7 @@ class GetStoreRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class GetStoreResponse(_message.Message):
-    __slots__ = ("alarms", "messages", "live_bytes", "garbage_bytes", "disk_free", "memory_bytes", "members", "index_bytes", "resident_bytes", "resident_limit", "usage", "losses")
+    __slots__ = ("alarms", "messages", "live_bytes", "garbage_bytes", "disk_free", "memory_bytes", "members", "index_bytes", "resident_bytes", "resident_limit", "usage", "losses", "comparisons")
     ALARMS_FIELD_NUMBER: _ClassVar[int]
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
     LIVE_BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -840,6 +840,7 @@ class GetStoreResponse(_message.Message):
     RESIDENT_LIMIT_FIELD_NUMBER: _ClassVar[int]
     USAGE_FIELD_NUMBER: _ClassVar[int]
     LOSSES_FIELD_NUMBER: _ClassVar[int]
+    COMPARISONS_FIELD_NUMBER: _ClassVar[int]
     alarms: _containers.RepeatedCompositeFieldContainer[Alarm]
     messages: int
     live_bytes: int
@@ -852,7 +853,20 @@ class GetStoreResponse(_message.Message):
     resident_limit: int
     usage: _containers.RepeatedCompositeFieldContainer[Usage]
     losses: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., messages: _Optional[int] = ..., live_bytes: _Optional[int] = ..., garbage_bytes: _Optional[int] = ..., disk_free: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., members: _Optional[_Iterable[str]] = ..., index_bytes: _Optional[int] = ..., resident_bytes: _Optional[int] = ..., resident_limit: _Optional[int] = ..., usage: _Optional[_Iterable[_Union[Usage, _Mapping]]] = ..., losses: _Optional[_Iterable[str]] = ...) -> None: ...
+    comparisons: _containers.RepeatedCompositeFieldContainer[MirrorComparison]
+    def __init__(self, alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., messages: _Optional[int] = ..., live_bytes: _Optional[int] = ..., garbage_bytes: _Optional[int] = ..., disk_free: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., members: _Optional[_Iterable[str]] = ..., index_bytes: _Optional[int] = ..., resident_bytes: _Optional[int] = ..., resident_limit: _Optional[int] = ..., usage: _Optional[_Iterable[_Union[Usage, _Mapping]]] = ..., losses: _Optional[_Iterable[str]] = ..., comparisons: _Optional[_Iterable[_Union[MirrorComparison, _Mapping]]] = ...) -> None: ...
+
+class MirrorComparison(_message.Message):
+    __slots__ = ("mirror", "time", "difference", "repairs")
+    MIRROR_FIELD_NUMBER: _ClassVar[int]
+    TIME_FIELD_NUMBER: _ClassVar[int]
+    DIFFERENCE_FIELD_NUMBER: _ClassVar[int]
+    REPAIRS_FIELD_NUMBER: _ClassVar[int]
+    mirror: str
+    time: _timestamp_pb2.Timestamp
+    difference: str
+    repairs: int
+    def __init__(self, mirror: _Optional[str] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., difference: _Optional[str] = ..., repairs: _Optional[int] = ...) -> None: ...
 
 class Usage(_message.Message):
     __slots__ = ("virtual_host", "user", "resource", "used", "limit", "configured")

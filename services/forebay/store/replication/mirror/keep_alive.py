@@ -27,11 +27,12 @@ class StepAnswers:
         self._last_step = 0
         self._pause_seconds = 0.0
 
-    async def answer(self, step: int, storing: Awaitable[None]) -> None:
-        """Store a step and answer it. If the replica's trimming lags, the next answer asks for a pause."""
+    async def answer(self, last: pb.FollowRequest, storing: Awaitable[None]) -> None:
+        """Store a step and answer its last request. If trimming lags, the next answer asks for a pause."""
         await self._finish(storing)
-        self._last_step = step
-        await self._respond(pb.FollowResponse(step=step, pause_seconds=self._pause_seconds))
+        inventory = await self._replica.describe(last.inventory) if last.HasField("inventory") else None
+        self._last_step = last.step
+        await self._respond(pb.FollowResponse(step=last.step, pause_seconds=self._pause_seconds, inventory=inventory))
         self._pause_seconds = self._replica.start_housekeeping()
         if self._pause_seconds:
             await self._finish(self._replica.wait_for_memory())

@@ -22,10 +22,10 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import in_thread
 from forebay.store.backing import queue_directory
 from forebay.store.backing.loader import batch_to_run
-from forebay.store.backing.ranges import chunks, held_by
+from forebay.store.backing.ranges import chunks
+from forebay.store.replication import inventory
 from forebay.store.replication.mirror.checkpoints import Checkpoints
 from forebay.store.replication.primary.catch_up import find_index, message_id
-from forebay.store.replication.primary.changes import marks_digest
 from forebay.store.replication.steps import ReceivedStep
 from forebay.store.storage import Storage, closed_on_error
 
@@ -112,8 +112,20 @@ class Replica:
     def inventory(self) -> list[pb.QueueInventory]:
         """Describe what each queue holds."""
         return [
-            pb.QueueInventory(uid=uid, levels=map(_inventory, levels)) for uid, levels in sorted(self.queues.items())
+            pb.QueueInventory(uid=uid, levels=map(inventory.of_level, levels))
+            for uid, levels in sorted(self.queues.items())
         ]
+
+    async def describe(self, request: pb.InventoryRequest) -> pb.InventoryResponse:
+        """Describe a part of the replica."""
+        windows = [inventory.of_window(find_index(self.queues, each.uid, each.level), each) for each in request.windows]
+        outline = inventory.outline(self.queues, await self.catalog()) if request.outline else None
+        return pb.InventoryResponse(windows=windows, outline=outline)
+
+    async def catalog(self) -> bytes:
+        """Return the content of the catalog file, if there is one."""
+        path = self.directory / catalog_file.NAME
+        return await in_thread(lambda: path.read_bytes() if path.exists() else b"")
 
     async def ids(self, probes: Sequence[pb.MirrorProbe]) -> list[bytes]:
         """Return the ID of each message."""
@@ -310,11 +322,6 @@ class Replica:
 def _directories(uid: str, levels: int, *, nested: bool) -> list[str]:
     path = queue_directory.queue_path(uid)
     return [f"{path}/p{level}" for level in range(levels)] if nested else [path]
-
-
-def _inventory(index: LoggedIndex) -> pb.LevelInventory:
-    bounds = [bound for seqs in held_by(index) for bound in (seqs.start, seqs.stop)]
-    return pb.LevelInventory(bounds=bounds, marks_digest=marks_digest(index.marks()))
 
 
 def _held(index: LoggedIndex | None, seqs: range) -> bytearray:

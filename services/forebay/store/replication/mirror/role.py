@@ -161,7 +161,7 @@ class Mirror:
             answers = StepAnswers(volume.replica, volume.disk, respond)
             async for step in self._steps(volume.replica, requests, respond):
                 await self._keep_losses(begin, step)
-                await answers.answer(step.last.step, self._apply(begin, step))
+                await answers.answer(step.last, self._apply(begin, step))
 
     async def follow_legacy(self, begin: pb.FollowBegin, requests: Requests, respond: Respond) -> None:
         """Serve `Follow`: a full copy, then live changes, from a primary that relies on its Lease alone."""
@@ -312,7 +312,7 @@ class Mirror:
         async for step in self._steps(copy, requests, respond):
             if not retain:
                 await self._keep_losses(begin, step)
-            await answers.answer(step.last.step, copy.apply(step, sync=False))
+            await answers.answer(step.last, copy.apply(step, sync=False))
             if step.last.complete:
                 await finished(self._swap(begin, copy, retain=retain))
                 return

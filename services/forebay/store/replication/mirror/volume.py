@@ -150,11 +150,6 @@ class Volume:
         """See `Source`."""
         return self.replica.storage.damage
 
-    async def catalog(self) -> bytes:
-        """Return the content of the catalog file, if there is one."""
-        path = self.directory / catalog_file.NAME
-        return await in_thread(lambda: path.read_bytes() if path.exists() else b"")
-
     async def read_catalog(self, replica: Replica | None = None) -> Catalog:
         """Return the catalog of this volume's replica, or of a copy."""
         directory = replica.directory if replica else self.directory

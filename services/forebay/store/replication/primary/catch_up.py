@@ -17,6 +17,7 @@ from forebay.store.backing.positions import merged
 from forebay.store.backing.ranges import Ranges, chunks, held_by, intersect, subtract
 from forebay.store.backing.run import Run, Span
 from forebay.store.backing.run_queue import RunQueue
+from forebay.store.replication.inventory import held_in, marks_digest
 from forebay.store.replication.primary import changes
 from forebay.store.replication.primary.followers import Followers
 from forebay.store.replication.primary.link import Link, LinkError
@@ -37,7 +38,7 @@ class _Level:
     """A mirror's messages in one priority level of a queue, and the state of the search for divergence."""
 
     held: Ranges = field(default_factory=list)
-    marks_digest: bytes = changes.marks_digest({})
+    marks_digest: bytes = marks_digest({})
     common: Ranges = field(default_factory=list)
     """Numbers that both held when the comparison began."""
     unchecked: Ranges = field(default_factory=list)
@@ -79,7 +80,7 @@ class CatchUp:
         self._waiting = followers.repairs.waiting
         self._theirs = {queue.uid for queue in inventory.queues}
         self._levels = {
-            (queue.uid, number): _Level(list(map(range, level.bounds[::2], level.bounds[1::2])), level.marks_digest)
+            (queue.uid, number): _Level(held_in(level), level.marks_digest)
             for queue in inventory.queues
             for number, level in enumerate(queue.levels)
         }
@@ -129,7 +130,7 @@ class CatchUp:
                 keep = intersect(intersect(level.common, [range(level.same_below)]), sent)
                 keep = merged([*keep, *level.copies])
                 self._missing[uid, number] = subtract(sent, keep)
-                if changes.marks_digest(marks := index.marks()) != level.marks_digest:
+                if marks_digest(marks := index.marks()) != level.marks_digest:
                     setup.append(changes.all_marks(uid, number, marks))
                 setup += delivery_counts(uid, number, index, keep)
                 removals += (

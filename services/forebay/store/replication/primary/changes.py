@@ -4,7 +4,6 @@ Only persistent messages are replicated: like a restart, a failover loses transi
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from hashlib import blake2b
 from itertools import compress
 
 from forebay.msgstore import EntryBatch, Put, QueueIndex
@@ -102,11 +101,6 @@ def all_marks(uid: str, level: int, marks: Mapping[bytes, int]) -> pb.QueueChang
     """Replace the marks of a priority level."""
     listed = [pb.MirrorMark(name=name, value=value) for name, value in marks.items()]
     return pb.QueueChange(uid=uid, level=level, marks=pb.MirrorMarks(marks=listed))
-
-
-def marks_digest(marks: Mapping[bytes, int]) -> bytes:
-    """Return a digest of marks and their order, which decides which of them are evicted first."""
-    return blake2b(all_marks("", 0, marks).SerializeToString(), digest_size=16).digest()
 
 
 def removed(uid: str) -> pb.QueueChange:

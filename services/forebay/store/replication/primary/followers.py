@@ -39,6 +39,7 @@ class Followers:
         self._leading = True
         self._running: set[str] = set()
         self._writing: Sequence[Put] = ()
+        self._on_shipped: list[Callable[[], None]] = []
         for indexes in queues.values():
             for index in indexes:
                 index.replicated = True
@@ -77,6 +78,15 @@ class Followers:
             self.in_sync.broadcast(steps.Step(contents=self._writing, changes=sent))
             self.pending.clear()
         self.local_write = LocalWrite(self.in_sync.position.step)
+        while self._on_shipped:
+            self._on_shipped.pop()()
+
+    def when_shipped(self, callback: Callable[[], None]) -> None:
+        """Call back at the first instant when all changes have been sent: now, or in the next commit."""
+        if self.pending:
+            self._on_shipped.append(callback)
+        else:
+            callback()
 
     async def commit(self) -> None:
         """Return when every in-sync mirror has stored what was sent."""

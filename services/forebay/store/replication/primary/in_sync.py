@@ -142,6 +142,10 @@ class InSyncSet:
         """Send a step to one mirror."""
         self._send(self._receivers([link]), step)
 
+    def query(self, links: Collection[Link], step: Step) -> int:
+        """Send a step that changes nothing, and return its number."""
+        return self._send(links, step)
+
     def broadcast(self, step: Step) -> None:
         """Send a step to all mirrors. The next commit includes it."""
         self._last_change = self._send(self._receivers(self.links.values()), step)

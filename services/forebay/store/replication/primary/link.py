@@ -67,6 +67,8 @@ class Link:
         self.last_step_bytes = 0
         self.pause_seconds = 0.0
         """The pause of the publishers that the mirror has asked for."""
+        self.inventory: pb.InventoryResponse | None = None
+        """The mirror's answer for a comparison, until that takes it."""
         self._call = call
         self._clock = clock
         self._disk = disk
@@ -124,6 +126,8 @@ class Link:
     async def _read(self) -> None:
         while isinstance(response := await self._call.read(), pb.FollowResponse):
             self.answered = response.step
+            if response.HasField("inventory"):
+                self.inventory = response.inventory
             self.pause_seconds = response.pause_seconds or self.pause_seconds
             self._waiting_since = self._clock.monotonic()
             while self._unanswered and self._unanswered[0][0] <= response.step:

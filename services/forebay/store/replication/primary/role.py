@@ -17,6 +17,7 @@ from forebay.store.replication.cluster import Cluster
 from forebay.store.replication.election import has_faster_successor
 from forebay.store.replication.lease import Position
 from forebay.store.replication.mirror.volume import Volume
+from forebay.store.replication.primary.comparison import ReplicaComparison
 from forebay.store.replication.primary.connector import Connector
 from forebay.store.replication.primary.damage_survey import DamageSurvey
 from forebay.store.replication.primary.followers import Followers
@@ -33,6 +34,8 @@ class ServiceLinks(NamedTuple):
     """See `InSyncSet`."""
     recorder: Callable[[], Awaitable[LossRecorder]]
     """Returns the record of losses, once the catalog is open."""
+    flush: Callable[[], Awaitable[None]]
+    """Commits all changes of the queues, once they are open."""
 
 
 class Primary:
@@ -53,6 +56,7 @@ class Primary:
             self.in_sync, volume.replica.storage.persistent, volume.replica.queues, catalog, self.repairs
         )
         self.connector = Connector(self.followers, volume, cluster.stub, clock)
+        self.comparison = ReplicaComparison(self.followers, volume.damage, clock, service.flush)
         self._cluster = cluster
         self._volume = volume
         self._clock = clock
@@ -63,7 +67,8 @@ class Primary:
     async def run(self) -> None:
         """Return after `hand_over`. Raises `DeposedError`, in a group."""
         async with asyncio.TaskGroup() as group:
-            works = self.in_sync.run, self.connector.run, self._watch_damage, self._watch_repairs, self._watch_disk
+            watches = self._watch_damage, self._watch_repairs, self._watch_disk, self._compare_replicas
+            works = self.in_sync.run, self.connector.run, *watches
             self._tasks = [group.create_task(work()) for work in works]
 
     async def hand_over(self) -> None:
@@ -76,6 +81,10 @@ class Primary:
     async def _save(self, position: Position, record: pb.ReplicaSetRecord) -> None:
         # A save delays its own cancellation, so a stalled disk would keep a replaced primary from exiting.
         await asyncio.shield(self._volume.save(position=position.message(), in_sync=record, suspect=False))
+
+    async def _compare_replicas(self) -> None:
+        await self._service.recorder()  # The queues and the catalog are open then.
+        await self.comparison.run()
 
     async def _watch_damage(self) -> None:
         """Hand over if a mirror can repair damage, and otherwise set its messages aside. `fenced` covers the delay."""

@@ -1,9 +1,9 @@
 """The changes that a primary's queue replicates to its mirrors."""
 
 import pytest
+from forebay.store.replication.primary.mirror_queue import MirrorQueue
 
 from forebay.store.backing.run import spans_of
-from forebay.store.replication.primary.mirror_queue import MirrorQueue
 from support.common.power_loss import PowerLossDisk
 from support.store.backing_queues import Stores, fetch, publish
 

@@ -1,0 +1,112 @@
+"""Compares the in-sync mirrors with the primary in the background, and repairs those that differ.
+
+The primary describes a part of its replica at an instant when it has sent all of its changes, and requests the same
+part as the next step. A mirror applies the steps in order, so both describe the same commit.
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Collection
+from contextlib import suppress
+from itertools import islice
+
+import structlog
+
+from forebay.lifecycle.report import NAMES_SHOWN
+from forebay.msgstore.damage_log import DamageLog
+from forebay.pb.store.v1 import mirror_pb2 as pb
+from forebay.pb.store.v1.store_pb2 import MirrorComparison
+from forebay.runtime.clock import Clock
+from forebay.store.replication.primary.differences import Difference, ExpectedPart, PrimaryScan
+from forebay.store.replication.primary.followers import Followers
+from forebay.store.replication.primary.link import Link
+from forebay.store.replication.steps import Step
+
+log = structlog.stdlib.get_logger(__name__)
+
+INTERVAL_SECONDS = 10.0
+"""The pause between two comparisons."""
+COST_PER_INTERVAL = 20_000
+"""The pauses between the parts of a comparison add up to one more interval for this cost: 1,000 ordinary queues."""
+REPAIR_SECONDS = 60.0
+"""Time that the repair of a mirror may delay that of the next."""
+DIFFERS = "a mirror differs from the primary, and is being repaired"
+
+
+class ReplicaComparison:
+    """The comparisons of one primary. `flush` starts a commit, and waits for it."""
+
+    def __init__(
+        self, followers: Followers, damage: DamageLog, clock: Clock, flush: Callable[[], Awaitable[None]]
+    ) -> None:
+        self.results: dict[str, MirrorComparison] = {}
+        """The last complete comparison of each mirror."""
+        self._followers = followers
+        self._in_sync = followers.in_sync
+        self._damage = damage
+        self._clock = clock
+        self._flush = flush
+        self._comparing = asyncio.Lock()
+
+    async def run(self) -> None:
+        """Compare periodically, until cancelled."""
+        while True:
+            await self._clock.sleep(INTERVAL_SECONDS)
+            await self.compare()
+
+    async def compare(self) -> None:
+        """Compare the mirrors that stay in sync meanwhile, and repair them if necessary."""
+        async with self._comparing:
+            began = self._clock.wall()
+            for link, difference in (await self._find_differences()).items():
+                # What a damaged primary lacks is no fault of the mirror, which has to stay eligible.
+                if link.in_sync and not self._damage.pending:
+                    await self._conclude(link, difference, began)
+
+    async def _find_differences(self) -> dict[Link, Difference]:
+        differences = {link: Difference() for link in self._in_sync.links.values() if link.in_sync}
+        scan = PrimaryScan(self._followers.queues, self._followers.repairs)
+        while differences:
+            part = await self._exchange(scan, differences)
+            for link in list(differences):
+                answer, link.inventory = link.inventory, None
+                if answer is None:  # The link has failed, or the mirror is of an earlier release.
+                    del differences[link]
+                else:
+                    differences[link].add(part, answer)
+            if part.outline is not None:
+                break
+            await self._clock.sleep(INTERVAL_SECONDS * part.cost / COST_PER_INTERVAL)
+        return differences
+
+    async def _exchange(self, scan: PrimaryScan, links: Collection[Link]) -> ExpectedPart:
+        """Return the next part of the primary, once the mirrors have answered for it."""
+        sent: asyncio.Queue[tuple[ExpectedPart, int]] = asyncio.Queue()
+
+        def send() -> None:
+            part = scan.next_part(self._followers.catalog)
+            step = self._in_sync.query(links, Step(pb.FollowRequest(inventory=part.request())))
+            sent.put_nowait((part, step))
+
+        self._followers.when_shipped(send)
+        if sent.empty():
+            await self._flush()
+        part, step = await sent.get()
+        await self._in_sync.until(lambda: all(link.failure or link.answered >= step for link in links))
+        return part
+
+    async def _conclude(self, link: Link, difference: Difference, began: float) -> None:
+        result = self.results.setdefault(link.name, MirrorComparison(mirror=link.name))
+        result.time.FromMilliseconds(int(began * 1000))
+        result.difference = str(difference)
+        if result.difference:
+            result.repairs += 1
+            queues = list(islice(difference.queues, NAMES_SHOWN))
+            log.error(DIFFERS, mirror=link.name, difference=result.difference, queue_ids=queues)
+            await self._repair(link)
+
+    async def _repair(self, link: Link) -> None:
+        """Make a mirror catch up again. It cannot be elected meanwhile, so the other mirrors wait for their turn."""
+        link.fail("it differs from the primary")
+        with suppress(TimeoutError):
+            async with asyncio.timeout(REPAIR_SECONDS):
+                await self._in_sync.until(lambda: link.name in self._in_sync.members)
