@@ -1,17 +1,24 @@
 """One sync for all files of a disk. Not every `Disk` offers it."""
 
 import os
+from concurrent.futures import Future, wait
 from pathlib import Path
+from threading import Event, Thread
 from typing import Protocol, runtime_checkable
 
 from forebay.util.file_system_sync import sync_file_system
+
+POLL_SECONDS = 0.1
 
 
 class Barrier(Protocol):
     """Open it before the writes whose errors it is to report."""
 
-    def sync(self) -> None:
-        """Make the content and the names of all files durable. Raises `OSError`."""
+    def sync(self, stopping: Event) -> None:
+        """Make the content and the names of all files durable. Raises `OSError`.
+
+        Once `stopping` is set, it may return without that.
+        """
 
     def close(self) -> None:
         """Release its resources."""
@@ -34,10 +41,26 @@ class FileSystemBarrier:
     def __init__(self, directory: Path) -> None:
         self._descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
 
-    def sync(self) -> None:
-        """Call `syncfs`."""
-        sync_file_system(self._descriptor)
+    def sync(self, stopping: Event) -> None:
+        """Call `syncfs` in a thread of its own, because the call cannot be interrupted."""
+        result: Future[None] = Future()
+        Thread(target=_sync_and_close, args=(os.dup(self._descriptor), result), name="syncfs", daemon=True).start()
+        while not stopping.is_set():
+            if wait([result], POLL_SECONDS).done:
+                result.result()
+                return
 
     def close(self) -> None:
         """See `Barrier`."""
         os.close(self._descriptor)
+
+
+def _sync_and_close(descriptor: int, result: Future[None]) -> None:
+    try:
+        sync_file_system(descriptor)
+    except OSError as error:
+        result.set_exception(error)
+    else:
+        result.set_result(None)
+    finally:
+        os.close(descriptor)

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from threading import Event
 from time import monotonic
 
 from forebay.msgstore.bodies.store import MessageStore
@@ -51,6 +52,7 @@ class Reclaimer:
         self._fault = stores[0].fault
         self._indexes = indexes
         self._reserve = reserve
+        self._stopping = Event()
         self._task: asyncio.Task[None] | None = None
 
     def start(self, clock: Clock) -> None:
@@ -58,7 +60,8 @@ class Reclaimer:
         self._task = asyncio.ensure_future(self._run(clock))
 
     async def stop(self) -> None:
-        """Stop after the current round."""
+        """Stop after the current round, without waiting for its barrier."""
+        self._stopping.set()
         if self._task:
             self._task.cancel()
             await asyncio.wait([self._task])
@@ -85,7 +88,7 @@ class Reclaimer:
 
     def _checkpoint(self, due: Sequence[Reclaim]) -> None:
         deadline = monotonic() + MAX_WORK_SECONDS
-        with checkpoint_group(self._disk, self._fault, len(due), lambda _: None) as group:
+        with checkpoint_group(self._disk, self._fault, len(due), lambda _: None, self._stopping) as group:
             for checkpoint in due:
                 with suppress(DiskFullError):
                     checkpoint(group)

@@ -66,7 +66,7 @@ from forebay.store.replication.pod import Pod
 from forebay.store.replication.primary.disk_monitor import DiskMonitor
 from forebay.store.replication.primary.role import Primary, ServiceLinks
 from forebay.store.serving import ServingStore
-from forebay.store.storage import INDEXES
+from forebay.store.storage import INDEXES, Storage
 
 if TYPE_CHECKING:
     from forebay.runtime.grpc.open_calls import OpenCalls
@@ -309,10 +309,14 @@ class StoreService(BaseService[Store, Selection]):
         """This pod's part in the replication; None if the Store has no mirrors."""
         return self._pod if self._election else None
 
-    def _saving_indexes(self) -> int:
+    @property
+    def _storage(self) -> Storage | None:
         if self._pod and self._pod.volume.is_open:
-            return self._pod.volume.replica.storage.trimmer.saving_indexes
-        return self._serving.hub.storage.trimmer.saving_indexes if self._serving else 0
+            return self._pod.volume.replica.storage
+        return self._serving.hub.storage if self._serving else None
+
+    def _saving_indexes(self) -> int:
+        return self._storage.trimmer.saving_indexes if self._storage else 0
 
     def _members(self) -> Sequence[str]:
         return self._replica.members() if self._replica else ()
@@ -385,6 +389,8 @@ class StoreService(BaseService[Store, Selection]):
         """Stop accepting work, and end streams once their pending responses have been sent."""
         if self._serving:
             self._serving.quiesce()
+        if self._storage:
+            self._storage.trimmer.stopping.set()  # The last commits must not wait for a trim that lags.
         self._listeners.end()
         self._minimum.end()
         self._servicer.end()

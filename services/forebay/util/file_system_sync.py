@@ -8,15 +8,21 @@ from functools import cache
 
 MIN_KERNEL = (5, 8)
 """From this version on, `syncfs` reports the write errors since its descriptor was opened."""
+JOURNAL_ERRORS_KERNEL = (5, 17)
+"""From this version on (commit 5679897eb104), it also reports the file system's own errors, as of its journal."""
 RELIABLE = {0xEF53: "ext4", 0x58465342: "xfs", 0x9123683E: "btrfs", 0x01021994: "tmpfs"}
 """By their numbers in `statfs`. Others, such as FUSE, may ignore the call or hide its errors."""
 _STATFS_BYTES = 256
 
 
+def _kernel() -> tuple[int, ...]:
+    version = re.match(r"(\d+)\.(\d+)", os.uname().release)
+    return tuple(map(int, version.groups())) if version else ()
+
+
 @cache
 def _library() -> ctypes.CDLL | None:
-    version = re.match(r"(\d+)\.(\d+)", os.uname().release)
-    if sys.platform != "linux" or not version or tuple(map(int, version.groups())) < MIN_KERNEL:
+    if sys.platform != "linux" or _kernel() < MIN_KERNEL:
         return None
     library = ctypes.CDLL(None, use_errno=True)
     return library if hasattr(library, "syncfs") else None
@@ -38,3 +44,7 @@ def sync_file_system(descriptor: int) -> None:
     if library.syncfs(descriptor):
         number = ctypes.get_errno()
         raise OSError(number, os.strerror(number))
+    if _kernel() < JOURNAL_ERRORS_KERNEL:
+        # A journal commits in order, so one more change cannot be synced if an earlier one has failed.
+        os.utime(descriptor)
+        os.fsync(descriptor)

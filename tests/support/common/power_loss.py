@@ -239,7 +239,7 @@ class PowerLossBarrier:
     """A `Barrier` of a `PowerLossDisk`."""
 
     def __init__(self, disk: PowerLossDisk) -> None:
-        self.sync = disk.sync_all
+        self.sync = lambda stopping: disk.sync_all()
 
     def close(self) -> None:
         pass

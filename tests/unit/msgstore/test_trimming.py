@@ -70,20 +70,6 @@ async def test_syncs_of_a_trim_do_not_grow_with_the_number_of_queues():
     assert await syncs_of_trims(checkpoint_group.MIN_MEMBERS) == await syncs_of_trims(60)
 
 
-async def test_syncs_of_a_clean_stop_do_not_grow_with_the_number_of_queues():
-    syncs = []
-    for number in (checkpoint_group.MIN_MEMBERS, 60):
-        disk = PowerLossDisk()
-        async with opened(disk, many(number)) as queues:
-            fill(queues, 2)
-            before = disk.syncs
-        syncs.append(disk.syncs - before)
-        assert not disk.names("wal")
-        async with opened(disk.after_power_loss(), many(number)) as restarted:
-            assert await restarted.bodies("queues/q0") == [b"body 1", b"body 2"]
-    assert syncs[0] == syncs[1]
-
-
 async def test_reclaiming_memory_shares_its_syncs():
     disk = PowerLossDisk()
     async with opened(disk, many(40)) as queues:

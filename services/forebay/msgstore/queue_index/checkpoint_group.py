@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
+from threading import Event
 from typing import Protocol, TypeGuard
 
 from forebay.msgstore.barrier import Barrier, BarrierDisk
@@ -29,9 +30,13 @@ class CheckpointGroup:
     """Takes one step of each checkpoint, then syncs them all with a barrier. Methods block.
 
     They raise `StoreFailedError`. A checkpoint that does not fit on the disk is passed to `on_full`, and ends.
+    Once `stopping` is set, it leaves the checkpoints to their indexes, which finish or cancel them when they close.
     """
 
-    def __init__(self, disk: Disk, barrier: Barrier, fault: DiskFault, on_full: Callable[[Exception], None]) -> None:
+    def __init__(
+        self, disk: Disk, barrier: Barrier, fault: DiskFault, on_full: Callable[[Exception], None], stopping: Event
+    ) -> None:
+        self._stopping = stopping
         self._disk = disk
         self._barrier = barrier
         self._fault = fault
@@ -53,9 +58,10 @@ class CheckpointGroup:
 
     def finish(self) -> None:
         """Complete the checkpoints that have been added."""
-        while self._members:
+        while self._members and not self._stopping.is_set():
             self._sync()
-            self._members = [member for member in self._members if self._advance(member)]
+            if not self._stopping.is_set():
+                self._members = [member for member in self._members if self._advance(member)]
 
     def _advance(self, checkpoint: SteppedCheckpoint) -> bool:
         try:
@@ -66,7 +72,7 @@ class CheckpointGroup:
 
     def _sync(self) -> None:
         try:
-            self._barrier.sync()
+            self._barrier.sync(self._stopping)
         except OSError as error:
             problem = f"the volume failed to sync ({error}): check the disk, then restart"
             failure = self._fault.record(StoreFailedError(problem))
@@ -75,21 +81,21 @@ class CheckpointGroup:
             raise failure from error
 
 
-def forms_group(disk: Disk, members: int) -> TypeGuard[BarrierDisk]:
+def _forms_group(disk: Disk, members: int) -> TypeGuard[BarrierDisk]:
     """Return whether this many checkpoints should share their syncs."""
     return members >= MIN_MEMBERS and isinstance(disk, BarrierDisk) and disk.has_barrier
 
 
 @contextmanager
 def checkpoint_group(
-    disk: Disk, fault: DiskFault, members: int, on_full: Callable[[Exception], None]
+    disk: Disk, fault: DiskFault, members: int, on_full: Callable[[Exception], None], stopping: Event
 ) -> Iterator[CheckpointGroup | None]:
     """Provide a group that is finished with the block, or None if each index should sync for itself."""
-    barrier = disk.barrier() if forms_group(disk, members) else None
+    barrier = disk.barrier() if _forms_group(disk, members) else None
     if barrier is None:
         yield None
         return
     with closing(barrier):
-        group = CheckpointGroup(disk, barrier, fault, on_full)
+        group = CheckpointGroup(disk, barrier, fault, on_full, stopping)
         yield group
         group.finish()

@@ -10,7 +10,6 @@ from forebay.msgstore.disk import Disk
 from forebay.msgstore.disk_health import DiskFault
 from forebay.msgstore.errors import DiskFullError, MessageStoreError
 from forebay.msgstore.queue_index import erasure
-from forebay.msgstore.queue_index.checkpoint_group import forms_group
 from forebay.msgstore.queue_index.open_journals import OpenJournals
 from forebay.msgstore.queue_index.usage import IndexUsage
 from forebay.msgstore.reserve import Reserve
@@ -39,8 +38,6 @@ class LoggedIndexes:
         fault: DiskFault,
     ) -> None:
         self._stopping = False
-        self.saved_in_group = False
-        """Closing indexes leave their checkpoints to the last trim."""
         self._fault = fault
         self._summaries_end = inf
         self._disk = disk
@@ -145,14 +142,16 @@ class LoggedIndexes:
         )
 
     def begin_stop(self) -> None:
-        """Announce that all indexes will close. Their checkpoints then share a group, or else a time limit."""
+        """Announce that all indexes will close. Their checkpoints then share a time limit.
+
+        They share no barrier, which can take any time and cannot be interrupted.
+        """
         if not self._stopping:
             self._stopping = True
             self._summaries_end = monotonic() + SUMMARY_SECONDS
-            self.saved_in_group = forms_group(self._disk, len(self._open))
 
     def _may_checkpoint_on_close(self) -> bool:
-        return not self._stopping or (not self.saved_in_group and self._journals.may_checkpoint_on_close())
+        return not self._stopping or self._journals.may_checkpoint_on_close()
 
     def _note_closed(self, index: LoggedIndex) -> None:
         with self._lock:

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
+from threading import Event
 
 from forebay.msgstore.bodies.flying_writes import Put
 from forebay.msgstore.bodies.store import MessageStore
@@ -67,9 +68,8 @@ class LogTrimmer:
         self._task: asyncio.Task[None] | None = None
         self._may_start = True
         """False after a failure until the next round."""
-        self._stopped = False
-        self._interrupted = False
-        """`stop` waits for a trim, which therefore starts no further checkpoint."""
+        self.stopping = Event()
+        """Set when the process begins to stop. No trim or checkpoint starts then, and no barrier is waited for."""
         self._idle_rounds = 0
         self._last_record = 0
         self._problems: dict[str, str] = {}
@@ -160,7 +160,7 @@ class LogTrimmer:
         return self._task is not None and not self._task.done()
 
     def _start(self, *, rotate: bool) -> None:
-        if self._may_start and not (self._stopped or self._running or self._fault.error):
+        if self._may_start and not (self.stopping.is_set() or self._running or self._fault.error):
             self._paced_weight = self._wal.weight
             self._task = asyncio.ensure_future(self.trim(rotate=rotate))
 
@@ -205,9 +205,10 @@ class LogTrimmer:
         return [name for name, section in file.sections.items() if self._indexes.saved_section(name) < section]
 
     def _save(self, indexes: Sequence[LoggedIndex]) -> None:
-        with checkpoint_group(self._disk, self._fault, len(indexes), partial(self._report, DIRECTORY)) as group:
+        on_full = partial(self._report, DIRECTORY)
+        with checkpoint_group(self._disk, self._fault, len(indexes), on_full, self.stopping) as group:
             for index in indexes:
-                if not self._interrupted:
+                if not self.stopping.is_set():
                     self._save_index(index, group)
 
     def _save_index(self, index: LoggedIndex, group: CheckpointGroup | None) -> None:
@@ -256,20 +257,14 @@ class LogTrimmer:
 
     async def stop(self) -> None:
         """Stop trimming in the background."""
-        self._stopped = True
+        self.stopping.set()
         if task := self._task:
-            self._interrupted = True
             task.cancel()
             await asyncio.wait([task])
-            self._interrupted = False
 
     async def close(self) -> None:
         """Close the log once the indexes are closed, and delete it unless the next start needs it."""
-        if not self._indexes.saved_in_group:  # Their time for checkpoints is over.
-            await finished(in_thread(self._indexes.close))
+        await finished(in_thread(self._indexes.close))
         with suppress(MessageStoreError):  # `trim` meets it again, and reports it.
             await finished(in_thread(self._wal.close))
-        try:
-            await self.trim(rotate=False)
-        finally:
-            await finished(in_thread(self._indexes.close))
+        await self.trim(rotate=False)

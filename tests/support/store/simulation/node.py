@@ -272,7 +272,7 @@ class _Barrier:
         self._directory = directory
         self.close = int
 
-    def sync(self):
+    def sync(self, stopping):
         _Disks().before_write(self._directory)
         if (process := PROCESS.get()) and process.alive:
             process.node.synced.clear()
