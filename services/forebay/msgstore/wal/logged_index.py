@@ -161,6 +161,12 @@ class LoggedIndex(QueueIndex):
         self.report.messages = len(self)
         self.report_usage()
 
+    def check_continues(self, former: "LoggedIndex") -> None:
+        """Report damage if the files have vanished or reverted since this process last had them open."""
+        if former.persistent_ranges(range(self.next_seq, former._written_seq), 1):
+            log.error("the files of a queue were deleted or replaced while it was closed", directory=self.directory)
+            self._damage.add_records(1)
+
     # Changes
     def set_follower(self, follower: IndexFollower | None) -> None:
         """Pass all changes to a follower, beginning with those that no commit has taken."""

@@ -46,6 +46,8 @@ class Followers:
 
     def attach(self, uid: str, indexes: list[LoggedIndex]) -> None:
         """Start replicating a queue that has been opened."""
+        for index, former in zip(indexes, self.queues.get(uid, ()), strict=False):
+            index.check_continues(former)
         if uid in self._running:
             self.restarts += 1
             for link in self.in_sync.links.values():
