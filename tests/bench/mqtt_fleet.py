@@ -216,7 +216,7 @@ async def failover(parent: Path, devices: int) -> None:
     As behind a Service, they return to both remaining pods, so the mirror relays half of them.
     """
     with scratch_directory(parent) as directory:
-        pods = StorePods(directory, lease=LEASE_SECONDS)
+        pods = StorePods(directory, benchmark=True, lease=LEASE_SECONDS)
         tls = _enable_tls(pods)
         try:
             await pods.start()

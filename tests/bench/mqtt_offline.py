@@ -44,7 +44,7 @@ async def run(parent: Path, devices: int) -> None:
 
     names = [f"oven-{number}" for number in range(devices)]
     with scratch_directory(parent) as directory:
-        pods = StorePods(directory)
+        pods = StorePods(directory, benchmark=True)
         pods.enable_mqtt()
         try:
             await pods.start()
@@ -83,7 +83,7 @@ async def admission(parent: Path, devices: int) -> None:
 
     names = [f"oven-{number}" for number in range(devices)]
     with scratch_directory(parent) as directory:
-        pods = StorePods(directory)
+        pods = StorePods(directory, benchmark=True)
         pods.enable_mqtt()
         try:
             await pods.start()

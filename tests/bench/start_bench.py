@@ -136,7 +136,7 @@ async def measure(directory: Path, backlog: Backlog, messages: int, rounds: int)
 
 
 async def measure_mirror(directory: Path, backlog: Backlog, messages: int, rounds: int) -> tuple[Start, Start]:
-    pods = StorePods(directory, mirrors=1, minInSyncReplicas=1)
+    pods = StorePods(directory, benchmark=True, mirrors=1, minInSyncReplicas=1)
     declare(pods.pods[pods.names[0]], backlog)
     try:
         await pods.start()

@@ -41,7 +41,7 @@ async def run_mirrored_store(
 ) -> AsyncIterator[StorePods]:
     """Run a Store whose two mirrors are in sync. `options` are those of `StorePods`."""
     with scratch_directory(parent) as directory:
-        pods = StorePods(directory, **options)
+        pods = StorePods(directory, benchmark=True, **options)
         if amqp:
             pods.enable_amqp()
         for name, spec in store_load.queues(queues).items():

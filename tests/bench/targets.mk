@@ -39,6 +39,10 @@ bench-queues: venv ## Measure a Store with 1,000 queues against one with 10
 bench-backlogs: venv ## Measure confirms and the in-sync set while 10,000 queues fill on three pods; ARGS=--check fails on a miss
 	$(BENCH) bench.backlogs_bench $(ARGS)
 
+.PHONY: bench-comparison
+bench-comparison: venv ## Measure the CPU time of comparing two mirrors with their primary, with 1,000 queues
+	$(BENCH) bench.comparison_bench $(ARGS)
+
 .PHONY: bench-start
 bench-start: venv ## Measure the CPU time of a Store's start with two million messages against an empty one
 	$(BENCH) bench.start_bench $(ARGS)

@@ -1,28 +1,36 @@
 """A store with one process per pod, and a fake API server that holds the lease."""
 
 import asyncio
+import time
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+import aiohttp
 from grpc.aio import AioRpcError
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from support.common.eventually import eventually
 from support.common.ports import free_port
+from support.common.processes import Forked
 from support.kube.fake_lease_api import TOKEN, FakeLeaseApi
 from support.store.calls import queues
 from support.store.server import IDENTITY, PodConfig, StoreServer
 
 LEASE_SECONDS = 30.0
 """Long enough that a primary keeps its lease on a busy machine."""
+COMPARISON_SECONDS = 0.3
+"""Short enough that replicas are also compared in the middle of a test's traffic."""
+DIFFERS = "a mirror differs from the primary"
+COMPARED_AT = "forebay_store_mirror_comparison_timestamp_seconds"
 
 
 class StorePods:
     """The pods of a mirrored store; call `start` before use and `close` afterward.
 
-    A pod that exits after losing its lease is restarted, as on Kubernetes.
+    A pod that exits after losing its lease is restarted, as on Kubernetes. `close` fails if a mirror has ever
+    differed from its primary. A `benchmark` keeps the real interval of the comparisons, and does not wait for one.
     """
 
     def __init__(
@@ -31,8 +39,14 @@ class StorePods:
         mirrors: int = 2,
         lease: float = LEASE_SECONDS,
         server: type[StoreServer] = StoreServer,
+        *,
+        benchmark: bool = False,
         **spec: Any,
     ) -> None:
+        self.provoked_repairs = 0
+        """The number of differences between replicas that the test has caused on purpose."""
+        self.comparison_seconds = None if benchmark else COMPARISON_SECONDS
+        self._benchmark = benchmark
         self._lease = lease
         self.api = FakeLeaseApi()
         self.names = [f"main-{number}" for number in range(mirrors + 1)]
@@ -81,7 +95,8 @@ class StorePods:
 
     def _join(self, name: str, lease: float) -> None:
         api = f"http://127.0.0.1:{self.api.port}"
-        self.pods[name].join(PodConfig(name, self._ports, api, self._account, lease, self.pods[name].server_tls))
+        pod = self.pods[name]
+        pod.join(PodConfig(name, self._ports, api, self._account, lease, pod.server_tls, self.comparison_seconds))
 
     async def ensure_running(self, server: StoreServer) -> None:
         """Start a pod, unless it runs or is being restarted already."""
@@ -89,7 +104,34 @@ class StorePods:
             if not server.is_running:
                 await server.start()
 
+    async def compare_replicas(self, within: float = 120) -> None:
+        """Wait until the primary has compared its in-sync mirrors again. Assert that no repair was a surprise."""
+        if not self._benchmark:
+            began = time.time()
+            await eventually(lambda: self._check_compared(began), within=within)
+        repairs = [line for pod in self.pods.values() for line in pod.log_text().splitlines() if DIFFERS in line]
+        assert len(repairs) == self.provoked_repairs, f"expected {self.provoked_repairs} repairs: {repairs}"
+
+    async def _check_compared(self, since: float) -> bool:
+        # Only the pods of an earlier release are not forks.
+        current = [name for name, pod in self.pods.items() if pod.is_running and isinstance(pod.running, Forked)]
+        if self.holder not in current:
+            return True
+        with suppress(aiohttp.ClientError):
+            metrics = await self.primary.metrics()
+            return all(metrics.get((COMPARED_AT, name), since) >= since for name in current if name in self.members)
+        return False
+
     async def close(self) -> None:
+        for server in self.pods.values():
+            if server.is_running:
+                server.thaw()
+        try:
+            await self.compare_replicas()
+        finally:
+            await self._stop()
+
+    async def _stop(self) -> None:
         if self._node:
             self._node.cancel()
             await asyncio.gather(self._node, return_exceptions=True)

@@ -1,6 +1,7 @@
 """A Store under test."""
 
 import json
+import sys
 import tempfile
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, suppress
@@ -47,6 +48,8 @@ class PodConfig:
     """Seconds."""
     tls: Path | None = None
     """Directory of the pods' certificate, which has the name `POD_NAME`."""
+    comparison_seconds: float | None = None
+    """Replaces the interval at which a primary compares its mirrors."""
 
     def cluster(self) -> Cluster:
         lease = StoreLease(KubeApi(self.api, self.account), *IDENTITY, SystemClock(), self.lease)
@@ -63,6 +66,10 @@ class PodConfig:
 
 
 def _create(data: Path, pods: PodConfig | None) -> service.StoreService:
+    # Workloads and recorders also run releases that lack this module.
+    comparison = sys.modules.get("forebay.store.replication.primary.comparison")
+    if comparison and pods and pods.comparison_seconds:
+        comparison.INTERVAL_SECONDS = pods.comparison_seconds
     return service.StoreService(IDENTITY, data, cluster=pods.cluster() if pods else None)
 
 

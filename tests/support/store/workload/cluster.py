@@ -141,6 +141,8 @@ class WorkloadCluster:
             if self.pods:
                 await self.pods.wait_in_sync()
             yield
+            if self.pods:
+                await self.pods.compare_replicas()
 
     async def _stop(self) -> None:
         for replica in self.replicas:

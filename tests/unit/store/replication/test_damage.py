@@ -399,6 +399,7 @@ def test_primary_that_knows_no_record_of_losses_does_not_clear_that_of_a_mirror(
         await world.on(world.primary, lifecycle.clear_losses())
         catalog = await world.on(mirror, mirror.pod.volume.read_catalog())
         assert [loss.records for loss in catalog.losses] == [1]
+        world.provoked_repairs = 2  # A real primary of such a release makes no comparisons.
 
     begin = mirror_pb2.FollowBegin
     monkeypatch.setattr(mirror_pb2, "FollowBegin", lambda records_losses, **fields: begin(**fields))

@@ -189,7 +189,9 @@ async def test_slow_mirror_is_reported_until_it_recovers(world, cause):
 
 
 @scenario
-async def test_a_stalled_mirror_is_unready_and_loses_the_election_despite_its_rank(world):
+async def test_a_stalled_mirror_is_unready_and_loses_the_election_despite_its_rank(world, monkeypatch):
+    # The mirror would leave the in-sync set at the next comparison, for which it reads its catalog.
+    monkeypatch.setattr("forebay.store.replication.primary.comparison.INTERVAL_SECONDS", 60)
     old, (stalled, working) = world.primary, world.mirrors()
     await asyncio.sleep(3)
     stalled.set_disk(stalled=True)
