@@ -1,7 +1,7 @@
 """A store with one process per pod, and a fake API server that holds the lease."""
 
 import asyncio
-import time
+from collections import defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -20,7 +20,7 @@ from support.store.server import IDENTITY, PodConfig, StoreServer
 
 LEASE_SECONDS = 30.0
 """Long enough that a primary keeps its lease on a busy machine."""
-COMPARISON_SECONDS = 0.3
+COMPARISON_SECONDS = 0.2
 """Short enough that replicas are also compared in the middle of a test's traffic."""
 DIFFERS = "a mirror differs from the primary"
 COMPARED_AT = "forebay_store_mirror_comparison_timestamp_seconds"
@@ -107,19 +107,23 @@ class StorePods:
     async def compare_replicas(self, within: float = 120) -> None:
         """Wait until the primary has compared its in-sync mirrors again. Assert that no repair was a surprise."""
         if not self._benchmark:
-            began = time.time()
-            await eventually(lambda: self._check_compared(began), within=within)
+            seen: dict[str, set[float]] = defaultdict(set)
+            await eventually(lambda: self._check_compared(seen), within=within, every=COMPARISON_SECONDS)
         repairs = [line for pod in self.pods.values() for line in pod.log_text().splitlines() if DIFFERS in line]
         assert len(repairs) == self.provoked_repairs, f"expected {self.provoked_repairs} repairs: {repairs}"
 
-    async def _check_compared(self, since: float) -> bool:
+    async def _check_compared(self, seen: dict[str, set[float]]) -> bool:
+        """Wait for two new results, since the first may have begun earlier. The pods' clocks may be shifted."""
         # Only the pods of an earlier release are not forks.
         current = [name for name, pod in self.pods.items() if pod.is_running and isinstance(pod.running, Forked)]
         if self.holder not in current:
             return True
         with suppress(aiohttp.ClientError):
             metrics = await self.primary.metrics()
-            return all(metrics.get((COMPARED_AT, name), since) >= since for name in current if name in self.members)
+            mirrors = [name for name in current if name in self.members and (COMPARED_AT, name) in metrics]
+            for name in mirrors:
+                seen[name].add(metrics[COMPARED_AT, name])
+            return all(len(seen[name]) > 2 for name in mirrors)
         return False
 
     async def close(self) -> None:
