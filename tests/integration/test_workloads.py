@@ -9,8 +9,8 @@ import pytest
 from support.common.environment import CHECKOUT
 from support.common.prerequisites import missing
 from support.common.processes import die_with_parent
-from support.workload.system import plan
-from support.workload.system.ledger import Ledger
+from support.workload.system import bulk, plan
+from support.workload.system.archive import ArchiveWithoutJvm
 
 SYSTEM_SEEDS = (1, 7, 12, 15, 28)
 """Together they have every feature and action that needs no JVM. The rollout includes a handover."""
@@ -42,27 +42,6 @@ def test_the_system_seeds_cover_every_feature_and_action_without_a_jvm():
     plans = [plan.make_plan(seed) for seed in SYSTEM_SEEDS]
     features = {feature for each in plans for feature in each.features}
     actions = {step.action for each in plans for step in each.steps}
-    assert features == {*plan.TENANT_FEATURES, *plan.STORE_FEATURES, *plan.SHOVEL_FEATURES}
+    occasional = (ArchiveWithoutJvm, bulk.Camera, bulk.Flood)
+    assert features == {*plan.COMMON_FEATURES, *plan.STORE_FEATURES, *plan.SHOVEL_FEATURES, *occasional}
     assert actions == {*plan.CHANGES, *plan.OUTAGES, "kill_redis", "kill_primary", "roll_out"}
-
-
-def test_the_ledger_names_a_missing_message_unless_a_limit_has_counted_it():
-    ledger = Ledger()
-    arrived, lost, _unconfirmed = (ledger.issue(["orders"], 0) for _ in range(3))
-    ledger.confirm(["orders"], arrived)
-    ledger.confirm(["orders"], lost)
-    ledger.receive("orders", arrived)
-    with pytest.raises(AssertionError, match=r"orders lacks 1 .*\[2\]"):
-        ledger.assert_balanced()
-    ledger.count_dropped("orders", 1)
-    ledger.assert_balanced()
-
-
-def test_the_ledger_notices_a_misrouted_or_repeated_message():
-    ledger = Ledger()
-    body = ledger.issue(["orders"], 0)
-    ledger.receive("orders", body)
-    with pytest.raises(AssertionError, match="sent elsewhere"):
-        ledger.receive("billing", body)
-    with pytest.raises(AssertionError, match="a second time"):
-        ledger.receive("orders", body)

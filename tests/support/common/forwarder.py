@@ -58,6 +58,8 @@ async def pump(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, flowi
     try:
         while data := await reader.read(1 << 16):
             await flowing.wait()
+            if writer.is_closing():  # uvloop would raise a RuntimeError.
+                return
             writer.write(data)
             await writer.drain()
     finally:

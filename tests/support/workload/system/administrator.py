@@ -1,14 +1,16 @@
 """What an administrator does to a running installation. Each action is a method."""
 
 import signal
+from collections.abc import Awaitable
 from functools import partial
 from itertools import count
 from random import Random
 
+from forebay.client import PermissionDeniedError, UnauthenticatedError
 from forebay.client.shovel import ShovelClient
 from forebay.pb.shovel.v1 import shovel_pb2 as pb
 from support.workload.system.archive import Archive
-from support.workload.system.clients import AmqpClient
+from support.workload.system.clients import AmqpClient, log_in
 from support.workload.system.installation import TENANTS, Callback, Installation, Manifest, until
 
 
@@ -46,6 +48,9 @@ class Administrator:
             async with AmqpClient(self._site, tenant) as client:
                 allowed = await client.is_allowed("queue_declare", "scratch")
             assert allowed == declares, f"the permission {pattern} of {tenant} is not in effect"
+            async with log_in(self._site, tenant) as store:
+                allowed = await _is_allowed(store.declare_queue("scratch", durable=False))
+            assert allowed == declares, f"the permission {pattern} of {tenant} is not in effect for gRPC"
 
         await allow("^amq[.]", declares=False)
         self._follow_ups.append(partial(allow, ".*", declares=True))
@@ -86,6 +91,8 @@ class Administrator:
             await self._site.apply()
             async with AmqpClient(self._site, tenant) as client:
                 assert not await client.accepts(old), f"the old password of {tenant} still works"
+            async with log_in(self._site, tenant, password=old) as store:
+                assert not await _is_allowed(store.queues()), f"the old password of {tenant} still works for gRPC"
 
         self._follow_ups.append(revoke_old)
 
@@ -168,4 +175,15 @@ class Administrator:
 
     async def _reads_payroll(self, user: str) -> bool:
         async with AmqpClient(self._site, "shop", user=user) as client:
-            return await client.is_allowed("basic_get", "payroll")
+            allowed = await client.is_allowed("basic_get", "payroll")
+        async with log_in(self._site, "shop", user=user) as store:
+            assert await _is_allowed(store.get("payroll")) == allowed, f"gRPC and AMQP disagree about {user}"
+        return allowed
+
+
+async def _is_allowed(call: Awaitable[object]) -> bool:
+    try:
+        await call
+    except (PermissionDeniedError, UnauthenticatedError):
+        return False
+    return True

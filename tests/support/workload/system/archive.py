@@ -1,4 +1,4 @@
-"""The feature that needs a JVM: a continuous archive, its backfill and its replay."""
+"""A continuous archive, its backfill and its replay."""
 
 import asyncio
 from collections import Counter
@@ -8,7 +8,14 @@ from typing import Any
 from support.workload.system.clients import AmqpClient
 from support.workload.system.feature import Feature, running
 from support.workload.system.installation import until
-from support.workload.system.ledger import number_of
+from support.workload.system.ledger import Arrival, number_of
+
+WITHOUT_JVM = """
+import sys
+from forebay.cli.hosting import archives
+
+archives.COMMAND = (sys.executable, "-m", "support.programs.supervised_without_jvm")
+"""
 
 
 class Archive(Feature):
@@ -25,7 +32,7 @@ class Archive(Feature):
         self.site.add_to_store("StoreQueue", "again", bindings=["plant.again.temperature"])
         self.site.define_policy("/", "readings", {"max-length": 5})
         job = await self.site.example("telemetry", "Compaction", "archive")
-        archive = {"queues": ["readings"], "format": "delta", "bodySchema": "number BIGINT", "interval": "5s"}
+        archive = {"queues": ["readings"], "format": "delta", "bodySchema": "number BIGINT", "interval": "1s"}
         self.site.add(job, targetRef={"kind": "Store", "name": "main"}, archive=archive)
 
     async def prepare(self) -> None:
@@ -52,7 +59,7 @@ class Archive(Feature):
         """Replay the table to an address that the archive's own queue is bound to as well."""
         await self._record_rows()
         for body in self._recorded:
-            self.ledger.expect(["again"], body)
+            self.ledger.expect(["again"], body, ["headers"])
             self.ledger.confirm(["again"], body)
         options = ["--input", self.table, "--address", "plant.again.temperature", "--cores", 1]
         await self.site.command("spark", "replay", "--store", self.site.address(), *options)
@@ -62,11 +69,13 @@ class Archive(Feature):
 
     async def _record_rows(self) -> None:
         await self.until_empty("readings")
-        bodies = Counter(row["body"] for row in await self._rows())
+        rows = await self._rows()
+        bodies = Counter(row["body"] for row in rows)
+        headers = {row["body"]: dict(row["headers"]) for row in rows}
         lost = self._recorded - bodies
         assert not lost, f"the table has lost the messages {sorted(map(number_of, lost))}"
         for body in (bodies - self._recorded).elements():
-            self.ledger.receive("table", body)
+            self.ledger.receive("table", Arrival(body, {"headers": headers[body]}))
         self._recorded = bodies
 
     async def _rows(self) -> list[dict[str, Any]]:
@@ -78,4 +87,12 @@ class Archive(Feature):
         from deltalake import DeltaTable, QueryBuilder
 
         query = QueryBuilder().register("messages", DeltaTable(self.table))
-        return pa.table(query.execute("SELECT * FROM messages").read_all()).to_pylist()
+        return pa.table(query.execute("SELECT * FROM messages ORDER BY position").read_all()).to_pylist()
+
+
+class ArchiveWithoutJvm(Archive):
+    """The same job, which runs its tasks in its own process instead of Spark."""
+
+    async def install(self) -> None:
+        self.site.up_patch = WITHOUT_JVM
+        await super().install()

@@ -11,7 +11,7 @@ from typing import Any, ClassVar
 from forebay.client import Store
 from support.workload.system.clients import PROTOCOLS, Client, DisconnectedError
 from support.workload.system.installation import TENANTS, Installation, until
-from support.workload.system.ledger import Ledger
+from support.workload.system.ledger import PROPERTIES, Ledger, number_of, properties_of
 
 PACE_SECONDS = 0.03
 """Pause between the messages of a burst that is meant to overlap an action."""
@@ -30,6 +30,8 @@ class Traffic:
     sustained: bool = False
     """While it is set, the bursts of `count` messages go on slowly."""
     may_disconnect: bool = False
+    meets_crash: bool = False
+    """Whether the action kills the Store `main`."""
 
 
 class Feature:
@@ -43,6 +45,10 @@ class Feature:
     """Whether a Shovel's destination cannot skip a batch that is sent again, as it may be after any timeout."""
     exactly_once: ClassVar[Sequence[str]] = ()
     """The destinations at which not even a crash may repeat a message."""
+    unordered: ClassVar[Sequence[str]] = ()
+    """The destinations for which no order is promised."""
+    kept_properties: ClassVar[Sequence[str]] = PROPERTIES
+    """Those that every service on the path passes on."""
 
     def __init__(self, site: Installation, ledger: Ledger, traffic: Traffic, random: Random) -> None:
         self.site = site
@@ -80,8 +86,8 @@ class Feature:
         address: str,
         *,
         count: int = 0,
-        may_be_refused: bool = False,
-        wrap: Callable[[bytes], bytes] = bytes,
+        size: int = 0,
+        **options: Any,
     ) -> None:
         """Publish a burst for all destinations. A message with an unknown outcome is not sent again."""
         length = count or self.traffic.count
@@ -92,21 +98,33 @@ class Feature:
             nonlocal sent
             while sent < (limit if self.traffic.sustained else length):
                 sent += 1
-                body = self.ledger.issue(self.destinations, self.traffic.size)
-                if await client.publish(address, wrap(body)):
-                    self.ledger.confirm(self.destinations, body)
-                elif not self.traffic.may_disconnect:
-                    # A Store that is stopping can refuse a message that it has stored.
-                    assert may_be_refused, f"a message to {address} was refused"
-                    self.ledger.withdraw(self.destinations, body)
+                await self.publish_one(client, address, size or self.traffic.size, **options)
                 pause = PACE_SECONDS if sent <= length else SUSTAINED_PACE_SECONDS
                 await asyncio.sleep(pause if self.traffic.paced else 0)
 
-        await self._reconnecting(connect, publish_rest)
+        await self.reconnecting(connect, publish_rest)
+
+    async def publish_one(
+        self,
+        client: Client,
+        address: str,
+        size: int,
+        *,
+        may_be_refused: bool = False,
+        wrap: Callable[[bytes], bytes] = bytes,
+    ) -> None:
+        body = self.ledger.issue(self.destinations, size, self.kept_properties if client.has_properties else ())
+        properties = properties_of(number_of(body)) if client.has_properties else {}
+        if await client.publish(address, wrap(body), **properties):
+            self.ledger.confirm(self.destinations, body)
+        elif not self.traffic.may_disconnect:
+            # A Store that is stopping can refuse a message that it has stored.
+            assert may_be_refused, f"a message to {address} was refused"
+            self.ledger.withdraw(self.destinations, body)
 
     async def receive(self, connect: Callable[[], Client], source: str, destination: str) -> None:
         record = partial(self.ledger.receive, destination)
-        await self._reconnecting(connect, lambda client: client.consume(source, record))
+        await self.reconnecting(connect, lambda client: client.consume(source, record))
 
     async def queue(self, name: str, store: str = "main") -> Any:
         async with Store.connect(self.site.address(store)) as client:
@@ -124,7 +142,7 @@ class Feature:
 
         await until(is_balanced)
 
-    async def _reconnecting(self, connect: Callable[[], Client], work: Callable[[Client], Any]) -> None:
+    async def reconnecting(self, connect: Callable[[], Client], work: Callable[[Client], Any]) -> None:
         while True:
             try:
                 async with connect() as client:

@@ -57,6 +57,8 @@ class Installation:
     """The Store `main` comes from an import of `definitions`. The other resources come from examples."""
 
     up_options: tuple[str, ...] = ()
+    up_patch = ""
+    """Python code that the process of `forebay up` runs first."""
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
@@ -105,6 +107,7 @@ class Installation:
         self.add(await self.example("mqtt", "StoreUser", "local"))
         store = self.spec("Store", "main")
         store["mqtt"] = (await self.example("mqtt", "Store", "main"))["spec"]["mqtt"]
+        store["mqtt"]["reconnectGracePeriod"] = "1s"  # Wills wait this long after a restart.
         store["listeners"] |= {name: {"port": free_port()} for name in ("amqp", "mqtt", "management")}
         store["storage"] = {"freeLimit": "128MiB"}
 
@@ -156,6 +159,11 @@ class Installation:
         """Return the gRPC address of everything that has a status of its own, by name."""
         return {f"{kind} {name}": self.address(name, kind) for kind in LISTENERS for name in self.names(kind)}
 
+    def volumes(self, store: str) -> list[Path]:
+        """Return the data directory of each replica of a Store."""
+        [volume] = self.data.glob(f"store/*{store}")
+        return [volume]
+
     def write(self) -> None:
         self.file.write_text("\n---\n".join(map(json.dumps, self.manifests.values())))
 
@@ -173,7 +181,7 @@ class Installation:
     async def start(self) -> None:
         self.write()
         words = ["forebay", "up", "-f", self.file, "--data", self.data, "--no-console", *self.up_options]
-        self.process = await start_command(words, self._environment, self.log)
+        self.process = await start_command(words, self._environment, self.log, self.up_patch)
         await until(self.problems)
 
     async def problems(self) -> dict[str, str]:

@@ -54,6 +54,9 @@ class MirroredInstallation(Installation):
     def endpoints(self) -> dict[str, str]:
         return self._other_endpoints() | {f"pod {name}": pod.address for name, pod in self._pods.pods.items()}
 
+    def volumes(self, store: str) -> list[Path]:
+        return [pod.data for pod in self._pods.pods.values()] if store == "main" else super().volumes(store)
+
     def logs(self) -> list[Path]:
         return [*super().logs(), *sorted(self.directory.glob("main-*/log"))]
 

@@ -4,11 +4,11 @@ from dataclasses import dataclass
 from random import Random
 from typing import NamedTuple
 
-from support.workload.system import queues, shovels
-from support.workload.system.archive import Archive
+from support.workload.system import bulk, queues, removals, shovels
+from support.workload.system.archive import Archive, ArchiveWithoutJvm
 from support.workload.system.feature import Feature
 
-TENANT_FEATURES = (queues.ShopOrders, queues.LabOrders)
+COMMON_FEATURES = (queues.ShopOrders, queues.LabOrders, removals.Removals, removals.Wills)
 STORE_FEATURES = (queues.Session, queues.LengthLimit, queues.Retries, queues.SharedWorkers)
 SHOVEL_FEATURES = (
     shovels.ToStore,
@@ -27,7 +27,7 @@ FAILOVERS = ("hand_over", "kill_primary", "roll_out")
 WITHOUT_MIRRORS = {"reload_invalid", "restore"}
 """These need a Store that `forebay up` runs."""
 CRASHES = {"kill", "kill_primary", "restore"}
-"""These can undo the acknowledgements of earlier steps."""
+"""These can undo the acknowledgements of the previous step."""
 DISCONNECTING = {"narrow", *OUTAGES, *FAILOVERS}
 """These may end the connections of applications."""
 AFTER_BURST = {"restore", "backfill", "replay", "compact"}
@@ -42,6 +42,11 @@ class Step(NamedTuple):
     """Whether consumers run throughout. Otherwise the action meets a backlog."""
     count: int
     size: int
+
+    @property
+    def interruptions(self) -> int:
+        """How often the action can cut off one client."""
+        return 3 if self.action == "roll_out" else int(self.action in DISCONNECTING)
 
 
 @dataclass(frozen=True)
@@ -63,10 +68,11 @@ class Plan:
 def make_plan(seed: int) -> Plan:
     """Only the seeds that end in 9 start a JVM: alternately for an archive and for a compaction.
 
-    Those that end in 3 or 5 have mirrors.
+    Those that end in 3 or 5 have mirrors. Those that end in 1 or 3 flood the log, if they have a crash.
+    Those that end in 7 or 8 have an archive without a JVM, unless they have a restore.
     """
     random = Random(seed)
-    features = [*TENANT_FEATURES, *random.sample(STORE_FEATURES, 2), *random.sample(SHOVEL_FEATURES, 2)]
+    features = [*COMMON_FEATURES, *random.sample(STORE_FEATURES, 2), *random.sample(SHOVEL_FEATURES, 2)]
     # A restore rightly stops an archive.
     outages = [each for each in OUTAGES if each != "restore" or seed % 20 != 9]
     actions = [*random.sample(CHANGES, 2), random.choice(outages)]
@@ -82,6 +88,11 @@ def make_plan(seed: int) -> Plan:
         others = [each for each in actions if each not in WITHOUT_MIRRORS]
         actions = random.sample(others, min(2, len(others)))
         actions += ["kill_primary", random.choice(["hand_over", "roll_out"])]
+        features.append(bulk.Camera)
+    if seed % 10 in (1, 3) and CRASHES.intersection(actions):
+        features.append(bulk.Flood)
+    if seed % 10 in (7, 8) and "restore" not in actions:
+        features.append(ArchiveWithoutJvm)
     random.shuffle(actions)
     return Plan(seed, tuple(features), tuple(_make_step(action, random) for action in actions))
 

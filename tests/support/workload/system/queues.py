@@ -3,11 +3,11 @@
 import asyncio
 from functools import partial
 
-from forebay.client import Delivery, Store
-from support.workload.system.clients import AmqpClient, GrpcClient, MqttClient, qualified
+from forebay.client import Delivery
+from support.workload.system.clients import AmqpClient, GrpcClient, MqttClient, grpc_arrival, log_in, qualified
 from support.workload.system.feature import Feature, depth, running
 from support.workload.system.installation import until
-from support.workload.system.ledger import number_of
+from support.workload.system.ledger import Arrival, number_of
 
 
 class ShopOrders(Feature):
@@ -75,9 +75,14 @@ class LengthLimit(Feature):
     async def prepare(self) -> None:
         # Not beside the action, because a restart resets the counter.
         name = qualified(self.tenant, "limited")
+
+        async def is_unused() -> None:
+            assert not (await self.queue(name)).consumers, f"{name} keeps a consumer that has disconnected"
+
+        await until(is_unused)
         before = (await self.queue(name)).counters.dropped
         await self.publish(partial(self.consumer, self.site, self.tenant), "limited", may_be_refused=True)
-        self.ledger.count_dropped("limited", (await self.queue(name)).counters.dropped - before)
+        self.ledger.drop_oldest("limited", (await self.queue(name)).counters.dropped - before)
 
     async def consume(self) -> None:
         await self.receive(partial(self.consumer, self.site, self.tenant), "limited", "limited")
@@ -87,6 +92,7 @@ class Retries(Feature):
     """The example's worker fails some jobs until they are replayed. A second queue gets the same jobs."""
 
     destinations = ("invoices", "billing")
+    unordered = ("invoices",)
 
     async def install(self) -> None:
         invoices = await self.site.example("worker", "StoreQueue", "invoices")
@@ -101,8 +107,8 @@ class Retries(Feature):
         await self.publish(partial(self.publisher, self.site), "invoices")
 
     async def consume(self) -> None:
-        async with Store.connect(self.site.address(), retry_timeout=3600) as store:
-            handled = asyncio.Queue[bytes]()
+        async with log_in(self.site, retry_timeout=3600) as store:
+            handled = asyncio.Queue[Arrival]()
             async with store.worker("invoices", partial(self._handle, handled)), asyncio.TaskGroup() as tasks:
                 tasks.create_task(self.receive(partial(self.consumer, self.site), "billing", "billing"))
                 # Outside the handler, whose exceptions would only cause a retry.
@@ -114,9 +120,9 @@ class Retries(Feature):
         self._is_corrected = True
         await self.site.command("store", "replay", "invoices-failed", "--address", self.site.address())
 
-    async def _handle(self, handled: asyncio.Queue[bytes], job: Delivery) -> None:
+    async def _handle(self, handled: asyncio.Queue[Arrival], job: Delivery) -> None:
         if number_of(job.body) % 4 or self._is_corrected:
-            handled.put_nowait(job.body)
+            handled.put_nowait(grpc_arrival(job))
         else:
             job.requeue()
 
@@ -125,6 +131,7 @@ class SharedWorkers(Feature):
     """Two members of a shared subscription return to a backlog. The first is stuck, and must not stop the second."""
 
     destinations = ("workers",)
+    unordered = destinations
     JOBS = 60
     _subscribed = False
 
@@ -166,5 +173,5 @@ class SharedWorkers(Feature):
                 held += await worker.poll()
                 while held and recovered.is_set():
                     job = held.pop(0)
-                    self.ledger.receive("workers", job.payload)
+                    self.ledger.receive("workers", Arrival(job.payload))
                     await worker.acknowledge(job)

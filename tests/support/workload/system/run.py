@@ -4,6 +4,7 @@ import asyncio
 import tempfile
 from collections.abc import Coroutine, Iterable
 from contextlib import AsyncExitStack, suppress
+from functools import partial
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -13,6 +14,7 @@ import psutil
 from forebay.client import Store
 from forebay.client.shovel import ShovelClient
 from support.common.eventually import eventually
+from support.workload.system import volumes
 from support.workload.system.administrator import Administrator
 from support.workload.system.archive import Archive
 from support.workload.system.feature import Traffic, depth, running
@@ -22,6 +24,8 @@ from support.workload.system.plan import CRASHES, DISCONNECTING, FAILOVERS, Plan
 
 ABOUT_THE_MACHINE = {"DiskSlow", "MirrorSlow"}
 """Degradations that are true on a busy machine."""
+RESENT_BATCHES = 2
+"""How often in one step a Shovel may send a batch again because it was paused, Redis failed or a call timed out."""
 
 
 async def run(plan: Plan) -> str:
@@ -65,14 +69,20 @@ class SystemWorkload:
             await feature.install()
         await self._site.import_definitions()
         await self._site.start()
+        replicas = [volume for name in self._site.names("Store") for volume in self._site.volumes(name)]
+        baselines = {volume: volumes.used_bytes(volume) for volume in replicas}
         for number, step in enumerate(self._plan.steps, 1):
             self._stage = f"step {number}"
+            self._ledger.step = number
             try:
                 # Each wait has its own limit and message. This one is for a call that never returns.
                 async with asyncio.timeout(4 * PATIENCE):
                     await self._run_step(step)
             except TimeoutError:
                 raise AssertionError("a client or a command makes no progress") from None
+        self._stage = "the final checks"
+        for volume, baseline in baselines.items():
+            await until(partial(asyncio.to_thread, volumes.assert_freed, volume, baseline))
         await self._site.stop()
         exceptions = self._site.log_lines("Traceback")
         assert not exceptions, f"a service has logged an exception: {exceptions[0]}"
@@ -85,6 +95,7 @@ class SystemWorkload:
     async def _run_step(self, step: Step) -> None:
         self._traffic.count, self._traffic.size = step.count, step.size
         self._traffic.paced = self._traffic.may_disconnect = False
+        self._traffic.meets_crash = step.action == "kill_primary" if self._plan.has_mirrors else step.action in CRASHES
         self._allow_repeats(step)
         await _together(each.prepare() for each in self._features)
         async with AsyncExitStack() as consumers:
@@ -96,6 +107,9 @@ class SystemWorkload:
                 await consumers.enter_async_context(running(*(each.consume() for each in self._features)))
             await _together(each.finish() for each in self._features)
             await until(self._assert_settled)
+        for feature in self._features:
+            for name in set(feature.destinations).difference(feature.unordered):
+                self._ledger.assert_ordered(name)
         await self._administrator.follow_up()
 
     async def _send_and_act(self, step: Step) -> None:
@@ -118,14 +132,13 @@ class SystemWorkload:
     def _allow_repeats(self, step: Step) -> None:
         """Allow only the duplicates that the guarantees do: of an interrupted delivery, move or confirm."""
         is_crash = step.action in CRASHES
-        at_clients = step.action in DISCONNECTING and (step.live_consumers or (is_crash and step.during_burst))
-        self._ledger.repeating = set()
+        deliveries = step.interruptions if step.live_consumers else 0
+        confirms = int(is_crash and step.during_burst)
         for feature in self._features:
-            destinations = set(feature.destinations).difference(feature.exactly_once)
-            if is_crash:
-                self._ledger.allow_repeats(destinations)
-            if at_clients or feature.repeats:
-                self._ledger.repeating |= destinations
+            moves = step.interruptions + RESENT_BATCHES if feature.repeats else 0
+            for name in set(feature.destinations).difference(feature.exactly_once):
+                self._ledger.allow_repeats(name, self._ledger.step, deliveries + confirms + moves)
+                self._ledger.allow_repeats(name, self._ledger.step - 1, int(is_crash))
         if step.action == "restore":
             self._lasting.add("Restored")
 

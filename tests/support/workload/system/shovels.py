@@ -8,7 +8,7 @@ from support.peers.recording_peer import RecordingPeer
 from support.workload.system.clients import AmqpClient, GrpcClient, MqttClient, qualified
 from support.workload.system.feature import Feature, depth, running
 from support.workload.system.installation import Manifest, until
-from support.workload.system.ledger import number_of
+from support.workload.system.ledger import Arrival, number_of
 
 
 class FromTenant(Feature):
@@ -116,6 +116,7 @@ class ThroughConduit(RoundTrip):
 
     source = "to-conduit"
     destinations = ("from-conduit",)
+    kept_properties = ()
 
     async def install(self) -> None:
         await self.site.add_once("telemetry", "Spill", "samples")
@@ -127,6 +128,7 @@ class ThroughConduit(RoundTrip):
 class ThroughRouter(RoundTrip):
     source = "to-router"
     destinations = ("from-router",)
+    kept_properties = ("headers",)
 
     async def install(self) -> None:
         await self.site.add_once("router", "Router", "west-0")
@@ -139,6 +141,7 @@ class ToOutfeed(FromTenant):
 
     source = "articles"
     destinations = ("peer",)
+    unordered = destinations
 
     async def install(self) -> None:
         self._peer = RecordingPeer()
@@ -158,7 +161,8 @@ class ToOutfeed(FromTenant):
             while True:
                 for wire in list(self._peer.articles.values())[self._recorded :]:
                     self._recorded += 1
-                    self.ledger.receive("peer", wire.partition(b"\r\n\r\n")[2].removesuffix(b"\r\n.\r\n"))
+                    body = wire.partition(b"\r\n\r\n")[2].removesuffix(b"\r\n.\r\n")
+                    self.ledger.receive("peer", Arrival(body))
                 await asyncio.sleep(0.1)
         finally:
             await self._peer.stop()
