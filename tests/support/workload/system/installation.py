@@ -196,6 +196,9 @@ class Installation:
             problems |= {each.reason: f"{name}: {each.message}" for each in status.degradations}
         return problems
 
+    async def compare_replicas(self) -> None:
+        """If there are mirrors, assert that a new comparison finds them equal, and that none was ever repaired."""
+
     def children(self) -> list[psutil.Process]:
         """Return the processes that `forebay up` has started: Valkey servers and archives."""
         return psutil.Process(self.process.process.pid).children(recursive=True)

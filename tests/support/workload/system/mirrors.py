@@ -72,6 +72,10 @@ class MirroredInstallation(Installation):
         addresses = [f"--address={each}" for each in self._other_endpoints().values()]
         await self.command("apply", "-f", self.file, "--data", self.data, *addresses)
 
+    async def compare_replicas(self) -> None:
+        await self._pods.wait_in_sync(within=PATIENCE)  # The primary compares no others.
+        await self._pods.compare_replicas(within=PATIENCE)
+
     async def close(self) -> None:
         await super().close()
         await self._cleanup.aclose()

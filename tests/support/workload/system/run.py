@@ -83,6 +83,7 @@ class SystemWorkload:
         self._stage = "the final checks"
         for volume, baseline in baselines.items():
             await until(partial(asyncio.to_thread, volumes.assert_freed, volume, baseline))
+        await self._site.compare_replicas()
         await self._site.stop()
         exceptions = self._site.log_lines("Traceback")
         assert not exceptions, f"a service has logged an exception: {exceptions[0]}"
