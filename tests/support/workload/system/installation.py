@@ -49,7 +49,7 @@ async def until(check: Callback) -> Any:
         except ServiceError as error:
             raise AssertionError(str(error)) from None
 
-    [result] = await eventually(passes, within=PATIENCE, every=0.1)
+    [result] = await eventually(passes, within=PATIENCE, every=0.25)
     return result
 
 

@@ -99,6 +99,7 @@ class MirroredInstallation(Installation):
         store = self.spec("Store", "main")
         spec = {key: value for key, value in store.items() if key != "listeners"}
         self._pods = StorePods(self.directory, server=partial(Pod, self), **spec, minInSyncReplicas=2)
+        self._pods.comparison_seconds = 2  # A run is long, so many comparisons still meet traffic.
         for name in PROTOCOLS:
             self._service[name] = await self._cleanup.enter_async_context(forwarder())
         store["listeners"]["grpc"] = {"port": self.port("grpc")}
