@@ -176,6 +176,7 @@ def rollout_step(store: Body, workload: Workload, views: Sequence["PodView"], no
     """Return the next step; None if no pod is outdated or the StatefulSet controller replaces the pods."""
     if not workload.superseded:
         return None
+    # The lowest name comes last, because it wins the election among equal mirrors, and so has just caught up.
     outdated = sorted((pod for pod in workload.superseded if not is_terminating(pod)), key=name_of, reverse=True)
     if incompatible := [pod for pod in outdated if _cannot_replicate(pod, workload)]:
         return _replace(incompatible, "unable to replicate with new pods")

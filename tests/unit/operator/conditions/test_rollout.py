@@ -5,7 +5,10 @@ from datetime import timedelta
 
 import pytest
 
+from forebay.pb.store.v1.mirror_pb2 import ReplicaStatus
 from forebay.runtime import Degradation
+from forebay.store.replication.election import decide
+from forebay.store.replication.lease import LeaseState
 from forebay_operator.conditions import Workload, out_of_sync, rollout_step
 from forebay_operator.conditions.store import ELECTION_TIME
 from forebay_operator.pods import PodView
@@ -65,6 +68,16 @@ def test_rollout_replaces_mirrors_one_at_a_time_and_the_primary_last(members, or
         pods[ordinal] = pod(ordinal, "new")
     assert rollout_step(STORE, workload(*pods), views(*members), NOW) is None
     assert not workload(*pods).is_rolling
+
+
+@pytest.mark.parametrize("members", [(0, 1, 2), (1, 2, 0), (2, 0, 1)])
+def test_mirror_that_is_replaced_last_takes_over(members):
+    """A primary of 0.5.0 omits removals, so that mirror has missed the fewest."""
+    [first] = deleted(workload(), views(*members))
+    [last] = set(members[1:]) - {first}
+    names = tuple(f"s-{ordinal}" for ordinal in (members[0], first, last))
+    mirrors = [ReplicaStatus(name=name, state={"cluster": "cluster"}) for name in names[1:]]
+    assert decide(LeaseState("", 1, "cluster", names), mirrors, names).eligible[0] == f"s-{last}"
 
 
 @pytest.mark.parametrize(
