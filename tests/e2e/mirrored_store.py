@@ -1,5 +1,7 @@
 """Creates a Store with mirrors, waits for its rollouts, and checks its messages."""
 
+import time
+
 from grpc.aio import Channel
 
 from e2e.cluster import Body, until
@@ -8,6 +10,7 @@ from e2e.namespace import ClusterNamespace, condition
 from e2e.release import Release
 from e2e.store_client import StoreClient
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from support.common.eventually import eventually
 from support.kube.operator_namespace import resource
 from support.store.calls import numbered, publish, queues, take
@@ -48,6 +51,21 @@ def until_in_sync(namespace: ClusterNamespace, name: str = NAME) -> str:
         return str(status["primary"])
 
     return until(settled, 240)
+
+
+async def compare_replicas(namespace: ClusterNamespace, name: str = NAME) -> None:
+    """Wait until the primary has compared all mirrors again, and assert that it never had to repair one."""
+    began_ms = time.time() * 1000
+    async with namespace.store(name, until_in_sync(namespace, name)) as channel:
+
+        async def compared() -> list[pb.MirrorComparison]:
+            status = await StoreServiceStub(channel).GetStore(pb.GetStoreRequest())
+            recent = [each for each in status.comparisons if each.time.ToMilliseconds() >= began_ms]
+            assert len(recent) == len(status.members) - 1, status
+            return recent
+
+        comparisons = await eventually(compared, every=0.5)
+    assert not any(each.repairs for each in comparisons), comparisons
 
 
 def until_rolled(namespace: ClusterNamespace, before: dict[str, str]) -> tuple[list[str], int]:

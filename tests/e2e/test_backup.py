@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from e2e.cluster import Body, Cluster
+from e2e.mirrored_store import compare_replicas
 from e2e.namespace import ClusterNamespace
 from e2e.plugin import plugin
 from e2e.release import Release
@@ -85,6 +86,7 @@ async def test_backups_are_restored_onto_new_volumes(
     assert "never overwrites" in (await plugin(source, "restore", store, status=1)).err
     await asyncio.gather(plugin(target, "restore", store, "--name", "copy"), plugin(target, "restore", outfeed))
     await start_and_check(target, "copy", mirrors=1)
+    await compare_replicas(target, "copy")
     assert (await plugin(target, "backup", "store/copy", tmp_path / "copy.tar")).json()["name"] == "copy"
 
 

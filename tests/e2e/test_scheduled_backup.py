@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from e2e.cluster import Body, Cluster, until
+from e2e.mirrored_store import compare_replicas
 from e2e.namespace import ClusterNamespace, condition
 from e2e.release import Release
 from e2e.s3_pod import BUCKET, s3_pod
@@ -70,6 +71,7 @@ async def test_deleted_namespace_returns_from_its_bucket_with_one_apply(
     until(lambda: team.get("store", "main")["status"].get("inSync") == "2/2")
     async with team.store("main", "main-store-1") as channel:
         assert await take(channel, "orders") == MESSAGES
+    await compare_replicas(team, "main")
     assert await offer(team) == {OUTCOME_DUPLICATE}
     async with team.outfeed("hub") as client:
 

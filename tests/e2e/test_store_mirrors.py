@@ -1,5 +1,6 @@
 """Stores with mirrors on a real cluster: rollouts and failures lose nothing that was confirmed."""
 
+import asyncio
 import json
 import time
 from collections.abc import Iterator
@@ -22,6 +23,7 @@ from e2e.mirrored_store import (
     PORT,
     check_nothing_lost,
     client_pod,
+    compare_replicas,
     drained,
     manifests,
     put,
@@ -59,6 +61,12 @@ def mirrored(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempPa
 def primary(mirrored: ClusterNamespace) -> str:
     """The primary, once all pods are in sync."""
     return until_in_sync(mirrored)
+
+
+@pytest.fixture(autouse=True)
+def equal_replicas(mirrored: ClusterNamespace) -> Iterator[None]:
+    yield
+    asyncio.run(compare_replicas(mirrored))
 
 
 def until_failed_over(mirrored: ClusterNamespace, former: str) -> None:
@@ -230,6 +238,7 @@ async def test_mirrors_are_added_and_removed_and_a_deleted_store_starts_again(mi
     refused = await plugin(mirrored, "promote", "store/grown", "grown-store-1", "--accept-data-loss", status=1)
     assert "the Store has a primary" in refused.err + refused.out
     assert await drained(mirrored, "grown", "jobs") == numbered(MESSAGE_COUNT)
+    await compare_replicas(mirrored, "grown")
 
     claims = (f"pvc/data-grown-store-{ordinal}" for ordinal in range(3))
     mirrored.cluster("delete", "store/grown", *claims, "-n", NAMESPACE, "--timeout=120s")

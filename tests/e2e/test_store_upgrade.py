@@ -18,6 +18,7 @@ from e2e.mirrored_store import (
     PORT,
     check_nothing_lost,
     client_pod,
+    compare_replicas,
     drained,
     manifests,
     until_in_sync,
@@ -193,3 +194,4 @@ async def test_upgrade_under_traffic_loses_no_confirmed_message_and_publishes_no
     assert {address for (address, _), copies in rows.items() if copies > 1} <= {"readings"}
     assert team.get("job", run)["spec"]["template"]["spec"]["containers"][0]["image"] == SPARK_IMAGE
     assert evict_run(team, "audit", run)["state"] == "Succeeded"
+    await compare_replicas(broker)

@@ -16,6 +16,7 @@ from e2e.mirrored_store import (
     PORT,
     check_nothing_lost,
     client_pod,
+    compare_replicas,
     drained,
     manifests,
     put,
@@ -56,6 +57,7 @@ async def test_upgrade_keeps_the_messages_and_ends_with_the_primary(old: Release
 
     assert order[-1] == primary
     assert await drained(namespace) == numbered(MESSAGE_COUNT)
+    await compare_replicas(namespace)
 
 
 @pytest.mark.parametrize("commit", [SECOND_RELEASE])
@@ -76,6 +78,7 @@ async def test_upgrade_under_the_traffic_of_an_old_client_loses_no_message(old: 
 
     print(f"upgrade: confirms paused for {client.pause():.1f} s")  # noqa: T201
     await check_nothing_lost(namespace, client)
+    await compare_replicas(namespace)
 
 
 @pytest.mark.parametrize("commit", [THIRD_RELEASE])
@@ -95,3 +98,4 @@ async def test_upgrade_publishes_no_will_and_keeps_shared_subscriptions(old: Rel
         fleet.end()
 
     await check_fleet(namespace, fleet)
+    await compare_replicas(namespace)
