@@ -32,9 +32,9 @@ async def test_removals_stay_removed_after_a_handover(pair):
     await asyncio.to_thread(drift.create_and_remove, pair.primary)
     await pair.compare_replicas()
     former = pair.holder
-    await pair.primary.stop()
-    successor = await pair.wait_for_failover(former)
-    assert await asyncio.to_thread(drift.inspect, successor) == drift.EXPECTED
+    async with drift.checked_handover(pair):
+        await pair.primary.stop()
+        await pair.wait_for_failover(former)
 
 
 async def test_mirror_frees_the_space_of_delivered_mqtt_messages(pair):

@@ -286,9 +286,11 @@ class World:
     async def compare_replicas(self):
         """Run the Store's own comparison, unless the primary is stuck. Assert that no repair so far was a surprise."""
         if primary := self.primary:
-            with suppress(TimeoutError):
+            try:
                 async with asyncio.timeout(COMPARISON_SECONDS):
                     await self.on(primary, primary.pod.primary.comparison.compare())
+            except TimeoutError:
+                assert primary.paused is not None or self.problems(), "the comparison of a healthy Store hangs"
         repairs = [line for line in self.log if DIFFERS in line]
         assert len(repairs) == self.provoked_repairs, f"expected {self.provoked_repairs} repairs: {repairs}"
 
