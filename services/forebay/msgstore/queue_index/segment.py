@@ -343,6 +343,10 @@ class Segment:
             for match in _UNSET.finditer(self._transient.read(held))
         ]
 
+    def size_of(self, seqs: range) -> int:
+        """Return the total size of the held messages in a range."""
+        return sum((self._sizes or self._lengths).read(seqs))
+
     def saved(self, seqs: range) -> Iterator[tuple[int, int]]:
         """Yield (sequence number, file offset) for each held entry in a range that is in the segment file."""
         for part in self.holding(seqs):
@@ -647,6 +651,10 @@ class SegmentTable:
     def holding(self, seqs: range) -> list[range]:
         """Return the held sequence numbers in a range."""
         return [held for segment, part in self.known(seqs) for held in segment.holding(part)]
+
+    def size_of(self, seqs: range) -> int:
+        """Return the total size of the held messages in a range."""
+        return sum(segment.size_of(part) for segment, part in self.known(seqs))
 
     def persistent_ranges(self, seqs: range) -> Iterator[list[range]]:
         """Yield the numbers of the held persistent entries for each segment in a range, which may be very long."""

@@ -3,8 +3,8 @@
 The index numbers its sections in the log. A checkpoint syncs the log, writes the segments, and then records the last
 section that they include. Recovery replays the later ones, which is harmless if the segments already have a part.
 
-Every change passes `_record`, which gives it to both the log and the follower. A replica therefore misses none, whoever
-makes it.
+Every change that a queue makes passes `_record`, which gives it to both the log and the follower, so that a replica
+misses none.
 """
 
 import errno
@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Generator, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from itertools import groupby
 from math import inf
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk import Disk
@@ -54,13 +54,21 @@ class LoggedPosition(JournalPosition):
     owner: "LoggedIndex"
 
 
+class Freed(NamedTuple):
+    """What a removal frees. With it, a replica need not read its own entries."""
+
+    size_bytes: int
+    ids: Sequence[bytes]
+    """The persistent bodies in the message store."""
+
+
 class IndexFollower(Protocol):
     """Receives the changes of an index as they are made. It must not call the index."""
 
-    def changed(self, change: Change, released: Sequence[bytes] | None) -> None:
-        """Take a change. For `released`, see `LoggedIndex.acknowledge`."""
+    def changed(self, change: Change, freed: Freed | None) -> None:
+        """Take a change. A removal may come with what it frees."""
 
-    def moved(self, seqs: range, released: Sequence[bytes] | None) -> None:
+    def moved(self, seqs: range, freed: Freed | None) -> None:
         """Take a removal that must become durable together with the changes so far."""
 
 
@@ -175,12 +183,12 @@ class LoggedIndex(QueueIndex):
             for change in self._changes:
                 follower.changed(change, None)
 
-    def _record(self, change: Change, released: Sequence[bytes] | None = None, *, logged: bool = False) -> None:
+    def _record(self, change: Change, freed: Freed | None = None, *, logged: bool = False) -> None:
         """Add a change to the next commit. `logged` means that a move has written it to the log already."""
         if not logged:
             self._changes.append(change)
         if self._follower:
-            self._follower.changed(change, released)
+            self._follower.changed(change, freed)
 
     def publish_batch(self, batch: EntryBatch) -> None:
         """See `QueueIndex`."""
@@ -211,8 +219,8 @@ class LoggedIndex(QueueIndex):
         """See `QueueIndex`. A checkpoint may store it before the log does, so a move uses `note_moved` first.
 
         `released` has the IDs of all persistent bodies of these entries in the message store, if the caller knows them.
-        A replica then need not read its own entries.
         """
+        freed = self._freed(seqs, released) if self._follower else None
         logged = bool(self.moved) and self.moved.pop(seqs, None) is not None
         with self._buffer_lock:
             young = self._young
@@ -221,12 +229,19 @@ class LoggedIndex(QueueIndex):
                 self._segments_changed = True
             if young.count:
                 young.acknowledge(seqs.start, seqs.stop)
-            self._record((ACKNOWLEDGE, seqs.start, len(seqs), 0), released, logged=logged)
+            self._record((ACKNOWLEDGE, seqs.start, len(seqs), 0), freed, logged=logged)
 
     def announce_move(self, seqs: range) -> None:
         """Pass a removal from `moved` to the follower, because a commit is about to log it."""
         if self._follower:
-            self._follower.moved(seqs, self.moved.get(seqs))
+            self._follower.moved(seqs, self._freed(seqs, self.moved.get(seqs)))
+
+    def _freed(self, seqs: range, released: Sequence[bytes] | None) -> Freed | None:
+        if released is None:
+            return None
+        with self._buffer_lock:
+            older = self._table.size_of(seqs) if self._totals.live else 0
+            return Freed(older + self._young.size_of(seqs), released)
 
     def note_moved(self, seqs: range) -> None:
         """See `LogWriter`."""

@@ -94,6 +94,10 @@ class YoungEntries:
         matches = _HELD.finditer(self._held, max(seqs.start - first, 0), min(seqs.stop - first, len(self._held)))
         return [range(first + match.start(), first + match.end()) for match in matches]
 
+    def size_of(self, seqs: range) -> int:
+        """Return the total size of the messages in a range that has no acknowledged ones."""
+        return sum(self._sizes[max(seqs.start - self.first, 0) : max(seqs.stop - self.first, 0)])
+
     def batches(self) -> Iterator[EntryBatch]:
         """Yield the held entries, with their delivery counts."""
         for match in _HELD.finditer(self._held):

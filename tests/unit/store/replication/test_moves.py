@@ -25,7 +25,7 @@ RUN = Run(0, [bytes(15) + b"1"], array("I", [len(CONTENT)]), [CONTENT], persiste
 BEFORE, AFTER = ("source",), ("first", "second")
 UIDS = {name: name for name in (*BEFORE, *AFTER)}
 MOVE = ReceivedStep(
-    changes=[*changes.copied("first", RUN), *changes.copied("second", RUN), changes.moved("source", RUN.span, [])]
+    changes=[*changes.copied("first", RUN), *changes.copied("second", RUN), changes.moved("source", RUN.span, None)]
 )
 
 

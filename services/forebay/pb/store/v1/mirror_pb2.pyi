@@ -281,18 +281,16 @@ class MirrorEntries(_message.Message):
     def __init__(self, first: _Optional[int] = ..., ids: _Optional[bytes] = ..., sizes: _Optional[_Iterable[int]] = ..., expiries: _Optional[_Iterable[int]] = ..., bodies: _Optional[_Iterable[bytes]] = ..., deliveries: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class MirrorAcknowledged(_message.Message):
-    __slots__ = ("first", "count", "stored", "total_bytes", "lists_stored")
+    __slots__ = ("first", "count", "stored", "total_bytes")
     FIRST_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     STORED_FIELD_NUMBER: _ClassVar[int]
     TOTAL_BYTES_FIELD_NUMBER: _ClassVar[int]
-    LISTS_STORED_FIELD_NUMBER: _ClassVar[int]
     first: int
     count: int
     stored: bytes
     total_bytes: int
-    lists_stored: bool
-    def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., stored: _Optional[bytes] = ..., total_bytes: _Optional[int] = ..., lists_stored: _Optional[bool] = ...) -> None: ...
+    def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., stored: _Optional[bytes] = ..., total_bytes: _Optional[int] = ...) -> None: ...
 
 class MirrorDelivered(_message.Message):
     __slots__ = ("first", "count", "deliveries")

@@ -200,8 +200,7 @@ class Replica:
         elif kind == "moved":
             await self._acknowledge(index, change.moved, moved=True)
         elif kind == "delivered":
-            index.deliver(_range(change.delivered.first, change.delivered.count), change.delivered.deliveries)
-            self._changed[index] = None
+            self._deliver(index, change.delivered)
         elif kind == "marked":
             home = self.queues[change.uid][0]
             home.mark(change.marked.name, change.marked.value)
@@ -264,14 +263,19 @@ class Replica:
                 index.deliver(range(seq, seq + 1), times)
         self._changed[index] = None
 
+    def _deliver(self, index: LoggedIndex, change: pb.MirrorDelivered) -> None:
+        seqs = _range(change.first, change.count)
+        if index.holding(seqs):  # The primary also reports the transient messages that it has paged out.
+            index.deliver(seqs, change.deliveries)
+            self._changed[index] = None
+
     async def _acknowledge(self, index: LoggedIndex, change: pb.MirrorAcknowledged, *, moved: bool) -> None:
         # Numbers that are not held must not be journaled: they may still arrive while the mirror is catching up.
         held = index.holding(_range(change.first, change.count))
         if not held:
             return
         ids = [id for id in _split(change.stored) if id != EMBEDDED_ID]
-        is_listed = change.lists_stored or change.total_bytes > 0
-        if not is_listed or (ids and sum(map(len, held)) < change.count):
+        if not change.total_bytes or (ids and sum(map(len, held)) < change.count):
             ids = await in_thread(partial(_read_stored_ids, index, held))
         for seqs in held:
             if moved:

@@ -8,6 +8,7 @@ from itertools import compress
 
 from forebay.msgstore import EntryBatch, Put, QueueIndex
 from forebay.msgstore.queue_index.records import ACKNOWLEDGE, DELIVER, MARK, PUBLISH
+from forebay.msgstore.wal.logged_index import Freed
 from forebay.msgstore.wal.records import Change
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.store.backing.index_pager import run_to_batch
@@ -24,7 +25,7 @@ class LevelRecorder:
         self._level = level
         self._pending = pending
 
-    def changed(self, change: Change, released: Sequence[bytes] | None) -> None:
+    def changed(self, change: Change, freed: Freed | None) -> None:
         """See `IndexFollower`. The remaining kind of change only skips the numbers of transient messages."""
         kind, number, length, value = change
         if kind == PUBLISH:
@@ -32,13 +33,13 @@ class LevelRecorder:
         elif kind == DELIVER:
             self._pending.append(delivery_count(self._uid, Span(self._level, number, length), value))
         elif kind == ACKNOWLEDGE:
-            self._pending.append(acknowledged(self._uid, Span(self._level, number, length), released))
+            self._pending.append(acknowledged(self._uid, Span(self._level, number, length), freed))
         elif kind == MARK:
             self._pending.append(marked(self._uid, value, number))
 
-    def moved(self, seqs: range, released: Sequence[bytes] | None) -> None:
+    def moved(self, seqs: range, freed: Freed | None) -> None:
         """See `IndexFollower`."""
-        self._pending.append(moved(self._uid, Span(self._level, seqs.start, len(seqs)), released))
+        self._pending.append(moved(self._uid, Span(self._level, seqs.start, len(seqs)), freed))
 
 
 def opened(uid: str, indexes: Sequence[QueueIndex]) -> pb.QueueChange:
@@ -71,19 +72,19 @@ def contents(runs: Iterable[Run]) -> Iterator[Put]:
                 yield Put(id, (data,))
 
 
-def acknowledged(uid: str, span: Span, released: Sequence[bytes] | None = None) -> pb.QueueChange:
-    """Remove messages. Without `released`, the mirror finds their bodies in its own index."""
-    return pb.QueueChange(uid=uid, level=span.level, acknowledged=_removal(span, released))
+def acknowledged(uid: str, span: Span, freed: Freed | None = None) -> pb.QueueChange:
+    """Remove messages. Without `freed`, the mirror finds their bodies in its own index."""
+    return pb.QueueChange(uid=uid, level=span.level, acknowledged=_removal(span, freed))
 
 
-def moved(uid: str, span: Span, released: Sequence[bytes] | None) -> pb.QueueChange:
+def moved(uid: str, span: Span, freed: Freed | None) -> pb.QueueChange:
     """Like `acknowledged`, for the source of a move."""
-    return pb.QueueChange(uid=uid, level=span.level, moved=_removal(span, released))
+    return pb.QueueChange(uid=uid, level=span.level, moved=_removal(span, freed))
 
 
-def _removal(span: Span, released: Sequence[bytes] | None) -> pb.MirrorAcknowledged:
-    stored = b"".join(released or ())
-    return pb.MirrorAcknowledged(first=span.first, count=span.count, stored=stored, lists_stored=released is not None)
+def _removal(span: Span, freed: Freed | None) -> pb.MirrorAcknowledged:
+    size, ids = freed or (0, ())
+    return pb.MirrorAcknowledged(first=span.first, count=span.count, stored=b"".join(ids), total_bytes=size)
 
 
 def delivery_count(uid: str, span: Span, times: int) -> pb.QueueChange:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.store.backing.run import spans_of
+from forebay.store.backing.run import Span, spans_of
 from forebay.store.replication.primary.changes import LevelRecorder
 from support.common.power_loss import PowerLossDisk
 from support.store.backing_queues import Stores, fetch, publish
@@ -62,7 +62,16 @@ async def test_removal_from_the_shelf_is_replicated(queue, stores):
     queue.shelf.remove([0, 2], 20)
     removals = [change.acknowledged for change in pop_changes(queue)]
     assert [(each.first, each.count, each.stored) for each in removals] == [(0, 1, b""), (2, 1, stored.id)]
-    assert all(each.lists_stored for each in removals)
+    assert [each.total_bytes for each in removals] == [10, 10]
+
+
+async def test_removal_has_the_exact_size_that_earlier_mirrors_subtract(queue, stores):
+    publish(queue, [stores.arrival(size=11), stores.arrival(size=200), stores.arrival(size=70_000, embedded=False)])
+    queue.checkpoint()
+    publish(queue, [stores.arrival(size=3000), stores.arrival(size=15)])
+    await fetch(queue)
+    queue.ack([Span(0, 1, 3)])
+    assert pop_changes(queue)[-1].acknowledged.total_bytes == 73_200
 
 
 async def test_direct_removal_from_the_index_leaves_the_bodies_for_the_mirror_to_find(queue, stores):
@@ -70,7 +79,7 @@ async def test_direct_removal_from_the_index_leaves_the_bodies_for_the_mirror_to
     pop_changes(queue)
     queue.index.acknowledge(range(2))
     [change] = pop_changes(queue)
-    assert (change.acknowledged.count, change.acknowledged.lists_stored) == (2, False)
+    assert (change.acknowledged.count, change.acknowledged.total_bytes) == (2, 0)
 
 
 async def test_changes_that_a_queue_makes_while_it_opens_are_replicated(stores):
