@@ -126,7 +126,7 @@ class LoggedIndex(QueueIndex):
 
     # Recovery
     def _finish_recovery(self, recovery: IndexRecovery) -> None:
-        self.section = self.saved_section
+        self.section = self._found_section = self.saved_section
         self._young_from = self.next_seq
         if not self._files.found:  # No commit syncs the new journal, and a missing one would count as damage.
             self._journal.unsynced = True
@@ -169,11 +169,16 @@ class LoggedIndex(QueueIndex):
         self.report.messages = len(self)
         self.report_usage()
 
-    def check_continues(self, former: "LoggedIndex") -> None:
-        """Report damage if the files have vanished or reverted since this process last had them open."""
-        if former.persistent_ranges(range(self.next_seq, former._written_seq), 1):
-            log.error("the files of a queue were deleted or replaced while it was closed", directory=self.directory)
-            self._damage.add_records(1)
+    def continues(self, former: "LoggedIndex") -> bool:
+        """Return False if files have vanished or reverted since this process had them open as `former`."""
+        if self is former:
+            return True
+        is_behind = self._found_section < former.saved_section or former.has_written_entries(self.next_seq)
+        return not (is_behind or self.incomplete)
+
+    def has_written_entries(self, first: int = 0) -> bool:
+        """Return whether recovery would find a message with this sequence number or a higher one."""
+        return bool(self.persistent_ranges(range(first, self._written_seq), 1))
 
     # Changes
     def set_follower(self, follower: IndexFollower | None) -> None:

@@ -422,12 +422,16 @@ class QueueHub:
             return self._detached[uid]
 
     async def _read_detached(self, uid: str) -> StoredQueue:
-        if not self._storage.has(uid):
-            raise NotFoundError(f"no queue is stored under the id {uid}", resource=Resource("StoreQueue", uid))
         try:
-            return await self._storage.inspect(uid)
+            stored = await self._storage.inspect(uid) if self._storage.has(uid) else None
         except (MessageStoreError, OSError) as error:
             raise UnavailableError(f"detached queue {uid} cannot be read: {error}", reason="QUEUE_CRASHED") from error
+        # An empty queue would be erased, on the mirrors too.
+        if not (stored and stored.messages) and self._followers and not self._followers.check_empty(uid):
+            raise UnavailableError(f"the files of detached queue {uid} have vanished", reason="QUEUE_CRASHED")
+        if stored is None:
+            raise NotFoundError(f"no queue is stored under the id {uid}", resource=Resource("StoreQueue", uid))
+        return stored
 
     async def erase(self, uid: str) -> None:
         """Delete a detached queue, on the mirrors too. An unknown uid is ignored.

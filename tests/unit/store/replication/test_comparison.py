@@ -1,13 +1,11 @@
 """The primary compares its mirrors with itself, and repairs them. On the simulation."""
 
 import asyncio
-import shutil
 from unittest.mock import patch
 
 import pytest
 
 from forebay.lifecycle import catalog_file
-from forebay.store.backing.queue_directory import DATA, queue_path
 from forebay.store.replication.mirror.replica import Replica
 from forebay.store.replication.primary.changes import LevelRecorder
 from support.store.simulation.world import scenario, simulate
@@ -158,28 +156,4 @@ async def test_comparison_on_a_damaged_primary_erases_nothing(world):
     index.acknowledge(range(2))
     assert not any(repairs for _, repairs in await compare(world))
     await world.until(lambda: world.primary not in (None, damaged))
-    await world.check_messages()
-
-
-@pytest.mark.parametrize("ending", ["detach", "crash"])
-@scenario
-async def test_queue_that_vanishes_from_a_running_primary_is_not_erased_from_the_mirrors(world, ending):
-    assert await world.publish("plain", 5)
-    primary, spec = world.primary, world.queues["plain"]
-    process = primary.hub.queue("plain")
-    await primary.pod.volume.replica.storage.trimmer.trim()
-    if ending == "detach":
-        del world.queues["plain"]
-        world.configure()
-        await asyncio.sleep(3)
-    else:
-        process.live.crash(RuntimeError("planted"))
-    await world.until(
-        lambda: process.backing is None and not primary.hub.storage.logged.find(queue_path("uid-plain")), every=0.001
-    )
-    shutil.rmtree(primary.directory / DATA / queue_path("uid-plain"))
-    world.queues["plain"] = spec
-    world.configure()
-    await asyncio.sleep(10)
-    await world.check_replicas()
     await world.check_messages()

@@ -1,4 +1,4 @@
-"""A queue's directory that vanishes from a stopped replica is repaired, or recorded as a loss. On the simulation."""
+"""A queue's directory that vanishes from a replica is repaired, or recorded as a loss. On the simulation."""
 
 import asyncio
 import shutil
@@ -9,9 +9,10 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.backing.queue_directory import DATA, queue_path
 from forebay.store.broker.broker import DEFINITIONS_QUEUE, MQTT_LOG_QUEUE
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Binding
-from support.store.simulation.world import simulate
+from support.store.simulation.world import QUEUES, scenario, simulate
 
 COUNT = 3
+PLAIN = queue_path("uid-plain")
 
 
 async def fill(world, process):
@@ -72,3 +73,72 @@ def test_store_without_mirrors_records_the_loss_once(victim, name):
         assert await start(node) == []
 
     simulate(run, mirrors=0)
+
+
+async def saved_queue(world):
+    """Leave messages in the files of the queue `plain`, and return its directory on the primary."""
+    assert await world.publish("plain", COUNT)
+    await world.on(world.primary, world.primary.hub.storage.trimmer.trim())
+    return world.primary.directory / DATA / PLAIN
+
+
+async def configure(world, *names):
+    world.queues = {name: QUEUES[name] for name in names}
+    world.configure()
+    await asyncio.sleep(5)
+
+
+@pytest.mark.parametrize("while_detached", [True, False])
+@scenario
+async def test_mirrors_repair_a_queue_that_vanishes_from_a_running_primary(world, while_detached):
+    directory = await saved_queue(world)
+    if while_detached:
+        await configure(world)
+    shutil.rmtree(directory)
+    await configure(world)
+    await configure(world, "plain")
+    await world.check_replicas()
+    await world.check_messages()
+
+
+@scenario
+async def test_mirrors_repair_a_queue_that_vanishes_while_it_restarts(world):
+    directory, hub = await saved_queue(world), world.primary.hub
+    hub.queue("plain").live.crash(RuntimeError("planted"))
+    await world.until(lambda: hub.storage.logged.find(PLAIN) is None, every=0.001)
+    shutil.rmtree(directory)
+    await asyncio.sleep(10)
+    await world.check_replicas()
+    await world.check_messages()
+
+
+@scenario
+async def test_reverted_queue_brings_back_no_message(world):
+    directory = await saved_queue(world)
+    shutil.copytree(directory, world.root / "copy")
+    await world.on(world.primary, world.primary.hub.queue("plain").get(COUNT - 1))
+    await configure(world)
+    await world.on(world.primary, world.primary.hub.storage.trimmer.trim())
+    shutil.rmtree(directory)
+    (world.root / "copy").rename(directory)
+    await configure(world, "plain")
+    await world.check_replicas()
+    assert len(await world.contents("plain")) == 1
+
+
+@pytest.mark.parametrize("pattern", ["*", "*.segment"])
+def test_mirror_that_was_away_retains_what_a_running_primary_has_lost(pattern):
+    async def run(world):
+        await world.start()
+        directory = await saved_queue(world)
+        [mirror] = world.mirrors()
+        mirror.stop()
+        await configure(world)
+        for path in directory.glob(pattern):
+            path.unlink()
+        await configure(world, "plain")
+        await world.start()
+        assert list(mirror.directory.glob(f"retained/*/{DATA}/{PLAIN}/*.segment"))
+        assert world.primary.service._lifecycle.report.losses
+
+    simulate(run, mirrors=1)

@@ -2,14 +2,19 @@
 
 from collections.abc import Callable, Sequence
 
+import structlog
+
 from forebay.msgstore import MessageStore, Put
 from forebay.msgstore.wal.logged_index import LoggedIndex
 from forebay.pb.store.v1 import mirror_pb2 as pb
+from forebay.store.backing.queue_directory import queue_path
 from forebay.store.replication import steps
 from forebay.store.replication.primary import changes
 from forebay.store.replication.primary.in_sync import InSyncSet
 from forebay.store.replication.primary.local_write import LocalWrite
 from forebay.store.replication.primary.repairs import Repairs
+
+log = structlog.stdlib.get_logger(__name__)
 
 
 class Followers:
@@ -33,6 +38,8 @@ class Followers:
         self.catch_up_bytes = 0
         self.restarts = 0
         """Number of times that a queue was reopened after possibly losing changes that mirrors have."""
+        self.has_lost_files = False
+        """Files have vanished or reverted while their queue was closed, so no mirror may be matched to this replica."""
         self.local_write: LocalWrite | None = None
         """The commit that the primary is writing to its own disk."""
         self._bodies = bodies
@@ -46,8 +53,9 @@ class Followers:
 
     def attach(self, uid: str, indexes: list[LoggedIndex]) -> None:
         """Start replicating a queue that has been opened."""
-        for index, former in zip(indexes, self.queues.get(uid, ()), strict=False):
-            index.check_continues(former)
+        former = self.queues.get(uid, ())
+        if len(former) == len(indexes) and not all(map(LoggedIndex.continues, indexes, former)):
+            self._report_lost_files(uid)
         if uid in self._running:
             self.restarts += 1
             for link in self.in_sync.links.values():
@@ -59,6 +67,19 @@ class Followers:
         for level, index in enumerate(indexes):
             index.replicated = True
             index.set_follower(changes.LevelRecorder(uid, level, self.pending))
+
+    def check_empty(self, uid: str) -> bool:
+        """Return whether a closed queue whose files have no message may count as empty. If not, that is damage."""
+        if any(index.has_written_entries() for index in self.queues.get(uid, ())):
+            self._report_lost_files(uid)
+            return False
+        return True
+
+    def _report_lost_files(self, uid: str) -> None:
+        log.error("the files of a queue were deleted or replaced", uid=uid)
+        self.has_lost_files = True
+        self.restarts += 1
+        self._bodies.damage.add(queue_path(uid), records=1)
 
     def detach(self, uid: str, *, clean: bool) -> None:
         """Note that a queue was closed. Mirrors keep it. `clean` means that it wrote all of its changes."""

@@ -92,7 +92,8 @@ class Primary:
         while True:
             await self._volume.damage.wait()
             await in_sync.until(lambda: in_sync.has_successor or not in_sync.fenced)
-            if in_sync.has_successor:
+            # After lost files, the next election makes the mirrors that are away retain their data.
+            if in_sync.has_successor or self.followers.has_lost_files:
                 break
             await self._set_aside(await self._service.recorder())
             in_sync.notify()
