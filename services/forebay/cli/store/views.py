@@ -123,7 +123,8 @@ async def show_store(address: str, tls: Path | None, output: Output) -> None:
         echo_line(f"primary: {status.members[0]}; in-sync replicas: {', '.join(status.members)}")
     compared = {each.mirror: _comparison_text(each) for each in status.comparisons}
     for mirror, text in (dict.fromkeys(status.members[1:], "none yet") | compared).items():
-        echo_line(f"last comparison of {mirror}: {text}")
+        state = "" if mirror in status.members else " (not in sync now)"
+        echo_line(f"last comparison of {mirror}{state}: {text}")
     for alarm in status.alarms:
         echo_line(f"{alarm.kind} since {alarm.since.ToJsonString()}: {alarm.message}")
     for loss in status.losses:

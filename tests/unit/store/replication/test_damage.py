@@ -366,6 +366,21 @@ def test_loss_is_recorded_once_the_mirror_has_no_readable_copy_either(answer):
     simulate(run, mirrors=1)
 
 
+def test_lost_message_that_is_still_queued_is_no_difference_between_replicas():
+    async def run(world):
+        await fill(world, BODY)
+        [mirror] = world.mirrors()
+        mirror.wipe()
+        await world.until(lambda: mirror.name not in world.api.members)
+        corrupt(world.primary.node)
+        await world.start()
+        await asyncio.sleep(10)
+        assert losses(world) == {"source": 1}
+        assert [each.repairs for each in world.primary.pod.comparisons()] == [0]
+
+    simulate(run, mirrors=1)
+
+
 def test_unconfirmed_message_of_a_former_primary_is_not_taken_for_a_copy():
     async def run(world):
         world.queues["source"] = {"bindings": ["source"]}

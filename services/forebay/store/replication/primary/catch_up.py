@@ -173,6 +173,8 @@ class CatchUp:
         loaded = await MessageLoader(index, self._followers, self._followers).contents(runs)
         if (index := self._index(uid, number)) is None:
             return
+        if unreadable := subtract([run.seqs for run in runs], [run.seqs for run in loaded]):
+            link.unreadable.setdefault((uid, number), []).extend(unreadable)
         # The mirror has ignored the acknowledgements and deliveries that overtook these messages.
         held = [
             run.part(each.start - run.first, each.stop - run.first)

@@ -27,8 +27,8 @@ INTERVAL_SECONDS = 10.0
 """The pause between two comparisons."""
 COST_PER_INTERVAL = 20_000
 """The pauses between the parts of a comparison add up to one more interval for this cost: 1,000 ordinary queues."""
-REPAIR_SECONDS = 60.0
-"""Time that the repair of a mirror may delay that of the next."""
+RECONNECT_SECONDS = 60.0
+"""Time that a mirror has for beginning its repair, before the next one is repaired."""
 DIFFERS = "a mirror differs from the primary, and is being repaired"
 
 
@@ -63,7 +63,7 @@ class ReplicaComparison:
                     await self._conclude(link, difference, began)
 
     async def _find_differences(self) -> dict[Link, Difference]:
-        differences = {link: Difference() for link in self._in_sync.links.values() if link.in_sync}
+        differences = {link: Difference(link.unreadable) for link in self._in_sync.links.values() if link.in_sync}
         scan = PrimaryScan(self._followers.queues, self._followers.repairs)
         while differences:
             part = await self._exchange(scan, differences)
@@ -106,7 +106,9 @@ class ReplicaComparison:
 
     async def _repair(self, link: Link) -> None:
         """Make a mirror catch up again. It cannot be elected meanwhile, so the other mirrors wait for their turn."""
+        in_sync, name = self._in_sync, link.name
         link.fail("it differs from the primary")
         with suppress(TimeoutError):
-            async with asyncio.timeout(REPAIR_SECONDS):
-                await self._in_sync.until(lambda: link.name in self._in_sync.members)
+            async with asyncio.timeout(RECONNECT_SECONDS):
+                await in_sync.until(lambda: in_sync.links.get(name, link) is not link)
+        await in_sync.until(lambda: name in in_sync.members or name not in in_sync.links)

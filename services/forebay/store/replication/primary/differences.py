@@ -10,12 +10,12 @@ from forebay.store.backing.positions import merged
 from forebay.store.backing.ranges import Ranges, subtract
 from forebay.store.replication import inventory
 from forebay.store.replication.primary.catch_up import find_index
-from forebay.store.replication.primary.repairs import Repairs
+from forebay.store.replication.primary.repairs import Level, Repairs
 
 WINDOW_RANGES = 512
 """A window ends with the segment in which it reaches this number of ranges."""
 WINDOW_COST = 20
-"""The CPU time of an empty window, in multiples of that of a range or a mark."""
+"""The CPU time of an empty window, in multiples of that of a range or two marks."""
 PART_COST = 2000
 """A part ends when it reaches this cost, so that it delays a commit by only a few milliseconds."""
 
@@ -78,15 +78,17 @@ class PrimaryScan:
             window = pb.LevelWindow(uid=uid, level=level, start=start, stop=stop)
             marks = inventory.marks_of(index, window)
             undecided = merged([*index.moved, *self._repairs.ranges.get((uid, level), ())])
-            cost = WINDOW_COST + len(held) + len(marks)
-            yield ExpectedWindow(window, held, inventory.marks_digest(marks), undecided, cost)
+            cost = WINDOW_COST + len(held) + len(marks) // 2
+            yield ExpectedWindow(window, held, inventory.values_digest(marks), undecided, cost)
             start = stop
 
 
 class Difference:
     """How a mirror differs from the primary. Its text is empty if they are equal, and names no tenant's data."""
 
-    def __init__(self) -> None:
+    def __init__(self, unreadable: Mapping[Level, Ranges]) -> None:
+        """`unreadable` are the messages that the primary could not copy to this mirror."""
+        self._unreadable = unreadable
         self.queues: dict[str, None] = {}
         """The IDs of the queues whose messages or marks differ."""
         self._extra = 0
@@ -109,6 +111,7 @@ class Difference:
         if held != ours.held:
             extra = subtract(subtract(held, ours.held), ours.undecided)
             missing = subtract(subtract(ours.held, held), ours.undecided)
+            missing = subtract(missing, merged(self._unreadable.get((ours.window.uid, ours.window.level), ())))
             self._extra += sum(map(len, extra))
             self._missing += sum(map(len, missing))
             if extra or missing:

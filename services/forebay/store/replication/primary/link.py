@@ -56,6 +56,8 @@ class Link:
         self.accepts_moves = False
         self.has_copies = False
         """The mirror holds messages that the primary has set aside."""
+        self.unreadable: dict[tuple[str, int], list[range]] = {}
+        """By queue and level: the messages that could not be copied. They stay in their queues until they are due."""
         self.failure = ""
         self.stalled = False
         """It failed because the mirror stopped answering."""
