@@ -58,7 +58,7 @@ class FileSystemBarrier:
 def _sync_and_close(descriptor: int, result: Future[None]) -> None:
     try:
         sync_file_system(descriptor)
-    except OSError as error:
+    except Exception as error:  # noqa: BLE001 - the waiting thread raises it
         result.set_exception(error)
     else:
         result.set_result(None)

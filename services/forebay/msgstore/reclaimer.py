@@ -30,7 +30,7 @@ class Reclaimer:
     """Runs `reclaim` every `ROUND_SECONDS` between `start` and `stop`.
 
     The stores share one `DiskFault`. `after_round` is called on the event loop, with whether space is low.
-    `before_round` may block.
+    `before_round` may block. Once `stopping` is set, it waits for no barrier.
     """
 
     def __init__(
@@ -41,6 +41,7 @@ class Reclaimer:
         reserve: Reserve,
         after_round: Callable[[bool], None] = lambda _: None,
         before_round: Callable[[], None] = lambda: None,
+        stopping: Event | None = None,
     ) -> None:
         self.low_space_bytes = LOW_SPACE_BYTES
         """Free space below which all garbage is reclaimed at once."""
@@ -52,7 +53,7 @@ class Reclaimer:
         self._fault = stores[0].fault
         self._indexes = indexes
         self._reserve = reserve
-        self._stopping = Event()
+        self._stopping = stopping or Event()
         self._task: asyncio.Task[None] | None = None
 
     def start(self, clock: Clock) -> None:

@@ -203,7 +203,9 @@ class Storage:
         environment = QueueEnvironment(disk, "", bodies, transient, clock, checked, open_index)
         trimmer = LogTrimmer(disk, wal, logged, persistent, usage, spare, fault)
         trimmer.report_usage()
-        reclaimer = Reclaimer(disk, (persistent, transient), usage, spare, trimmer.run_round, wal.save_synced_size)
+        reclaimer = Reclaimer(
+            disk, (persistent, transient), usage, spare, trimmer.run_round, wal.save_synced_size, trimmer.stopping
+        )
         reclaimer.start(clock)
         scrubber = Scrubber(logged.all_open)
         scrubber.start(clock)
