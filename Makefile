@@ -68,16 +68,22 @@ test-all: venv ## Run the slow tests and those against external programs too (SC
 test-slow: venv ## Run only the tests that `make test` leaves out
 	$(ALL_TESTS) -m 'slow or external'
 
-EXTENDED := test-explore test-schedules test-workloads fuzz conformance test-delta-spark soak test-peers test-upgrades
+EXTENDED := test-explore test-schedules test-workloads fuzz conformance test-delta-spark soak test-released test-peers test-upgrades
 
 .PHONY: test-extended
 test-extended: ## Run everything that a release requires besides .ci/run; takes hours (root)
 	$(MAKE) --jobs=1 --keep-going $(EXTENDED)
 
+RELEASED_PROGRAMS := tests/compat/test_released_programs.py
+
+.PHONY: test-released
+test-released: venv ## Run the examples and the client and command tests of earlier releases against this code (root)
+	$(BIN)/pytest -m extended --capture=no -o faulthandler_timeout=0 $(RELEASED_PROGRAMS) $(ARGS)
+
 .PHONY: test-peers
 test-peers: venv ## Run the tests marked `extended`: against older releases, and rabbitmqadmin and Telegraf, which it compiles
 	tests/support/peers/scripts/install-monitors.sh
-	$(ALL_TESTS) -m extended
+	$(ALL_TESTS) -m extended --ignore=$(RELEASED_PROGRAMS)
 
 .PHONY: test-upgrades
 test-upgrades: cluster cluster-images ## Upgrade from the releases before the last one, on a test cluster that it starts and deletes (root)

@@ -1,0 +1,84 @@
+"""Which tests of a release run against this code. Paths are relative to its `tests/integration`."""
+
+COMMITS = {"0.4.0": "913130e8", "0.5.0": "fe767f64"}
+
+PUBLIC = {
+    "clients": [
+        "client",
+        "store/test_client.py",
+        "store/test_client_safety.py",
+        "conduit/test_node.py",
+        "conduit/test_publishing.py",
+        "conduit/service/test_clients.py",
+        "router/test_outcomes.py",
+        "router/test_same_domain.py",
+        "router/test_simple_api.py",
+    ],
+    "commands": ["cli", "store/test_cli.py", "../unit/cli/test_commands.py"],
+    "examples": [
+        "docs/test_client_examples.py",
+        "shovel/test_telemetry.py",
+        "shovel/test_up.py",
+        "test_example_articles.py",
+    ],
+    "tutorials": ["docs/test_tutorials.py"],
+}
+
+_QUICK = [
+    "client/test_applications.py::test_worker_example_tests_pass_with_the_shipped_pytest_fixture",
+    "client/test_sync.py",
+    "client/test_topology.py",
+    "client/test_worker.py",
+    "conduit/test_publishing.py",
+    "router/test_same_domain.py",
+    "store/test_cli.py",
+    "store/test_client.py",
+]
+QUICK = {"0.4.0": _QUICK, "0.5.0": ["client/test_outcomes.py", "client/test_requests.py", *_QUICK]}
+"""The part of `PUBLIC` that CI runs."""
+
+CORRECTED = {
+    "0.4.0": {
+        "A job that kept failing stalled all jobs behind it.": [
+            "client/test_worker.py::test_a_worker_acknowledges_on_return_and_requeues_on_an_exception",
+            "client/test_worker.py::test_a_message_that_always_fails_is_retried_slowly",
+        ],
+        "One invalid message failed the valid messages of its publisher, also those of other callers.": [
+            "client/test_publisher.py::test_invalid_argument_error_fails_the_publisher_permanently",
+        ],
+        "The list of connections was empty while gRPC clients were connected.": [
+            "client/test_topology.py::test_blocking_client_declares_binds_publishes_and_deletes",
+        ],
+    },
+    "0.5.0": {
+        "`publish` raised NotStoredError for a message that was stored under its name and number.": [
+            "client/test_outcomes.py::test_single_message_is_not_stored_if_an_earlier_publisher_has_used_its_number",
+            "client/test_outcomes.py::test_duplicate_of_a_resent_message_is_trusted_once_the_numbers_are_its_own[False]",
+        ],
+    },
+}
+"""Wrong results of each release, with the tests that expect them."""
+
+INTERNAL = {
+    "0.4.0": {
+        "They construct the command's internal class `Replay`.": [
+            "client/test_commands.py::test_replay_stops_at_an_unrouted_message_without_using_up_its_delivery_limit",
+            "client/test_commands.py::test_interrupted_replay_neither_loses_nor_duplicates_dead_letters",
+            "client/test_topology.py::test_replay_keeps_properties_and_uses_the_former_exchange_unless_redirected",
+        ],
+        "It compares a whole request, which has gained optional fields.": [
+            "client/test_consumer.py::test_start_request_carries_the_consumer_options",
+        ],
+        "It depends on the size of the first request after a reconnect.": [
+            "client/test_publisher.py::test_unconfirmed_messages_are_resent_with_the_same_name_and_numbers",
+        ],
+    },
+    "0.5.0": {},
+}
+"""Tests of something on which no program can depend, by reason."""
+
+
+def excluded(version: str) -> list[str]:
+    """Return the tests of a release that do not run."""
+    reasons = CORRECTED[version] | INTERNAL[version]
+    return [test for tests in reasons.values() for test in tests]

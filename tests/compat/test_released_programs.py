@@ -1,0 +1,78 @@
+"""The examples of a release, and its tests of clients and commands, pass unchanged against this code."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+from compat.released_code import extract
+from compat.released_tests import COMMITS, PUBLIC, QUICK, excluded
+from support.common.commands import run_command
+from support.common.environment import CHECKOUT
+from support.common.prerequisites import missing
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(3600)]
+
+INTEGRATION = "tests/integration"
+ADDITIONS = "archive", "argocd", "compaction", "keda"
+"""Examples that have no service of their own."""
+
+
+@pytest.fixture(scope="module", params=COMMITS)
+def version(request):
+    return request.param
+
+
+@pytest.fixture(scope="module")
+def tree(version, tmp_path_factory):
+    """A checkout of the release, with this code in place of its packages."""
+    packages = "services", "operator", "spark"
+    tree = extract(COMMITS[version], tmp_path_factory.mktemp("released"), *(f":!{name}" for name in packages))
+    for name in packages:
+        (tree / name).symlink_to(CHECKOUT / name)
+    return tree
+
+
+def run(tree, *command):
+    # With CI, a missing program fails a test; a skip would go unnoticed. The release lacks the options of this run.
+    environment = os.environ | {"CI": "1", "PYTEST_ADDOPTS": ""}
+    assert subprocess.run(command, cwd=tree, env=environment, check=False).returncode == 0, "see the captured output"
+
+
+def run_tests(version, tree, paths):
+    selected = [f"{INTEGRATION}/{path}" for path in paths]
+    deselected = [f"--deselect={INTEGRATION}/{test}" for test in excluded(version)]
+    run(tree, sys.executable, "-m", "pytest", "--tb=short", "-o", "faulthandler_timeout=0", *selected, *deselected)
+
+
+def test_each_exclusion_names_exactly_one_test(version, tree):
+    for test in excluded(version):
+        file, name = test.partition("[")[0].split("::")
+        assert (tree / INTEGRATION / file).read_text().count(f"def {name}") == 1, test
+
+
+async def test_example_manifests_are_valid(tree):
+    directories = {file.parent for file in tree.glob("examples/*/*.yaml") if file.parent.name not in ADDITIONS}
+    assert directories
+    for directory in sorted(directories):
+        result = await run_command(["forebay", "validate", "-f", directory], {})
+        assert result.status == 0, result.err
+
+
+def test_quick_selection_of_released_tests_passes(version, tree):
+    run_tests(version, tree, QUICK[version])
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("group", PUBLIC)
+def test_released_tests_pass(version, tree, group):
+    run_tests(version, tree, PUBLIC[group])
+
+
+@pytest.mark.extended
+def test_pipeline_demo_reconciles_its_counts(tree):
+    if os.geteuid():
+        missing("the demo uses fixed ports, and a network namespace needs root")
+    isolated = "unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"
+    run(tree, *isolated, sys.executable, "examples/pipeline/demo.py")
