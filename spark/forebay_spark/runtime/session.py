@@ -46,7 +46,10 @@ SUBMIT_VARIABLE = "PYSPARK_GATEWAY_PORT"
 JAVA_WRAPPER = """#!/bin/sh
 for word do
   shift
-  [ "$word" = --add-modules=jdk.incubator.vector ] || set -- "$@" "$word"
+  case $word in
+    --add-modules=jdk.incubator.vector | --add-opens=java.base/sun.security.action=*) ;;
+    *) set -- "$@" "$word" ;;
+  esac
 done
 exec {java} "$@"
 """
@@ -138,7 +141,7 @@ def _prepare_environment(master: str) -> None:
 def _java_without_vector_module(bundled: Path) -> Path:
     """Return a temporary view of the bundled Java that ignores Spark's demand for a module that it lacks.
 
-    Only Spark's linear algebra would use that module.
+    Only Spark's linear algebra would use that module. It also ignores a removed package, about which it would warn.
     """
     home = Path(tempfile.mkdtemp(prefix="forebay-java-"))
     atexit.register(shutil.rmtree, home, ignore_errors=True)
