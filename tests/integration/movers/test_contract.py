@@ -26,6 +26,8 @@ MOVERS = [
     ArchiveReplay,
     HistoryStream,
 ]
+RESENDING = RabbitMqMigration, MosquittoMigration, Shovel
+"""Their deduplication shows only when a confirm is lost."""
 NAMES = (f"orders-{number}" for number in count())
 
 
@@ -82,10 +84,21 @@ async def test_completed_move_survives_a_power_loss_and_a_rerun_adds_nothing(loa
     await assert_moved(mover)
 
 
-@pytest.mark.parametrize("loses_power", [True, False], ids=["write is lost", "confirm is lost"])
-async def test_crash_during_a_write_loses_and_repeats_nothing(load, loses_power):
+async def test_power_loss_during_a_write_loses_and_repeats_nothing(load):
     mover = await load()
-    await mover.run_into_crash(loses_power=loses_power)
+    await mover.run_into_crash(loses_power=True)
+    assert await mover.run()
+    await assert_moved(mover, may_repeat=mover.may_repeat)
+
+
+@pytest.mark.parametrize(
+    "load",
+    [each if each in RESENDING else pytest.param(each, marks=pytest.mark.slow) for each in MOVERS],
+    indirect=True,
+)
+async def test_write_whose_confirm_is_lost_is_not_repeated(load):
+    mover = await load()
+    await mover.run_into_crash(loses_power=False)
     assert await mover.run()
     await assert_moved(mover, may_repeat=mover.may_repeat)
 
