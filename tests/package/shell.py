@@ -1,16 +1,21 @@
 """A shell outside the checkout, in which the tests install and run the distributions."""
 
+import asyncio
+import json
 import os
+import re
 import signal
 import subprocess
 import sys
 import time
 import tomllib
-from contextlib import suppress
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryFile
 
 from support.common.environment import CHECKOUT, FOREBAY
+from support.common.eventually import eventually
 from support.common.processes import Running
 from support.spark.jvm import JAVA_OPTIONS
 
@@ -18,6 +23,16 @@ TIMEOUT = 240
 """Seconds that a command may take."""
 LONG_TIMEOUT = 900
 """The same for a Spark job, or for a download of hundreds of megabytes."""
+PROGRAMS = CHECKOUT / "tests" / "support" / "programs" / "applications"
+ASYNCIO = "-o asyncio_mode=auto -o asyncio_default_fixture_loop_scope=function"
+PYTEST = f'cd "$CHECKOUT/tests" && python -m pytest -q --noconftest -c /dev/null -p no:cacheprovider {ASYNCIO}'
+"""Runs tests of the checkout against the installed code."""
+PYTHON_WARNING = re.compile(r":\d+: \w*Warning: ")
+
+
+def warnings_in(log: str) -> list[str]:
+    """Return the warnings and errors of Forebay, Python and gRPC."""
+    return [line for line in log.splitlines() if re.search(r"(?i:warning|error)\b|^[EW]\d{4} ", line)]
 
 
 def project(directory: Path) -> dict:
@@ -64,11 +79,30 @@ class Shell:
         assert finished, f"still running after {timeout} s: {report}"
         assert result.returncode == status, report
         assert "Traceback" not in result.stderr, report
+        assert not PYTHON_WARNING.search(result.stderr), report
         return result
 
     def start(self, line: str, log: str) -> Running:
         command = ["sh", "-c", f'cd "$0" && exec {line}', self.directory]
         return Running(command, self.directory / log, self.environment)
+
+    @asynccontextmanager
+    async def serving(self, line: str, ready: str) -> AsyncIterator[Running]:
+        """Run a server during the block. It must print `ready` without any warning, and stop cleanly."""
+        server = self.start(line, "server.log")
+        try:
+            await eventually(lambda: ready in server.log.read_text() or not server.running, within=TIMEOUT)
+            assert server.running, server.tail()
+            start = server.log.read_text().partition(ready)[0] if ready else ""
+            assert not warnings_in(start), f"{line} warns at start:\n{start}"
+            yield server
+        finally:
+            status = await asyncio.to_thread(server.stop)
+        assert status == 0, server.tail()
+
+    def packages(self) -> dict[str, str]:
+        """Return the installed versions by name."""
+        return {each["name"]: each["version"] for each in json.loads(self("uv pip list --format json").stdout)}
 
     def remedy(self, line: str, status: int) -> str:
         """Run a command that lacks an extra, and return the install command that it prints."""

@@ -1,94 +1,104 @@
-"""Forebay as a user installs it: outside the checkout, with the newest dependencies instead of the lock file's.
+"""Forebay without extras, as a user installs it: outside the checkout, and with the newest dependencies.
 
 These tests need a package index, and use the default ports of the examples.
 """
 
-import json
+import re
+from contextlib import AsyncExitStack, closing
+from importlib.metadata import version
 
+import aiohttp
 import pytest
 
-from package.shell import LONG_TIMEOUT, Shell
-from support.common.eventually import eventually
+from forebay.runtime.grpc.accepts import SUPPORTED_RELEASES
+from integration.backup.test_s3_access import KEYS, LOCATION, FakeCloud
+from integration.store_mqtt.clients import Paho
+from package.imports import missing_libraries
+from package.shell import ASYNCIO, LONG_TIMEOUT, PYTEST
+from support.peers.s3_proxy import serving
 
 pytestmark = pytest.mark.timeout(1800)
-QUICKSTART_COMMAND = "forebay up -f demo --offer demo/articles --pace 30 --start-later west=1 --until-delivered"
 
 
-@pytest.fixture(scope="module")
-def environment(wheel, tmp_path_factory):
-    """One for the module, because each would compile the same modules."""
-    shell = Shell(tmp_path_factory.mktemp("installed"))
-    shell(f'uv venv --python "$PYTHON" venv && uv pip install {wheel}')
-    return shell.directory / "venv"
+def test_only_the_libraries_of_extras_and_other_platforms_are_missing(installed):
+    assert missing_libraries(installed, "services") == {"botocore", "opentelemetry", "psutil", "pytest", "zenoh"}
 
 
-@pytest.fixture
-def installed(environment, tmp_path):
-    (tmp_path / "venv").symlink_to(environment)
-    return Shell(tmp_path)
+def test_commands_show_their_help_without_a_warning(installed):
+    for command in ("forebay", "kubectl-forebay", "forebay-operator"):
+        assert installed(f"{command} --version && {command} -h").stderr == ""
+    assert "<bool>" not in installed("forebay up --help").stdout
 
 
 async def test_the_steps_that_init_prints_work_for_all_five_services(installed):
     up, *steps = (line.strip() for line in installed("forebay init demo").stdout.splitlines() if line.startswith("  "))
-    processes, output = [installed.start(up, "up.log")], ""
-    try:
-        await eventually(lambda: "ConduitNode oven" in processes[0].log.read_text() or not processes[0].running)
+    output = ""
+    async with installed.serving(up, "ConduitNode oven"), AsyncExitStack() as background:
         for step in steps:
             if step.endswith("&"):
-                processes.append(installed.start(step.removesuffix("&"), "background.log"))
+                background.callback(installed.start(step.removesuffix("&"), "background.log").stop)
             else:
                 result = installed(step)
                 assert result.stderr == "", step
                 output += result.stdout
-    finally:
-        statuses = [process.stop() for process in reversed(processes)]
-        assert statuses[-1] == 0, processes[0].tail()
     for expected in ("111", "two lamps", "0123456789abcdef", "you are alice@east", "/edge/oven/temp", "north,anchor"):
         assert expected in output
 
 
-async def test_broker_without_a_file_serves_the_amqp_example_with_the_newest_libraries(installed):
-    installed("uv pip install kombu && forebay init amqp demo")
-    broker = installed.start("forebay up", "up.log")
-    try:
-        await eventually(lambda: "Console: " in broker.log.read_text() or not broker.running)
+async def test_broker_without_a_file_serves_every_protocol_and_a_backup(installed):
+    async with installed.serving("forebay up", "Console: ") as broker:
+        with closing(Paho(1883)) as device:
+            device.subscribe("plant/#")
+            device.publish("plant/oven", b"180")
+            assert device.receive().payload == b"180"
+        async with aiohttp.ClientSession(cookie_jar=aiohttp.CookieJar(unsafe=True)) as http:
+            for page in ("Management", "Console"):
+                async with http.get(re.search(rf"{page}: +(\S+)", broker.log.read_text())[1]) as response:
+                    assert response.status == 200, page
+        installed("uv pip install kombu && forebay init amqp demo")
         result = installed("python demo/hello.py")
         assert (result.stdout, result.stderr) == ("received one boat hook\n", "")
         assert "hello" in installed("forebay top --once").stdout
+        installed("forebay backup store main.tar && forebay restore main.tar --data restored")
+
+
+def test_backups_in_s3_need_no_extra_with_fixed_keys(installed):
+    with serving(cloud := FakeCloud()) as url:
+        installed.environment |= KEYS | {"AWS_ENDPOINT_URL_S3": url}
+        installed(f"forebay backup list {LOCATION}")
+    assert set(cloud.used) == {("fixed", None)}
+
+
+def test_files_of_other_brokers_are_converted(installed):
+    installed('forebay import "$CHECKOUT/tests/data/rabbitmq/definitions-4.2.json" --to broker')
+    assert list((installed.directory / "broker").glob("*.yaml"))
+    plan = installed('forebay migrate mosquitto "$CHECKOUT/tests/data/mosquitto/2.0.11.db" --dry-run').stdout
+    assert "retained messages" in plan
+
+
+def test_worker_example_passes_its_tests_and_the_newest_grpcio_starves_no_call(installed):
+    installed("uv pip install pytest pytest-asyncio && forebay init worker demo")
+    installed(f"cd demo && python -m pytest {ASYNCIO}")
+    installed(f"{PYTEST} integration/runtime/test_accepts.py unit/runtime/test_grpc_options.py")
+    # The other tiers run those with the lock file's release.
+    tested = version("grpcio"), installed.packages()["grpcio"]
+    assert {each.rpartition(".")[0] for each in tested} == set(SUPPORTED_RELEASES)
+
+
+def files(shell):
+    return shell("find venv/lib/*/site-packages/forebay* -type f ! -name '*.pyc' ! -path '*.dist-info/*' | sort").stdout
+
+
+def test_pip_installs_the_same_files_and_an_extra_from_a_git_url(installed, wheel):
+    """It installs the last commit, so commit new files first."""
+    from_wheel = files(installed)
+    assert "examples/store/store.yaml" in from_wheel
+    # pip only checks the dependencies that are there, instead of downloading and unpacking them again.
+    installed("uv pip install pip && uv pip uninstall forebay")
+    try:
+        installed('pip install --quiet "forebay[zenoh] @ git+file://$CHECKOUT"', timeout=LONG_TIMEOUT)
+        installed("python -c 'import forebay.client.bridge'")
+        assert " -m pip install " in installed.remedy("forebay-operator --settings absent.yaml", 1)
+        assert files(installed) == from_wheel
     finally:
-        assert broker.stop() == 0, broker.tail()
-    assert "<bool>" not in installed("forebay up --help").stdout
-
-
-def test_quick_start_with_compaction_runs_after_the_suggested_spark_install(installed):
-    for command in ("forebay", "kubectl-forebay", "forebay-operator"):
-        assert installed(f"{command} --version && {command} -h").stderr == ""
-    installed("forebay init outfeed demo")
-    assert "kopf" in installed.remedy("forebay-operator --settings absent.yaml", 1)
-    assert "opentelemetry" in installed.remedy("forebay up -f demo --traces http://127.0.0.1:4317", 1)
-    assert "pyspark" in installed.remedy("python -m forebay_spark --help", 1)
-    remedy = installed.remedy("forebay spark verify --data .forebay", 2)
-    assert "pyspark" in remedy
-    # Alone, because uv may download and build it again to learn its dependencies.
-    installed("uv pip install --no-deps pyspark", timeout=LONG_TIMEOUT)
-    installed(remedy, timeout=LONG_TIMEOUT)
-
-    report = json.loads(installed(f"{QUICKSTART_COMMAND} --compact -o json", timeout=LONG_TIMEOUT).stdout)
-
-    assert report["compaction"]["problem"] == ""
-    figures = report["compaction"]["figures"]
-    assert figures["entriesIn"] == figures["entriesOut"] > 50
-    assert figures["streamsIn"] > figures["streamsOut"] == 1
-    west = report["peers"][1]
-    assert west["offered"] == west["accepted"] > 50
-
-
-def test_pip_installs_from_a_git_url_and_adds_an_extra(tmp_path):
-    shell = Shell(tmp_path)
-    # uv links the dependencies from its cache. pip only checks them, instead of downloading and unpacking them again.
-    shell('uv venv --seed --python "$PYTHON" venv && uv pip install --requirements "$CHECKOUT/pyproject.toml"')
-    shell('pip install --quiet "git+file://$CHECKOUT"', timeout=LONG_TIMEOUT)
-    shell("forebay init outfeed demo")
-    assert "Delivery complete" in shell(QUICKSTART_COMMAND).stdout
-    shell(shell.remedy("forebay conduit bridge --peer udp/127.0.0.1:7448", 2))
-    shell("python -c 'import forebay.client.bridge'")
+        installed(f"uv pip install --no-deps --reinstall {wheel}")

@@ -1,17 +1,15 @@
 """The forebay-client distribution, installed without the rest of Forebay. These tests need a package index."""
 
 import asyncio
-import json
 
 import pytest
 
-from package.shell import Shell, project
+from package.shell import PROGRAMS, PYTEST, Shell, project
 from support.common.environment import CHECKOUT, FOREBAY
 from support.common.eventually import eventually
 
 pytestmark = pytest.mark.timeout(900)
 PROJECT = CHECKOUT / "services"
-PROGRAMS = CHECKOUT / "tests" / "support" / "programs" / "applications"
 PACKAGES = {"forebay-client", "googleapis-common-protos", "grpcio", "protobuf", "typing-extensions"}
 
 
@@ -38,10 +36,6 @@ def shell(tmp_path):
     return shell
 
 
-def installed(shell):
-    return {each["name"]: each["version"] for each in json.loads(shell("uv pip list --format json").stdout)}
-
-
 def test_both_distributions_have_one_version_and_license_and_neither_needs_the_other():
     assert project(PROJECT)["version"] == project(CHECKOUT)["version"]
     assert (PROJECT / "LICENSE").read_text() == (CHECKOUT / "LICENSE").read_text()
@@ -58,7 +52,7 @@ def test_the_dependencies_have_wheels_for_every_platform(shell, platform):
 def test_pip_installs_the_client_package_from_a_git_url(tmp_path):
     shell = Shell(tmp_path)
     shell('uv venv --seed --python "$PYTHON" venv && pip install --quiet "git+file://$CHECKOUT#subdirectory=services"')
-    assert {"forebay-client"} <= installed(shell).keys() <= PACKAGES | {"pip", "setuptools", "wheel", "packaging"}
+    assert {"forebay-client"} <= shell.packages().keys() <= PACKAGES | {"pip", "setuptools", "wheel", "packaging"}
     program = (
         "from forebay.testing import *\ntry: TemporaryStore([]).__enter__()\nexcept StoreStartError as e: print(e)"
     )
@@ -69,15 +63,14 @@ def test_pip_installs_the_client_package_from_a_git_url(tmp_path):
 def test_client_package_works_with_its_minimum_and_newest_dependencies(shell, client_wheel, articles, versions):
     minimums = dict(each.split(">=") for each in project(PROJECT)["dependencies"]) if versions == "minimum" else {}
     shell(f"uv pip install {client_wheel} {' '.join(map('=='.join, minimums.items()))}")
-    assert minimums.items() <= installed(shell).items()
-    assert installed(shell).keys() <= PACKAGES
+    assert minimums.items() <= shell.packages().items()
+    assert shell.packages().keys() <= PACKAGES
     unoffered = "00[1-4]*" if versions == "minimum" else "00[5-9]*"
     shell(f"python {PROGRAMS}/all_clients.py {articles}/{unoffered}.article")
     assert shell(f"python {PROGRAMS}/unfinished_calls.py unix:$PWD/absent").stderr == ""
     shell("uv pip install pytest pytest-asyncio")
-    options = "-q --noconftest -c /dev/null -p no:cacheprovider -o asyncio_mode=auto -p support.store.temporary"
     tests = "integration/client/test_worker.py unit/client/test_arguments.py unit/client/test_former_names.py"
-    shell(f'cd "$CHECKOUT/tests" && python -m pytest {options} {tests}')
+    shell(f"{PYTEST} -p support.store.temporary {tests}")
 
 
 def test_reinstalling_repairs_an_environment_that_had_both_distributions(shell, wheel, client_wheel):

@@ -8,7 +8,7 @@ import os
 
 import pytest
 
-from package.shell import LONG_TIMEOUT, Shell, project
+from package.shell import LONG_TIMEOUT, PROGRAMS, project
 from support.common.environment import CHECKOUT
 from support.spark.queues import blocking_store
 from support.store.server import StoreServer
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.timeout(1800)
 VERSION = os.environ.get("PYSPARK_VERSION", "4.0.0")
 UNCOMPRESSED = "--config-settings-package=pyspark:--build-option=--compression=stored"
 """PySpark is published without a wheel, and building one would compress 400 MB of jars again."""
-PROGRAM = CHECKOUT / "tests" / "support" / "programs" / "applications" / "spark_versions.py"
+PROGRAM = PROGRAMS / "spark_versions.py"
 
 
 def test_the_executors_distribution_has_the_same_version_and_license():
@@ -25,9 +25,9 @@ def test_the_executors_distribution_has_the_same_version_and_license():
     assert (CHECKOUT / "spark" / "LICENSE").read_text() == (CHECKOUT / "LICENSE").read_text()
 
 
-def test_an_existing_pyspark_is_kept_and_works_with_light_executors(tmp_path, wheel, client_wheel):
-    shell = Shell(tmp_path)
-    shell('uv venv --python "$PYTHON" venv && uv venv --python "$PYTHON" executor')
+def test_an_existing_pyspark_is_kept_and_works_with_light_executors(installed, tmp_path, wheel, client_wheel):
+    shell = installed
+    shell('uv venv --python "$PYTHON" executor')
     # Alone, because uv may download and build it again to learn its dependencies.
     shell(f"uv pip install --no-deps {UNCOMPRESSED} pyspark=={VERSION}", timeout=LONG_TIMEOUT)
     shell(f'uv pip install {UNCOMPRESSED} "{wheel}[spark]"', timeout=LONG_TIMEOUT)

@@ -20,12 +20,12 @@ exec {python} "$@"
 """
 
 
-def write_python_wrapper(directory: Path) -> Path:
+def write_python_wrapper(directory: Path, python: Path | str = sys.executable) -> Path:
     """Return an interpreter that gives priority to streaming sources, if the user may do that.
 
     Spark gives their process ten seconds to start, and has no setting for this limit.
     """
     wrapper = directory / "python"
-    wrapper.write_text(PYTHON_WRAPPER.format(python=shlex.quote(sys.executable)))
+    wrapper.write_text(PYTHON_WRAPPER.format(python=shlex.quote(str(python))))
     wrapper.chmod(0o755)
     return wrapper

@@ -1,0 +1,131 @@
+"""Each extra alone, added with the command that Forebay suggests. These tests need a package index."""
+
+import asyncio
+import json
+from pathlib import Path
+
+import pytest
+
+from forebay.client.sync import SyncStore
+from forebay.testing import TemporaryStore
+from integration.backup.test_s3_access import LOCATION, FakeCloud
+from integration.runtime.test_tracing import collector
+from package.imports import missing_libraries
+from package.shell import LONG_TIMEOUT, PROGRAMS, project, warnings_in
+from support.common.environment import CHECKOUT
+from support.common.eventually import eventually
+from support.common.ports import free_port
+from support.conduit.zenoh_program import NO_SCOUTING, program
+from support.kube.kubeconfig import write_kubeconfig
+from support.peers.s3_proxy import Response, serving
+from support.spark.jvm import write_python_wrapper
+
+pytestmark = pytest.mark.timeout(1800)
+QUICKSTART_COMMAND = "forebay up -f demo --offer demo/articles --pace 30 --start-later west=1 --until-delivered"
+
+
+def test_every_extra_has_a_test():
+    tested = {name.split("_")[1] for name in globals() if name.startswith("test_")}
+    assert project(CHECKOUT)["optional-dependencies"].keys() - tested == {"dev"}
+
+
+def test_aws_extra_gets_the_keys_of_a_role(installed):
+    with serving(cloud := FakeCloud()) as url:
+        installed.environment |= {
+            "AWS_ENDPOINT_URL_S3": url,
+            "AWS_ENDPOINT_URL_STS": url,
+            "AWS_ROLE_ARN": "arn:aws:iam::123456789012:role/lake",
+            "AWS_WEB_IDENTITY_TOKEN_FILE": "token",
+            "FOREBAY_S3_CREDENTIALS": "web-identity",
+        }
+        (installed.directory / "token").write_text("identity")
+        installed(installed.remedy(f"forebay backup list {LOCATION}", 1))
+        assert installed(f"forebay backup list {LOCATION}").stderr == ""
+    assert cloud.used[-1] == (f"key{len(cloud.asked)}", f"token{len(cloud.asked)}")
+
+
+async def test_tracing_extra_exports_spans(installed):
+    async with collector() as (endpoint, spans):
+        up = f"forebay up --traces {endpoint}"
+        installed(installed.remedy(up, 1))
+        async with installed.serving(up, "Console: "):
+            installed("forebay store queues")
+    assert any(span.name.endswith("/ListQueues") for span in spans)
+
+
+async def test_zenoh_extra_forwards_the_samples_of_a_device(installed):
+    node, router = f"udp/127.0.0.1:{free_port()}", f"tcp/127.0.0.1:{free_port()}"
+    (installed.directory / "zenoh.json5").write_text(json.dumps({"mode": "client", "scouting": NO_SCOUTING}))
+    bridge = f"forebay conduit bridge --listen {node} --connect {router} --zenoh-config zenoh.json5"
+    installed(installed.remedy(bridge, 2))
+    async with program(router) as zenoh, installed.serving(bridge, "zenoh session opened"):
+        device = installed.start(f'python "$CHECKOUT/examples/conduit/edge.py" {node}', "device.log")
+        try:
+            key, _ = await asyncio.wait_for(zenoh.received.get(), 240)
+        finally:
+            device.stop()
+    assert key.startswith("edge/")
+
+
+async def test_operator_extra_starts_as_a_standby(installed):
+    """The API server is a fake, whose Lease another operator holds. The image has the lock file's versions."""
+    command = f"forebay-operator --settings settings.json --http 127.0.0.1:{free_port()}"
+    installed(installed.remedy(command, 1))
+    assert not missing_libraries(installed, "operator")
+    paths = []
+
+    def answer(request):
+        paths.append(request.path)
+        lease = {
+            "metadata": {"resourceVersion": "1"},
+            "spec": {"holderIdentity": "other", "leaseDurationSeconds": 3600},
+        }
+        return Response(200, {"content-type": "application/json"}, json.dumps(lease).encode())
+
+    settings = {"image": {"name": "forebay"}, "namespaces": ["shop"], "leaderElection": True}
+    (installed.directory / "settings.json").write_text(json.dumps(settings))
+    with serving(answer) as url:
+        installed.environment |= {"KUBECONFIG": write_kubeconfig(installed.directory, url), "POD_NAMESPACE": "shop"}
+        async with installed.serving(command, "") as operator:
+            await eventually(lambda: len(paths) > 1 or not operator.running)
+    assert "/namespaces/shop/leases/" in paths[0]
+    assert not warnings_in(operator.log.read_text())
+
+
+def hide_java(shell):
+    """Replace the system's directories in the PATH with one that has all their programs but Java."""
+    for each in Path("/usr/bin").iterdir():
+        if each.name not in ("java", "uv"):
+            (shell.directory / "tools" / each.name).symlink_to(each)
+    shell.environment["PATH"] = shell.environment["PATH"].removesuffix(":/usr/bin:/bin")
+    shell.environment.pop("JAVA_HOME", None)
+
+
+def test_spark_extra_runs_the_jobs_and_the_connector_on_its_own_java(installed):
+    hide_java(installed)
+    installed("forebay init outfeed demo")
+    assert "pyspark" in installed.remedy("python -m forebay_spark --help", 1)
+    remedy = installed.remedy("forebay spark verify --data .forebay", 2)
+    # Alone, because uv may download and build it again to learn its dependencies.
+    installed("uv pip install --no-deps pyspark", timeout=LONG_TIMEOUT)
+    installed(remedy, timeout=LONG_TIMEOUT)
+    assert not missing_libraries(installed, "spark")
+
+    report = json.loads(installed(f"{QUICKSTART_COMMAND} --compact -o json", timeout=LONG_TIMEOUT).stdout)
+    assert report["compaction"]["problem"] == ""
+    figures = report["compaction"]["figures"]
+    assert figures["entriesIn"] == figures["entriesOut"] > 50
+    assert figures["streamsIn"] > figures["streamsOut"] == 1
+    west = report["peers"][1]
+    assert west["offered"] == west["accepted"] > 50
+
+    python = write_python_wrapper(installed.directory, installed.directory / "venv/bin/python")
+    installed.environment["PYSPARK_PYTHON"] = str(python)
+    with TemporaryStore(["orders", "clicks"]) as server, SyncStore(server.address) as store:
+        store.publish("clicks", '{"page": 1}')
+        assert "page BIGINT" in installed(f"forebay spark preview --store {server.address} --queue clicks").stdout
+        jobs = installed(f"python {PROGRAMS}/spark_extra.py {server.address} $PWD 2>&1", timeout=LONG_TIMEOUT)
+    assert "WARNING" not in jobs.stdout
+    seen = json.loads((installed.directory / "seen.json").read_text())
+    assert (seen["archived"], seen["replayed"], len(seen["read"]), seen["streamed"]) == (3, 2, 2, 1)
+    assert "<svg" in (installed.directory / "report.html").read_text()
