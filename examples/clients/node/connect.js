@@ -16,7 +16,7 @@ function credentials(directory) {
 
 // gRPC would follow https_proxy even to this machine or to a Service of the cluster, which a proxy cannot reach.
 function proxyOptions(address) {
-  const isDirect = /^(localhost|127\.[\d.]+|\[::1\]):|\.svc[.:]/.test(address);
+  const isDirect = /^(localhost|127\.[\d.]+|\[::1\]):|\.svc(\.cluster\.local)?:/.test(address);
   return isDirect ? { "grpc.enable_http_proxy": 0 } : {};
 }
 

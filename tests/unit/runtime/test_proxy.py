@@ -26,7 +26,7 @@ IN_CLUSTER = [
     "http://minio.lake.svc.k8s.example:9000",
     "https://10.96.0.1:443",
 ]
-REMOTE = ["store.example.com:1", "localhost.example.com:1", "a.svc.example.com:1", "10.1.2.3:1", "[2001:db8::1]:1"]
+REMOTE = ["store.example.com:1", "localhost.example.com:1", "a.b.svc.example.com:1", "10.1.2.3:1", "[2001:db8::1]:1"]
 INVALID = ["", "[::1"]
 
 
@@ -39,7 +39,9 @@ def test_only_this_machine_is_direct_outside_a_cluster(monkeypatch):
     assert direct_destinations() == LOCAL
 
 
-def test_services_and_the_api_server_are_direct_in_a_pod(monkeypatch):
+def test_services_and_the_api_server_are_direct_in_a_pod(monkeypatch, tmp_path):
+    (tmp_path / "resolv.conf").write_text("nameserver 10.96.0.10\nsearch shop.svc.k8s.example svc.k8s.example\n")
+    monkeypatch.setattr("forebay.runtime.network.proxy.RESOLVER_FILE", tmp_path / "resolv.conf")
     monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "10.96.0.1")
     assert direct_destinations() == LOCAL + IN_CLUSTER
 

@@ -43,7 +43,7 @@ func Open(args []string) (*grpc.ClientConn, error) {
 func newClient(address string, security credentials.TransportCredentials) (*grpc.ClientConn, error) {
 	options := []grpc.DialOption{grpc.WithTransportCredentials(security)}
 	// gRPC would follow https_proxy even to a Service of the cluster, which a proxy cannot reach.
-	if strings.Contains(address, ".svc:") || strings.Contains(address, ".svc.") {
+	if strings.Contains(address, ".svc:") || strings.Contains(address, ".svc.cluster.local:") {
 		options = append(options, grpc.WithNoProxy())
 	}
 	return grpc.NewClient(address, options...)

@@ -7,13 +7,15 @@ library applies the variables, including `no_proxy`. aiohttp and plain sockets d
 import os
 import re
 from ipaddress import ip_address
+from pathlib import Path
 from urllib.parse import urlsplit
 
 GRPC_DIRECT = ("grpc.enable_http_proxy", 0)
 """The channel option for a destination that the caller knows to be a pod."""
 
 _GRPC_SCHEME = re.compile(r"^(dns|ipv4|ipv6):(?!\d+$)(//[^/]*/|/)?")
-_CLUSTER_NAME = re.compile(r"[^.]+|.+\..+\.svc(\..+)?|.+\.cluster\.local|[^.]+\.[^.]+-pods")
+_CLUSTER_NAME = re.compile(r"[^.]+|.+\..+\.svc|.+\.cluster\.local|[^.]+\.[^.]+-pods")
+RESOLVER_FILE = Path("/etc/resolv.conf")
 
 
 def is_direct(destination: str) -> bool:
@@ -25,7 +27,7 @@ def is_direct(destination: str) -> bool:
     try:
         address = ip_address(host)
     except ValueError:
-        return bool(api_server and _CLUSTER_NAME.fullmatch(host))
+        return bool(api_server and (_CLUSTER_NAME.fullmatch(host) or host.endswith(_service_domains())))
     address = getattr(address, "ipv4_mapped", None) or address
     return address.is_loopback or address.is_unspecified
 
@@ -50,6 +52,16 @@ def no_proxy_variables(url: str) -> dict[str, str]:
         return {}
     hosts = ",".join(filter(None, (proxies.get("no"), _host(url))))
     return {"no_proxy": hosts, "NO_PROXY": hosts}
+
+
+def _service_domains() -> tuple[str, ...]:
+    """Return the suffix of this cluster's Services, which the kubelet puts in a pod's search list."""
+    try:
+        lines = RESOLVER_FILE.read_text(errors="replace").lower().splitlines()
+    except OSError:
+        return ()
+    searched = [domain for line in lines if line.startswith("search") for domain in line.split()]
+    return tuple(f".{domain.removesuffix('.')}" for domain in searched if domain.startswith("svc."))
 
 
 def _host(destination: str) -> str:
