@@ -31,6 +31,7 @@ jobs:
           - soak
           - test-peers
           - test-upgrades
+          - test-released
     uses: ./.github/workflows/debian.yaml
     with:
       command: tests/support/peers/scripts/install.sh; make ${{ matrix.target }}
