@@ -46,6 +46,9 @@ CORRECTED = {
         "One invalid message failed the valid messages of its publisher, also those of other callers.": [
             "client/test_publisher.py::test_invalid_argument_error_fails_the_publisher_permanently",
         ],
+        "The status reported a queue that was deleted on purpose as a problem, `DetachedData`.": [
+            "cli/test_repairs.py::test_commands_delete_each_kind_of_leftover_and_report_a_typo",
+        ],
         "The list of connections was empty while gRPC clients were connected.": [
             "client/test_topology.py::test_blocking_client_declares_binds_publishes_and_deletes",
         ],
