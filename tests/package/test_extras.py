@@ -11,13 +11,16 @@ from forebay.testing import TemporaryStore
 from integration.backup.test_s3_access import LOCATION, FakeCloud
 from integration.runtime.test_tracing import collector
 from package.imports import missing_libraries
-from package.shell import LONG_TIMEOUT, PROGRAMS, project, warnings_in
+from package.shell import LONG_TIMEOUT, PROGRAMS, TIMEOUT, project, warnings_in
 from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 from support.common.ports import free_port
+from support.common.prerequisites import missing
 from support.conduit.zenoh_program import NO_SCOUTING, program
-from support.kube.kubeconfig import write_kubeconfig
-from support.peers.s3_proxy import Response, serving
+from support.kube.apiserver import ApiServer, missing_prerequisites
+from support.kube.client import KubeClient
+from support.kube.operator_namespace import IMAGE, store_manifest
+from support.peers.s3_proxy import serving
 from support.spark.jvm import write_python_wrapper
 
 pytestmark = pytest.mark.timeout(1800)
@@ -67,28 +70,41 @@ async def test_zenoh_extra_forwards_the_samples_of_a_device(installed):
     assert key.startswith("edge/")
 
 
-async def test_operator_extra_starts_as_a_standby(installed):
-    """The API server is a fake, whose Lease another operator holds. The image has the lock file's versions."""
+@pytest.fixture
+def apiserver(tmp_path_factory):
+    """A real API server without controllers, so no pod is ever created."""
+    if reason := missing_prerequisites():
+        missing(reason)
+    server = ApiServer(tmp_path_factory.mktemp("apiserver"))
+    try:
+        server.start(controllers=False)
+        yield server
+    finally:
+        server.stop()
+
+
+async def test_operator_extra_becomes_the_leader_and_reconciles_a_store(installed, apiserver):
     command = f"forebay-operator --settings settings.json --http 127.0.0.1:{free_port()}"
     installed(installed.remedy(command, 1))
     assert not missing_libraries(installed, "operator")
-    paths = []
-
-    def answer(request):
-        paths.append(request.path)
-        lease = {
-            "metadata": {"resourceVersion": "1"},
-            "spec": {"holderIdentity": "other", "leaseDurationSeconds": 3600},
-        }
-        return Response(200, {"content-type": "application/json"}, json.dumps(lease).encode())
-
-    settings = {"image": {"name": "forebay"}, "namespaces": ["shop"], "leaderElection": True}
+    namespace, system = apiserver.namespace(), apiserver.namespace("system")
+    settings = {"image": {"name": IMAGE}, "namespaces": [namespace], "leaderElection": True}
     (installed.directory / "settings.json").write_text(json.dumps(settings))
-    with serving(answer) as url:
-        installed.environment |= {"KUBECONFIG": write_kubeconfig(installed.directory, url), "POD_NAMESPACE": "shop"}
-        async with installed.serving(command, "") as operator:
-            await eventually(lambda: len(paths) > 1 or not operator.running)
-    assert "/namespaces/shop/leases/" in paths[0]
+    installed.environment |= {"KUBECONFIG": str(apiserver.kubeconfig), "POD_NAMESPACE": system}
+
+    async with KubeClient(apiserver.admin) as kube, installed.serving(command, "") as operator:
+
+        async def is_reconciled():
+            store = await kube.get("Store", namespace, "shop")
+            assert store.get("status", {}).get("observedGeneration") == 1, operator.tail()
+            return await kube.find("StatefulSet", namespace, "shop-store")
+
+        await kube.create("Store", namespace, store_manifest("shop"))
+        stateful_set = await eventually(is_reconciled, within=TIMEOUT, every=0.5)
+        assert stateful_set["spec"]["template"]["spec"]["containers"][0]["image"] == IMAGE
+        assert (await kube.get("Secret", namespace, "shop-store-client-kubectl"))["data"]["tls.crt"]
+        [lease] = await kube.list("Lease", system)
+        assert lease["spec"]["holderIdentity"]
     assert not warnings_in(operator.log.read_text())
 
 
@@ -121,7 +137,7 @@ def test_spark_extra_runs_the_jobs_and_the_connector_on_its_own_java(installed):
 
     python = write_python_wrapper(installed.directory, installed.directory / "venv/bin/python")
     installed.environment["PYSPARK_PYTHON"] = str(python)
-    with TemporaryStore(["orders", "clicks"]) as server, SyncStore(server.address) as store:
+    with TemporaryStore(["orders", "clicks", "readings"]) as server, SyncStore(server.address) as store:
         store.publish("clicks", '{"page": 1}')
         assert "page BIGINT" in installed(f"forebay spark preview --store {server.address} --queue clicks").stdout
         jobs = installed(f"python {PROGRAMS}/spark_extra.py {server.address} $PWD 2>&1", timeout=LONG_TIMEOUT)

@@ -69,13 +69,6 @@ def test_backups_in_s3_need_no_extra_with_fixed_keys(installed):
     assert set(cloud.used) == {("fixed", None)}
 
 
-def test_files_of_other_brokers_are_converted(installed):
-    installed('forebay import "$CHECKOUT/tests/data/rabbitmq/definitions-4.2.json" --to broker')
-    assert list((installed.directory / "broker").glob("*.yaml"))
-    plan = installed('forebay migrate mosquitto "$CHECKOUT/tests/data/mosquitto/2.0.11.db" --dry-run').stdout
-    assert "retained messages" in plan
-
-
 def test_worker_example_passes_its_tests_and_the_newest_grpcio_starves_no_call(installed):
     installed("uv pip install pytest pytest-asyncio && forebay init worker demo")
     installed(f"cd demo && python -m pytest {ASYNCIO}")

@@ -96,13 +96,14 @@ class ApiServer:
         lines = self.audit_log.read_text().split("\n")[:-1]
         return [json.loads(line) for line in lines if f'"username":"{user}"' in line]
 
-    def start(self) -> None:
-        """Start all processes, wait until the server is ready and install the chart's CRDs."""
+    def start(self, *, controllers: bool = True) -> None:
+        """Start the processes, wait until the server is ready and install the chart's CRDs."""
         self._start_etcd()
         self.start_server()
         self.install_resources()
         # The garbage collector would take 30 seconds to notice CRDs that are installed after its start.
-        self.start_controllers()
+        if controllers:
+            self.start_controllers()
 
     def stop(self) -> None:
         """Kill all processes; their state is disposable."""
