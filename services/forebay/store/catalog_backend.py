@@ -24,8 +24,8 @@ from forebay.store.broker.undo_copies import UndoCopies
 from forebay.store.configuration import Implementations, Selection, queue_spec
 from forebay.store.policies import policy_file
 from forebay.store.policies.policy_set import PolicySet
+from forebay.store.queueing.dead_letters.set_aside import is_set_aside_queue
 from forebay.store.queueing.hub import QueueHub
-from forebay.store.queueing.set_aside import is_set_aside_queue
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.serving import ServingStore
 from forebay.util.turns import in_turns

@@ -25,8 +25,8 @@ from forebay.store.mqtt.connection import MqttConnection
 from forebay.store.mqtt.gateway import Gateway
 from forebay.store.mqtt.loading.loader import StateLoader
 from forebay.store.mqtt.server import MqttServer
+from forebay.store.queueing.dead_letters.set_aside import HostSpace
 from forebay.store.queueing.hub import QueueHub
-from forebay.store.queueing.set_aside import HostSpace
 from forebay.store.service_metrics import service_metrics
 from forebay.store.tenancy.claims import RevokedClaims
 from forebay.store.tenancy.disk_shares import DiskShares

@@ -40,10 +40,10 @@ from forebay.store.broker.undo_copies import UndoCopies
 from forebay.store.budgets.memory_shares import IDLE_QUEUE_BYTES, MemoryShares
 from forebay.store.budgets.quotas import Quota, Quotas
 from forebay.store.policies.policy_set import PolicySet
+from forebay.store.queueing.dead_letters.set_aside import KEPT, SET_ASIDE
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.publishing.router import DELAYED
-from forebay.store.queueing.set_aside import KEPT, SET_ASIDE
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.store_snapshot import StoreSnapshot
 from forebay.util.qualified_names import DEFAULT_HOST, split

@@ -26,10 +26,10 @@ from forebay.store.broker.table import Table
 from forebay.store.broker.undo_copies import UndoCopies
 from forebay.store.budgets.quotas import Quota
 from forebay.store.policies.policy_set import PolicySet
+from forebay.store.queueing.dead_letters.set_aside import is_set_aside_queue
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.queue_process import QueueProcess
-from forebay.store.queueing.set_aside import is_set_aside_queue
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.timer import Timer
 from forebay.util.qualified_names import DEFAULT_HOST, qualify, split

@@ -16,9 +16,9 @@ from forebay.store.broker.arguments import describe
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.exchanges import Forwarding
 from forebay.store.broker.queue import Queue
+from forebay.store.queueing.dead_letters.set_aside import KEPT, SET_ASIDE, is_set_aside_queue
 from forebay.store.queueing.publishing.router import DELAYED
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
-from forebay.store.queueing.set_aside import KEPT, SET_ASIDE, is_set_aside_queue
 from forebay.util.qualified_names import SEPARATOR, qualify, split
 
 if TYPE_CHECKING:

@@ -17,9 +17,9 @@ from forebay.runtime.errors import UnavailableError
 from forebay.runtime.service import Degradation
 from forebay.store.broker.declared_queues import OWN_ID, QUEUE
 from forebay.store.broker.table import Table
+from forebay.store.queueing.dead_letters.set_aside import SET_ASIDE, HostSpace, is_set_aside_queue, size_limit
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.queue_process import QueueProcess
-from forebay.store.queueing.set_aside import SET_ASIDE, HostSpace, is_set_aside_queue, size_limit
 from forebay.store.queueing.spec import QueueSpec
 from forebay.util.qualified_names import split
 

@@ -12,7 +12,7 @@ from forebay.store.broker.broker import Broker
 from forebay.store.broker.shared_publisher import OnConfirm
 from forebay.store.mqtt.messages import ClientKey
 from forebay.store.mqtt.routes import Envelope
-from forebay.store.queueing.set_aside import HostSpace, size_limit
+from forebay.store.queueing.dead_letters.set_aside import HostSpace, size_limit
 from forebay.util.qualified_names import DEFAULT_HOST, qualify
 
 QUEUE = "amq.mqtt.refused"

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from math import inf
 
 from forebay.runtime.clock import Clock
-from forebay.store.queueing.set_aside import HostSpace
+from forebay.store.queueing.dead_letters.set_aside import HostSpace
 
 LOW, RESTORED = 0.05, 0.15
 """The free part of the space at which backlogs give way, and that which they leave. The latter clears every alarm."""

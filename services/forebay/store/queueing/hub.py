@@ -32,7 +32,7 @@ from forebay.store.budgets.intake import Intake
 from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.queueing.accounting.memory_control import MemoryControl
 from forebay.store.queueing.commit.group_committer import FsyncPolicy, GroupCommitter
-from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded, LetterKind
+from forebay.store.queueing.dead_letters.publisher import Accepted, Forwarded, LetterKind
 from forebay.store.queueing.live_queue import HubLinks, LiveQueue, MemoryHooks, QueueListeners
 from forebay.store.queueing.loop_pass import LoopPass
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch

@@ -4,9 +4,9 @@ from collections.abc import Callable, Sequence
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.backing.run import Run, total
-from forebay.store.queueing import dead_letters as dead_letters_module
 from forebay.store.queueing import limits
-from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher
+from forebay.store.queueing.dead_letters import deaths
+from forebay.store.queueing.dead_letters.publisher import DeadLetterPublisher
 from forebay.store.queueing.queue_core import QueueCore
 
 MAX_TRIM_PASSES = 500
@@ -48,7 +48,7 @@ class LengthLimiter:
             runs = core.backing.drop(count)
             core.counters.dropped += total(runs)
             self._on_overflow(runs)
-            self._dead_letters.discard(runs, dead_letters_module.MAXLEN)
+            self._dead_letters.discard(runs, deaths.MAXLEN)
             if not runs:
                 break
         if self.excess:

@@ -22,12 +22,13 @@ from forebay.store.backing.queue_reader import LOAD_BYTES, split_by_size
 from forebay.store.backing.registry import BUILT_IN
 from forebay.store.backing.run import Run, spans_of, total
 from forebay.store.backing.variable_queue import VariableQueue
-from forebay.store.queueing import dead_letters, limits, resending
+from forebay.store.queueing import limits
 from forebay.store.queueing.claims.claim import QueueClaim
 from forebay.store.queueing.commit.group_committer import GroupCommitter
 from forebay.store.queueing.commit.moves import Moves
 from forebay.store.queueing.commit.waiters import CommitWaiter, FutureWaiter, RemovalFuture
-from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher, Forward
+from forebay.store.queueing.dead_letters import deaths, resending
+from forebay.store.queueing.dead_letters.publisher import DeadLetterPublisher, Forward
 from forebay.store.queueing.delivery.dispatcher import DeliveryDispatcher
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
 from forebay.store.queueing.length_limiter import LengthLimiter
@@ -188,7 +189,7 @@ class LiveQueue:
                 first, runs = split_by_size(runs, LOAD_BYTES, at_least_one=True)
                 await budget.acquire(holder, sum(run.size_bytes for run in first))
                 contents = (content for run in await backing.contents_of(first) for content in run.contents or ())
-                origins += [origin for origin in map(dead_letters.origin, contents) if origin[0]]
+                origins += [origin for origin in map(deaths.origin, contents) if origin[0]]
                 del contents
         return origins
 
@@ -626,7 +627,7 @@ class LiveQueue:
         if 0 < core.backing.next_expiry() <= now and not (self.dead_letters.busy or core.defers_expiry):
             runs = await core.backing.expire_deep(now)
             core.counters.expired += total(runs)
-            self.dead_letters.discard(runs, dead_letters.EXPIRED)
+            self.dead_letters.discard(runs, deaths.EXPIRED)
             self._wakeup.set()
 
     async def _warm(self) -> None:

@@ -23,13 +23,13 @@ from forebay.store.backing.run import Run
 from forebay.store.errors import UnknownDeliveryError
 from forebay.store.queueing import prequeue, queue_status
 from forebay.store.queueing.commit.group_committer import GroupCommitter
+from forebay.store.queueing.dead_letters.resending import Resend
 from forebay.store.queueing.delivery.consumers import Consumer, Settlement
 from forebay.store.queueing.delivery.responses import deliveries
 from forebay.store.queueing.live_queue import HubLinks, LiveQueue
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.pending_confirm import REFUSED, PendingConfirm
-from forebay.store.queueing.resending import Resend
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.replication.primary.followers import Followers
 from forebay.store.storage import StoredQueue

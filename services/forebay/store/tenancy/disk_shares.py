@@ -13,11 +13,11 @@ from forebay.store.broker.table import Table
 from forebay.store.budgets.alarms import HYSTERESIS
 from forebay.store.budgets.quotas import Quota, Quotas, Reserves
 from forebay.store.queueing.accounting.stored_bytes import size_of
+from forebay.store.queueing.dead_letters.set_aside import HostSpace
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.router import DELAYED, Admitted
-from forebay.store.queueing.set_aside import HostSpace
 from forebay.store.tenancy.undo_space import UndoSpace
 from forebay.util.qualified_names import split
 

@@ -7,8 +7,8 @@ import pytest
 from forebay.api.v1alpha1 import StoreSpec
 from forebay.store.backing.index_pager import MAX_COUNTED
 from forebay.store.backing.run import Span
-from forebay.store.queueing import dead_letters
 from forebay.store.queueing.accounting.memory_usage import QueueMemory
+from forebay.store.queueing.dead_letters import deaths
 from support.common.eventually import eventually
 from support.store.hub import CONFIRMED, REFUSED, REJECT, REQUEUE, RecordingConsumer, queue
 
@@ -138,7 +138,7 @@ async def test_waiting_dead_letters_take_no_memory_and_are_not_read_again(timed,
     assert QueueMemory.of(live).held < 1000
     assert live.dead_letters.retry_in() is None
     with monkeypatch.context() as patch:
-        patch.delattr(dead_letters, "make_dead_letter")
+        patch.delattr(deaths, "make_dead_letter")
         await timed.apply(source, queue("unrelated"))
         await timed.pass_time(60)
     assert not live.failed

@@ -9,7 +9,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.protocols.copy_keys import record_copies
 from forebay.store.amqp_codec.properties import Properties, for_delivery
 from forebay.store.broker.declared_queues import OWN_ID, QUEUE
-from forebay.store.queueing import dead_letters
+from forebay.store.queueing.dead_letters import deaths
 from forebay.store.queueing.delivery.consumers import Consumer, ConsumerSet
 from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock
@@ -156,7 +156,7 @@ def test_higher_priority_takes_over_only_in_a_quorum_queue(preempts):
 def test_death_entry_describes_its_first_occurrence():
     message = pb.Message(exchange="orders", address="new", ttl_ms=5)
     for _ in range(3):
-        message = dead_letters.make_dead_letter(message.SerializeToString(), "q", dead_letters.REJECTED, "k", 1, "x")
+        message = deaths.make_dead_letter(message.SerializeToString(), "q", deaths.REJECTED, "k", 1, "x")
     headers = Properties.decode(for_delivery(message, 0, 4096)).headers()
     (death,) = headers["x-death"]
     assert (death["count"], death["exchange"], death["routing-keys"]) == (3, "orders", ["new"])

@@ -13,7 +13,7 @@ from forebay.store.broker import arguments
 from forebay.store.broker.declared_queues import QUEUE, saved_declaration
 from forebay.store.policies.matching import Policy
 from forebay.store.policies.policy_set import PolicySet
-from forebay.store.queueing.set_aside import KEPT, SET_ASIDE, HostSpace, queue_for, size_limit
+from forebay.store.queueing.dead_letters.set_aside import KEPT, SET_ASIDE, HostSpace, queue_for, size_limit
 from forebay.store.queueing.spec import QueueSpec
 from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock

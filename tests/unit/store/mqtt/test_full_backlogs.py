@@ -13,7 +13,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.packets import DISCONNECT, PUBACK, PUBREL, RETAIN
 from forebay.store.mqtt.storage_caps import RECLAIM_SECONDS, StorageCaps
-from forebay.store.queueing.set_aside import HostSpace
+from forebay.store.queueing.dead_letters.set_aside import HostSpace
 from support.store.broker import FakeUser
 from unit.store.mqtt.peers import FIRST, QOS_1, configure, connect, subscriber
 

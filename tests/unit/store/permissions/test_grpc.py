@@ -9,7 +9,7 @@ from pika.spec import BasicProperties, Queue
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.protocols.copy_keys import record_copies
 from forebay.runtime.errors import InvalidArgumentError, NotFoundError, PermissionDeniedError
-from forebay.store.queueing.set_aside import SET_ASIDE
+from forebay.store.queueing.dead_letters.set_aside import SET_ASIDE
 from support.common.eventually import eventually
 from support.store.socketless import EVERYTHING
 from unit.store.grpc.streams import Requests

@@ -1,8 +1,8 @@
 """Dead letters: history, TTL and cycles."""
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.queueing import dead_letters
-from forebay.store.queueing.dead_letters import EXPIRED, MAXLEN, REJECTED, make_dead_letter, origin, would_cycle
+from forebay.store.queueing.dead_letters import deaths
+from forebay.store.queueing.dead_letters.deaths import EXPIRED, MAXLEN, REJECTED, make_dead_letter, origin, would_cycle
 
 
 def serialized(**fields):
@@ -62,4 +62,4 @@ def test_dead_letter_loop_without_a_rejection_is_detected_as_a_cycle():
 def test_origin_returns_the_publisher_and_number_of_a_stored_message():
     assert origin(serialized(publisher="p", number=7)) == (b"p", 7)
     assert origin(serialized()) == (b"", 0)
-    assert dead_letters.DELIVERY_LIMIT == pb.DEATH_REASON_DELIVERY_LIMIT
+    assert deaths.DELIVERY_LIMIT == pb.DEATH_REASON_DELIVERY_LIMIT

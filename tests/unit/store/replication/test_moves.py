@@ -9,7 +9,7 @@ from forebay.msgstore import DiskFullError
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.pb.store.v1 import store_pb2
 from forebay.store.backing.run import Run
-from forebay.store.queueing.set_aside import SET_ASIDE
+from forebay.store.queueing.dead_letters.set_aside import SET_ASIDE
 from forebay.store.replication.mirror.replica import Replica
 from forebay.store.replication.primary import changes
 from forebay.store.replication.steps import ReceivedStep

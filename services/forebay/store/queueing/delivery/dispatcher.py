@@ -13,9 +13,9 @@ from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.runtime.grpc.response_size import exceeds_receive_limit
 from forebay.store.backing.arrivals import Arrivals
 from forebay.store.backing.run import Run, Span, total
-from forebay.store.queueing import dead_letters as dead_letters_module
 from forebay.store.queueing.commit.group_committer import Followers
-from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher
+from forebay.store.queueing.dead_letters import deaths
+from forebay.store.queueing.dead_letters.publisher import DeadLetterPublisher
 from forebay.store.queueing.delivery.consumers import (
     SENDING_SECONDS,
     SOLE_CONSUMER_TURNS,
@@ -387,7 +387,7 @@ class DeliveryDispatcher:
         ):
             runs = core.backing.expire(now)
             core.counters.expired += total(runs)
-            self._dead_letters.discard(runs, dead_letters_module.EXPIRED)
+            self._dead_letters.discard(runs, deaths.EXPIRED)
             if 0 < core.backing.next_expiry() <= now and not self._dead_letters.busy:
                 core.wake()
 
@@ -414,7 +414,7 @@ class DeliveryDispatcher:
         waiter = SettlementWaiter(consumer, numbers) if consumer.awaits_commits else None
         if disposition == pb.DISPOSITION_REJECT:
             core.counters.rejected += len(numbers)
-            self._dead_letters.discard(core.backing.held(spans), dead_letters_module.REJECTED, waiter)
+            self._dead_letters.discard(core.backing.held(spans), deaths.REJECTED, waiter)
         elif disposition == pb.DISPOSITION_REQUEUE and consumer.forwarding and not delay_ms:
             self.redelivery.unseen(spans)
             self._report(waiter)

@@ -9,8 +9,8 @@ from typing import Protocol
 from forebay.store.backing.index_pager import MAX_COUNTED
 from forebay.store.backing.protocol import set_deliveries
 from forebay.store.backing.run import Run, Span
-from forebay.store.queueing import dead_letters as dead_letters_module
-from forebay.store.queueing.dead_letter_publisher import DeadLetterPublisher
+from forebay.store.queueing.dead_letters import deaths
+from forebay.store.queueing.dead_letters.publisher import DeadLetterPublisher
 from forebay.store.queueing.delivery.backoff import MAX_DOUBLINGS, Backoff, backoff_seconds
 from forebay.store.queueing.delivery.oversized import OversizedMessages
 from forebay.store.queueing.queue_core import QueueCore
@@ -261,7 +261,7 @@ class Redelivery:
 
     def _dead_letter(self, run: Run) -> None:
         self._core.counters.delivery_limited += len(run)
-        self._dead_letters.discard([run], dead_letters_module.DELIVERY_LIMIT)
+        self._dead_letters.discard([run], deaths.DELIVERY_LIMIT)
 
     def _requeue(self, spans: Sequence[Span]) -> None:
         if spans:

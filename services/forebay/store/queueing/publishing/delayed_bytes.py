@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.queueing.dead_letter_publisher import Forwarded
+from forebay.store.queueing.dead_letters.publisher import Forwarded
 from forebay.util.qualified_names import split
 
 

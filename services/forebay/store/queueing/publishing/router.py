@@ -12,9 +12,9 @@ from forebay.msgstore.queue_index.marks import MAX_MARKS
 from forebay.msgstore.queue_index.records import embeds
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.protocols.copy_keys import copies_of
-from forebay.store.queueing import dead_letters, set_aside
 from forebay.store.queueing.commit.group_committer import GroupCommitter
-from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded, LetterKind
+from forebay.store.queueing.dead_letters import deaths, set_aside
+from forebay.store.queueing.dead_letters.publisher import Accepted, Forwarded, LetterKind
 from forebay.store.queueing.publishing import delayed_routes
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.delayed_bytes import DelayedBytes
@@ -486,7 +486,7 @@ def _takers(targets: list[int], admitted: Admitted, passing: Iterable[int]) -> l
 def _without_cycles(queue: QueueProcess, incoming: IncomingBatch, positions: Sequence[int]) -> Sequence[int]:
     """Return the positions of the dead letters that would not cycle back to this queue."""
     letters = incoming.messages.read
-    return [at for at in positions if not dead_letters.would_cycle(letters[at].deaths, queue.spec.name)]
+    return [at for at in positions if not deaths.would_cycle(letters[at].deaths, queue.spec.name)]
 
 
 def _no_route(letter: pb.Message) -> str:

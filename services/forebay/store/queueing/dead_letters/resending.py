@@ -7,8 +7,8 @@ from forebay.msgstore.queue_index.records import ranges
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import UnavailableError
 from forebay.store.backing.run import Span
-from forebay.store.queueing.dead_letter_publisher import Accepted, Forwarded
-from forebay.store.queueing.parked_letters import BATCH_BYTES
+from forebay.store.queueing.dead_letters.parked import BATCH_BYTES
+from forebay.store.queueing.dead_letters.publisher import Accepted, Forwarded
 from forebay.store.queueing.queue_core import QueueCore
 from forebay.store.queueing.queue_moves import QueueMoves
 

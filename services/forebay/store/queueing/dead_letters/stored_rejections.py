@@ -13,7 +13,7 @@ from forebay.store.backing.incarnation import NOT_A_GAP
 from forebay.store.backing.positions import REMOVE_MESSAGES, get_levels
 from forebay.store.backing.protocol import set_deliveries
 from forebay.store.backing.run import Run, Span
-from forebay.store.queueing.dead_letters import EXPIRED, REJECTED, Reason
+from forebay.store.queueing.dead_letters.deaths import EXPIRED, REJECTED, Reason
 from forebay.store.queueing.queue_core import QueueCore
 
 MARK = NOT_A_GAP + b"rejected:"

@@ -16,10 +16,10 @@ import structlog
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.backing.run import Run, Span, spans_of, total
 from forebay.store.backing.run_queue import count_fitting
-from forebay.store.queueing import dead_letters
 from forebay.store.queueing.commit.moves import Move
-from forebay.store.queueing.dead_letters import Reason
-from forebay.store.queueing.parked_letters import (
+from forebay.store.queueing.dead_letters import deaths
+from forebay.store.queueing.dead_letters.deaths import Reason
+from forebay.store.queueing.dead_letters.parked import (
     BATCH_BYTES,
     BATCH_MESSAGES,
     Cause,
@@ -27,13 +27,13 @@ from forebay.store.queueing.parked_letters import (
     ParkedLetters,
     Rejection,
 )
+from forebay.store.queueing.dead_letters.route_watch import RouteWatch
+from forebay.store.queueing.dead_letters.set_aside import NO_EXCHANGE
+from forebay.store.queueing.dead_letters.stored_rejections import StoredRejections
 from forebay.store.queueing.publishing.topology import Topology
 from forebay.store.queueing.queue_core import QueueCore
 from forebay.store.queueing.queue_moves import QueueMoves
-from forebay.store.queueing.route_watch import RouteWatch
-from forebay.store.queueing.set_aside import NO_EXCHANGE
 from forebay.store.queueing.spec import QueueSpec
-from forebay.store.queueing.stored_rejections import StoredRejections
 from forebay.util.qualified_names import qualify, split
 
 log = structlog.stdlib.get_logger(__name__)
@@ -134,7 +134,7 @@ class DeadLetterPublisher:
         """Take up the rejections that were waiting when the queue stopped."""
         self._rejections.restore_waiting()
         async for run, reason in self._rejections.recover():
-            if reason == dead_letters.EXPIRED:
+            if reason == deaths.EXPIRED:
                 self._core.counters.expired += len(run)
             self._core.begin_dead_lettering([run])
             cause = Cause(reason, len(run), None)
@@ -144,7 +144,7 @@ class DeadLetterPublisher:
         """Dead-letter held messages, or remove them if the queue has no dead-letter address."""
         core = self._core
         if not core.spec.has_dead_letter_target:
-            runs, unwanted = self._rejections.split_waiting(runs) if reason != dead_letters.REJECTED else ((), runs)
+            runs, unwanted = self._rejections.split_waiting(runs) if reason != deaths.REJECTED else ((), runs)
             if unwanted:
                 self._remove(spans_of(unwanted), reason)
         if runs:
@@ -170,7 +170,7 @@ class DeadLetterPublisher:
             done({*outcome.failed, *outcome.parked, *outcome.unrouted, *range(outcome.letters, len(contents))})
 
         spec = self._core.spec
-        letters = self._letters(contents, dead_letters.MAXLEN) if spec.has_dead_letter_target else []
+        letters = self._letters(contents, deaths.MAXLEN) if spec.has_dead_letter_target else []
         accepted = self._forward(spec, letters, forwarded, "refused") if letters else Accepted(0, "")
         untaken = {*accepted.refused, *accepted.unrouted, *range(accepted.letters, len(contents))}
         if not accepted.letters:
@@ -365,12 +365,12 @@ class DeadLetterPublisher:
     def _letters(self, contents: Sequence[bytes], reason: Reason) -> list[pb.Message]:
         spec, now = self._core.spec, self._core.now_ms
         if spec.delays:
-            return list(map(dead_letters.end_delay, contents))
+            return list(map(deaths.end_delay, contents))
         exchange = None if spec.has_dead_letter_address else spec.dead_letter_exchange
         if not spec.has_dead_letter_target or self._is_suspended:
             exchange = qualify(split(spec.name)[0], NO_EXCHANGE)
         letters = [
-            dead_letters.make_dead_letter(content, spec.name, reason, spec.dead_letter_key, now, exchange)
+            deaths.make_dead_letter(content, spec.name, reason, spec.dead_letter_key, now, exchange)
             for content in contents
         ]
         if spec.always_persistent:
@@ -422,7 +422,7 @@ class DeadLetterPublisher:
     def _store_rejections(self, batches: Iterable[LetterBatch]) -> None:
         for span, cause in batches:
             self._rejections.add_waiting(span)
-            if cause.reason == dead_letters.REJECTED:
+            if cause.reason == deaths.REJECTED:
                 self._rejections.add(span)
 
     def _report(self, batches: Sequence[LetterBatch], problem: str) -> None:
@@ -441,7 +441,7 @@ class DeadLetterPublisher:
 
     def _release_with(self, move: Move, batches: Sequence[LetterBatch]) -> None:
         core = self._core
-        if expired := [span for span, cause in batches if cause.reason == dead_letters.EXPIRED]:
+        if expired := [span for span, cause in batches if cause.reason == deaths.EXPIRED]:
             self._on_expired(expired)
             core.request_commit()
         spans = [batch.span for batch in batches]
@@ -463,7 +463,7 @@ class DeadLetterPublisher:
             self._refused_seconds = MIN_RETRY_SECONDS
 
     def _remove(self, spans: Sequence[Span], reason: Reason) -> None:
-        if reason == dead_letters.EXPIRED:
+        if reason == deaths.EXPIRED:
             self._on_expired(spans)
         self._core.ack(spans)
 

@@ -11,7 +11,7 @@ from forebay.store.backing.positions import get_levels
 from forebay.store.backing.run import Run, Span, total
 from forebay.store.backing.variable_queue import VariableQueue
 from forebay.store.queueing.commit.waiters import CommitWaiter
-from forebay.store.queueing.dead_letters import Reason
+from forebay.store.queueing.dead_letters.deaths import Reason
 from forebay.store.queueing.queue_core import QueueCore
 
 BATCH_MESSAGES = 200

@@ -1,0 +1,1 @@
+"""Dead letters: messages that leave a queue for another one."""
