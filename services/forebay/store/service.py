@@ -41,6 +41,7 @@ from forebay.store.access.users import Users
 from forebay.store.backing.queue_directory import DATA
 from forebay.store.backing.scratch_disk import SCRATCH
 from forebay.store.broker.imports import Report
+from forebay.store.broker.route_owners import Access
 from forebay.store.budgets.memory_shares import STREAM_BYTES, MemoryShares
 from forebay.store.catalog_backend import KIND, QueueBackend, desired_queues
 from forebay.store.configuration import Selection, select
@@ -203,7 +204,7 @@ class StoreService(BaseService[Store, Selection]):
             self._connections.tick()
             if self._serving and self._serving.started:
                 self._serving.claims.release()
-                self._serving.review_bindings((selection.resource or self._backend.store).spec)
+                self._serving.review_routes((selection.resource or self._backend.store).spec)
 
     async def _configure(self, resource: Store, selection: Selection) -> Sequence[ResourceResult]:
         if failed := self._listeners.configure(resource, selection.document, self._tasks):
@@ -211,17 +212,17 @@ class StoreService(BaseService[Store, Selection]):
         await self._backend.select(resource, selection)
         violations = await self._apply_queues(resource, desired_queues(selection.document, resource, selection.queues))
         results = with_violations(selection.results, KIND, self._identity[0], violations)
-        warnings = self._serving.broker.binding_owners.warnings if self._serving else []
-        results = self._with_routing_problems(results, self._backend.import_reports, warnings)
+        routes = self._serving.broker.route_owners.problems() if self._serving else []
+        results = self._with_routing_problems(results, self._backend.import_reports, routes)
         return with_violations(results, "StoreExchange", self._identity[0], self._backend.exchange_violations)
 
     def _with_routing_problems(
-        self, results: Sequence[ResourceResult], imports: Mapping[str, Report], warnings: list[str]
+        self, results: Sequence[ResourceResult], imports: Mapping[str, Report], routes: list[Degradation]
     ) -> list[ResourceResult]:
-        """Add the problems of the StoreImports, and the Store's warnings about bindings."""
+        """Add the problems of the StoreImports, and the Store's warnings about routes."""
         reports = {("StoreImport", self._identity[0], name): report for name, report in imports.items()}
-        if warnings:
-            reports[self.resource] = Report([], warnings)
+        if routes:
+            reports[self.resource] = Report([], [each.message for each in routes])
         return [
             each.with_violations(*report.violations)._replace(warnings=(*each.warnings, *report.warnings))
             if (report := reports.get(each.identity))
@@ -240,9 +241,8 @@ class StoreService(BaseService[Store, Selection]):
         results = with_violations(selection.results, KIND, self._identity[0], conflicts)
         if self._serving and self._serving.started:
             imports = await self._serving.imports.preview(selection.imports)
-            owners = self._serving.broker.binding_owners
-            warnings = owners.preview(users.by_name | users.widened, store.spec.grants, users.configured)
-            results = self._with_routing_problems(results, imports, warnings)
+            access = Access(users.by_name | users.widened, store.spec.grants, users.configured)
+            results = self._with_routing_problems(results, imports, self._serving.broker.route_owners.preview(access))
         return Plan(results, changes)
 
     async def _apply_queues(self, store: Store, desired: DesiredState) -> dict[str, FieldViolation]:
@@ -356,7 +356,7 @@ class StoreService(BaseService[Store, Selection]):
         )
         await self._serving.broker.set_policies(self._backend.policies)
         await self._serving.load()
-        self._serving.review_bindings(spec)
+        self._serving.review_routes(spec)
         return self._serving
 
     async def _become_primary(self, pod: Pod) -> None:

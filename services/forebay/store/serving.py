@@ -16,6 +16,7 @@ from forebay.store.amqp.connection import AmqpConnection
 from forebay.store.amqp.routes import Routes
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.imports import Imports
+from forebay.store.broker.route_owners import Access
 from forebay.store.listeners.client import Client, ClientProtocol
 from forebay.store.listeners.connections import Connections
 from forebay.store.management.api import management_api
@@ -88,7 +89,7 @@ class ServingStore:
         """Recover what clients have declared and subscribed to."""
         await self.broker.load(self._tasks)
         self.imports.load()
-        self.broker.binding_owners.load(self.imports.has_declared)
+        self.broker.route_owners.load(self.imports.has_declared)
         self._disk.load()
         await self.mqtt.load()
         await self._management.open()
@@ -97,7 +98,7 @@ class ServingStore:
         """Apply the settings and, the first time, start serving. All queues must be bound."""
         self.mqtt.reconfigure(spec.mqtt)
         self.claims.release()
-        self.review_bindings(spec)
+        self.review_routes(spec)
         self._disk.free_limit = spec.storage.free_limit
         self._disk.check()
         if not self.started:
@@ -111,24 +112,16 @@ class ServingStore:
                 )
             )
 
-    def review_bindings(self, spec: StoreSpec) -> None:
-        """Suspend the bindings and routes that the present users and grants do not allow, and resume the others."""
+    def review_routes(self, spec: StoreSpec) -> None:
+        """Suspend the routes that the present users and grants do not allow, and resume the others."""
         users = self._connections.authenticator.users
-        self.broker.binding_owners.review(users.by_name, spec.grants, users.configured)
-        self.broker.forwarding_owners.review(users.by_name, spec.grants, users.configured)
+        self.broker.route_owners.review(Access(users.by_name, spec.grants, users.configured))
 
     def degradations(self) -> Iterator[Degradation]:
         """Yield the problems of single tenants."""
         yield from (Degradation("VirtualHostFull", problem) for problem in self._disk.full.values())
         yield from self.broker.set_aside.degradations()
-        if suspended := self.broker.binding_owners.problem:
-            yield Degradation("BindingsSuspended", suspended)
-        if suspended := self.broker.forwarding_owners.problem:
-            yield Degradation("ForwardingSuspended", suspended)
-        if orphaned := self.broker.binding_owners.orphan_problem:
-            yield Degradation("BindingsOrphaned", orphaned)
-        if orphaned := self.broker.forwarding_owners.orphan_problem:
-            yield Degradation("ForwardingOrphaned", orphaned)
+        yield from self.broker.route_owners.problems()
 
     def protocols(self) -> dict[str, Callable[[Client], ClientProtocol]]:
         """Return the protocol of each listener."""

@@ -10,6 +10,7 @@ from forebay.api.v1alpha1.store_grant import Grant
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.access.principal import UNRESTRICTED
 from forebay.store.broker.arguments import binding_of
+from forebay.store.broker.route_owners import Access
 from forebay.store.budgets.quotas import Quota, Tenants
 from support.store.broker import FakeUser
 
@@ -65,8 +66,8 @@ async def test_binding_of_an_administrator_never_depends_on_users_that_repeat_it
     before = users({"a": "all", "b": "all"})
     for name in binders:
         await core.session(before.get(name, UNRESTRICTED)).bind(BINDING)
-    core.broker.binding_owners.review(users({"a": "worker", "b": "worker"}), [])
-    assert bool(core.broker.binding_owners.suspended) == suspended
+    core.broker.route_owners.review(Access(users({"a": "worker", "b": "worker"}), []))
+    assert core.broker.topology.is_suspended(binding_of(BINDING)) == suspended
 
 
 @pytest.mark.parametrize(
@@ -83,9 +84,9 @@ async def test_binding_of_an_administrator_never_depends_on_users_that_repeat_it
 async def test_stored_owner_counts_only_if_it_created_the_binding(core, record, is_imported, suspended):
     await core.session().bind(BINDING)
     core.broker.exchanges.set_owners(binding_of(BINDING), json.dumps(record).encode())
-    core.broker.binding_owners.load(lambda _: is_imported)
-    core.broker.binding_owners.review(users({"a": "worker", "b": "worker"}), [])
-    assert bool(core.broker.binding_owners.suspended) == suspended
+    core.broker.route_owners.load(lambda _: is_imported)
+    core.broker.route_owners.review(Access(users({"a": "worker", "b": "worker"}), []))
+    assert core.broker.topology.is_suspended(binding_of(BINDING)) == suspended
 
 
 @pytest.mark.parametrize(("presumed", "is_imported"), [(True, False), (False, True)])
@@ -93,19 +94,21 @@ async def test_upgrade_resumes_no_binding_whose_grant_is_revoked(core, presumed,
     binding = pb.Binding(exchange="amq.topic", destination="orders", routing_key="news")
     await core.session().bind(binding)
     core.broker.exchanges.set_owners(binding_of(binding), json.dumps([["a", "red", True, presumed]]).encode())
-    core.broker.binding_owners.load(lambda _: is_imported)
+    core.broker.route_owners.load(lambda _: is_imported)
     suspended = []
     for read in ([], ["news"], []):
-        core.broker.binding_owners.review(users({"a": "worker"}), [Grant(namespace="red", names=["orders"], read=read)])
-        suspended.append(bool(core.broker.binding_owners.suspended))
+        core.broker.route_owners.review(
+            Access(users({"a": "worker"}), [Grant(namespace="red", names=["orders"], read=read)])
+        )
+        suspended.append(core.broker.topology.is_suspended(binding_of(binding)))
     assert suspended == [True, False, False]
 
 
 async def test_invalid_user_keeps_a_binding_that_another_has_lost(core):
     for user in users({"a": "all", "b": "all"}).values():
         await core.session(user).bind(pb.Binding(exchange="amq.fanout", destination="orders"))
-    core.broker.binding_owners.review(users({"b": "worker"}), [], configured={"a", "b"})
-    assert not core.broker.binding_owners.suspended
+    core.broker.route_owners.review(Access(users({"b": "worker"}), [], configured={"a", "b"}))
+    assert not core.broker.topology.is_suspended(binding_of(BINDING))
 
 
 async def test_narrowed_grant_suspends_the_binding_of_a_deleted_user(core):
@@ -115,6 +118,8 @@ async def test_narrowed_grant_suspends_the_binding_of_a_deleted_user(core):
     await core.session(user).bind(pb.Binding(exchange="amq.topic", destination="red.tap", routing_key="news.#"))
     routes = []
     for read in (["news.*"], ["news.sport"], ["*"], None):
-        core.broker.binding_owners.review({}, [Grant(namespace="red", names=["red.*"], read=read)] if read else [])
+        core.broker.route_owners.review(
+            Access({}, [Grant(namespace="red", names=["red.*"], read=read)] if read else [])
+        )
         routes.append(bool(core.broker.route(pb.Message(address="news.secret"))))
     assert routes == [True, False, True, False]

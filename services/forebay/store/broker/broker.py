@@ -16,10 +16,8 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import Supervisor
 from forebay.store.access.principal import Principal
 from forebay.store.broker import arguments
-from forebay.store.broker.binding_owners import BindingOwners
 from forebay.store.broker.declared_queues import CAUSES, DeclaredQueues
 from forebay.store.broker.exchanges import RECORD_BYTES, Exchanges
-from forebay.store.broker.forwarding_owners import ForwardingOwners
 from forebay.store.broker.internal_queue import InternalQueue
 from forebay.store.broker.listing import Listing
 from forebay.store.broker.mqtt_gateway import MqttGateway
@@ -30,6 +28,7 @@ from forebay.store.broker.publisher_owners import PublisherOwners
 from forebay.store.broker.queue import Queue
 from forebay.store.broker.quorum_queues import QuorumQueues
 from forebay.store.broker.requeue_delays import RequeueDelays
+from forebay.store.broker.route_owners import RouteOwners
 from forebay.store.broker.set_aside_queues import SetAsideQueues
 from forebay.store.broker.shared_limits import GroupOwner, SharedLimits
 from forebay.store.broker.shared_publisher import SharedPublisher
@@ -102,8 +101,7 @@ class Broker:
             hub.memory.queues.unpageable,
         )
         self.exchanges = Exchanges(hub, self.table, definitions)
-        self.binding_owners = BindingOwners(self.exchanges, self.topology)
-        self.forwarding_owners = ForwardingOwners(self.exchanges, self.topology)
+        self.route_owners = RouteOwners(self.exchanges, self.topology)
         self.undo_copies = UndoCopies(hub, self.table, lifecycle.report, clock)
         self.queues = DeclaredQueues(
             hub, self.table, self.exchanges, self.quorum_queues, lifecycle, self.undo_copies, clock, levels

@@ -47,9 +47,9 @@ class Exchanges:
     def __init__(self, hub: QueueHub, table: Table, quota: Quota) -> None:
         self.declared: dict[str, ExchangeSpec] = {}
         self.bindings: dict[Binding, bytes] = {}
-        """Those that clients have created, each with its record of `BindingOwners`."""
+        """Those that clients have created, each with its record of `RouteOwners`."""
         self.forwardings: dict[tuple[str, bool], tuple[Forwarding, bytes]] = {}
-        """Those that users have declared, each with its record of `ForwardingOwners`, by their first two fields."""
+        """Those that users have declared, each with its record of `RouteOwners`, by their first two fields."""
         self._topology = hub.router.topology
         self._table = table
         self._configured: dict[str, ConfiguredExchange] = {}
@@ -98,6 +98,7 @@ class Exchanges:
     def create(self, spec: ExchangeSpec) -> None:
         """Add an exchange with a new name."""
         self._check_limit(spec.name, RECORD_BYTES)
+        self.forget_forwarding(spec.name, from_exchange=True)
         self._add_exchange(spec)
         if spec.durable:
             self._store(spec)

@@ -163,7 +163,7 @@ class Session:
         if self.broker.has_queue(name):
             await self._redeclare(declaration)
             if route := _dead_letter_route(declaration):
-                self.broker.forwarding_owners.repeated(route, self.principal)
+                self.broker.route_owners.repeated(route, self.principal)
         else:
             _check_not_reserved("queue", local)
             self._check_dead_letters(declaration)
@@ -179,7 +179,7 @@ class Session:
         forget = partial(self.broker.exchanges.forget_forwarding, declaration.name, from_exchange=False)
         forget()
         if route := _dead_letter_route(declaration):
-            self.broker.forwarding_owners.created(
+            self.broker.route_owners.created(
                 route, self.principal, durable=declaration.durable and not declaration.exclusive
             )
         try:
@@ -265,7 +265,7 @@ class Session:
                 spec = replace(spec, alternate=existing.alternate)
             arguments.check_same_exchange(spec, existing)
             if spec.alternate is not None:
-                self.broker.forwarding_owners.repeated(Forwarding(spec.name, True, spec.alternate), self.principal)
+                self.broker.route_owners.repeated(Forwarding(spec.name, True, spec.alternate), self.principal)
         else:
             _check_not_reserved("exchange", local)
             if spec.alternate is not None:
@@ -275,7 +275,7 @@ class Session:
             self.broker.exchanges.create(spec)
             if spec.alternate is not None:
                 route = Forwarding(spec.name, True, spec.alternate)
-                self.broker.forwarding_owners.created(route, self.principal, durable=spec.durable)
+                self.broker.route_owners.created(route, self.principal, durable=spec.durable)
         if spec.durable:
             await self.broker.table.flush()
 
@@ -312,7 +312,10 @@ class Session:
             if is_new:
                 queue.bindings_changed()
         exchanges.bind(binding, durable=durable)
-        self.broker.binding_owners.add(binding, self.principal, is_new=is_new)
+        if is_new:
+            self.broker.route_owners.created(binding, self.principal, durable=durable)
+        else:
+            self.broker.route_owners.repeated(binding, self.principal)
         if durable:
             await self.broker.table.flush()
 

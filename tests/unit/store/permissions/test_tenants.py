@@ -188,6 +188,28 @@ async def test_suspended_binding_is_named_by_a_dry_run_and_by_apply_until_access
         assert not (await store.apply())[0].warnings
 
 
+@pytest.mark.parametrize("reason", ["ForwardingSuspended", "ForwardingOrphaned"])
+@pytest.mark.parametrize("kind", ["queue", "exchange"])
+async def test_dead_letter_and_alternate_exchanges_are_named_by_a_dry_run_and_by_apply(store, kind, reason):
+    store.user("app", EVERYTHING)
+    async with store.running():
+        if kind == "queue":
+            declaration = {"name": "sales", "arguments": '{"x-dead-letter-exchange": "amq.fanout"}'}
+            await store.call("DeclareQueue", "app", queue=declaration)
+        else:
+            declaration = {"name": "sales", "type": "direct", "arguments": '{"alternate-exchange": "amq.fanout"}'}
+            await store.call("DeclareExchange", "app", exchange=declaration)
+        if reason == "ForwardingSuspended":
+            store.user("app", {"write": "^sales$"})
+        else:
+            del store.resources["StoreUser", "app"]
+        planned = await store.plan()
+        assert not reasons(store)
+        [warning] = (await store.apply())[0].warnings
+        assert "from 'sales' to 'amq.fanout' (declared by 'app')" in warning
+        assert (planned[0].warnings, reasons(store)) == ((warning,), {reason})
+
+
 async def test_binding_of_a_deleted_user_is_reported_until_another_user_binds_it(store):
     for name in ("old", "new"):
         store.user(name, EVERYTHING)

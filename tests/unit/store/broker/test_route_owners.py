@@ -7,6 +7,7 @@ import pytest
 from forebay.api.v1alpha1.store_grant import Grant
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.access.principal import UNRESTRICTED
+from forebay.store.broker.route_owners import Access
 from support.store.broker import FakeUser
 from unit.store.broker.test_set_aside import TO_FANOUT, core, idle, reject, set_aside, subscribe, until
 
@@ -26,8 +27,12 @@ async def declare(core, principal, settings=TO_FANOUT):
     await core.session(principal).declare_queue(declaration)
 
 
+def problem(core, reason="ForwardingSuspended"):
+    return dict(each[:2] for each in core.broker.route_owners.problems()).get(reason, "")
+
+
 def revoke(core):
-    core.broker.forwarding_owners.review({"app": user(may_forward=False)}, [])
+    core.broker.route_owners.review(Access({"app": user(may_forward=False)}, []))
 
 
 async def test_dead_letters_are_set_aside_after_a_revocation_also_after_a_crash(core):
@@ -38,7 +43,7 @@ async def test_dead_letters_are_set_aside_after_a_revocation_also_after_a_crash(
     await reject(core, b"first")
     await idle(core)
     assert (await core.contents("target"), await set_aside(core)) == ([], [b"first"])
-    assert "from 'jobs' to 'amq.fanout'" in core.broker.forwarding_owners.problem
+    assert "from 'jobs' to 'amq.fanout'" in problem(core)
 
 
 async def test_retained_dead_letters_arrive_when_the_access_returns(core):
@@ -47,7 +52,7 @@ async def test_retained_dead_letters_arrive_when_the_access_returns(core):
     revoke(core)
     await reject(core, b"first")
     await until(core, lambda: core.status("jobs").dead_letter_problem)
-    core.broker.forwarding_owners.review({"app": user()}, [])
+    core.broker.route_owners.review(Access({"app": user()}, []))
     await core.pass_time(2)
     await idle(core)
     assert await core.contents("target") == [b"first"]
@@ -60,14 +65,14 @@ async def test_repeated_declaration_resumes_a_route_only_with_the_permission(cor
     await declare(core, user())
     revoke(core)
     await declare(core, other)
-    assert bool(core.broker.forwarding_owners.problem) != resumes
+    assert bool(problem(core)) != resumes
 
 
 async def test_queue_does_not_inherit_the_suspension_of_a_deleted_namesake(core):
     await declare(core, user())
     revoke(core)
     await core.session().delete_queue("jobs")
-    assert (core.broker.forwarding_owners.problem, core.broker.exchanges.forwardings) == ("", {})
+    assert (problem(core), core.broker.exchanges.forwardings) == ("", {})
 
 
 async def test_alternate_exchange_follows_the_grant_of_a_deleted_user(core):
@@ -76,23 +81,23 @@ async def test_alternate_exchange_follows_the_grant_of_a_deleted_user(core):
     await core.session(user(team="red")).declare_exchange(pb.Exchange(name="red.x", type="direct", arguments=arguments))
     routes = []
     for names in (["*"], ["red.*"], ["*"]):
-        core.broker.forwarding_owners.review({}, [Grant(namespace="red", names=names)])
+        core.broker.route_owners.review(Access({}, [Grant(namespace="red", names=names)]))
         routes.append(core.broker.topology.route("red.x", "key"))
     assert routes == [("target",), (), ("target",)]
 
 
 async def test_route_of_a_deleted_user_is_reported_until_another_user_declares_it(core):
-    owners = core.broker.forwarding_owners
+    owners = core.broker.route_owners
     await declare(core, user())
-    owners.review({"other": user("other")}, [])
-    assert "from 'jobs' to 'amq.fanout'" in owners.orphan_problem
+    owners.review(Access({"other": user("other")}, []))
+    assert "from 'jobs' to 'amq.fanout'" in problem(core, "ForwardingOrphaned")
     await declare(core, user("other"))
-    assert not owners.orphan_problem
+    assert not problem(core, "ForwardingOrphaned")
 
 
 async def test_deleting_a_user_does_not_resume_its_suspended_route(core):
     await declare(core, user("former"))
     await declare(core, user())
     revoke(core)
-    core.broker.forwarding_owners.review({}, [])
-    assert core.broker.forwarding_owners.problem
+    core.broker.route_owners.review(Access({}, []))
+    assert problem(core)
