@@ -18,7 +18,7 @@ from unittest.mock import patch
 from bench.common import cost, scratch_directory
 from bench.everyday.cloud_disk import CloudDisk
 from bench.store_brokers import run_mirrored_store
-from forebay.cli.hosting.replicas import LEASE_SECONDS
+from forebay.hosting.replicas import LEASE_SECONDS
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import configure_logs
 from support.store.pods import StorePods

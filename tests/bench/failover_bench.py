@@ -20,7 +20,7 @@ import psutil
 from bench import store_load
 from bench.loads import Load
 from bench.store_brokers import run_mirrored_store
-from forebay.cli.hosting.replicas import LEASE_SECONDS
+from forebay.hosting.replicas import LEASE_SECONDS
 from forebay.runtime import configure_logs
 from support.common.eventually import eventually
 from support.store.pods import StorePods

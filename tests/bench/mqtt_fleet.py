@@ -15,7 +15,7 @@ from unittest.mock import patch
 from cryptography import x509
 
 from bench.common import MIB, cost, scratch_directory
-from forebay.cli.hosting.replicas import LEASE_SECONDS
+from forebay.hosting.replicas import LEASE_SECONDS
 from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
 from support.peers.mosquitto import run_mosquitto

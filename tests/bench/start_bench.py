@@ -112,7 +112,7 @@ async def restart_mirror(pods: StorePods) -> Start:
 def import_seconds() -> float:
     """Return the CPU time of the imports, which a forked pod is spared."""
     before = getrusage(RUSAGE_CHILDREN)
-    subprocess.run([sys.executable, "-c", "import forebay.cli.hosting.pod, forebay.store.service"], check=True)
+    subprocess.run([sys.executable, "-c", "import forebay.cli.hosting.serve_pod, forebay.store.service"], check=True)
     after = getrusage(RUSAGE_CHILDREN)
     return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 

@@ -1,5 +1,7 @@
 """Which tests of a release run against this code. Paths are relative to its `tests/integration`."""
 
+import re
+
 COMMITS = {"0.4.0": "913130e8", "0.5.0": "fe767f64"}
 
 PUBLIC = {
@@ -79,6 +81,23 @@ INTERNAL = {
     "0.5.0": {},
 }
 """Tests of something on which no program can depend, by reason."""
+
+MOVED = (
+    "addresses",
+    "archives",
+    "embedded_valkey",
+    "host_options",
+    "managed_spills",
+    "service_group",
+    "service_kind",
+    "shutdown_limit",
+)
+"""Internal modules that the tests import from `forebay.cli.hosting`, and that are now in `forebay.hosting`."""
+
+
+def with_moved_imports(source: str) -> str:
+    """Return the text of a test file, with the `MOVED` modules imported from their present package."""
+    return re.sub(rf"from forebay\.cli\.hosting(?=(\.| import )({'|'.join(MOVED)})\b)", "from forebay.hosting", source)
 
 
 def excluded(version: str) -> list[str]:

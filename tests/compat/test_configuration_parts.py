@@ -6,7 +6,7 @@ takes several pieces.
 
 from compat.fixtures import unpack
 from forebay.api.password_file import parse_password_file
-from forebay.cli.hosting.pod import read_document
+from forebay.hosting.pod import read_document
 from forebay_operator.queue import Depth
 from support.common.environment import DATA
 from support.kube.operator_harness import SHOP, OperatorHarness, secret

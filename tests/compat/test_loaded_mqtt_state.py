@@ -2,9 +2,9 @@
 
 import pytest
 
-from forebay.cli.migrate.mosquitto.counts import Account
-from forebay.cli.migrate.mosquitto.migration import Migration
-from forebay.cli.migrate.mosquitto.run import read_database
+from forebay.cli.migrate.mosquitto import read_database
+from forebay.migration.mosquitto.counts import Account
+from forebay.migration.mosquitto.migration import Migration
 from forebay.runtime import SystemClock
 from integration.store.queueing.test_stored_format import extract
 from integration.store_mqtt.test_migrated_mosquitto import EVERYTHING, RECORDED, add_devices
@@ -24,7 +24,7 @@ async def test_recorded_state_opens_whole_and_is_not_loaded_again(tmp_path):
         await server.start()
         await add_devices(server)
         async with server.client() as store:
-            await Migration(store, account, SystemClock(), 120).move(database)
+            await Migration(store, account, SystemClock(), 120, print).move(database)
         assert {each.queue: each.moved_before for each in account} == EVERYTHING
         with connect(server.mqtt_port, "viewer", persistent=True) as viewer:
             found = [(each.payload, each.properties.SubscriptionIdentifier) for each in viewer.drain()]

@@ -1,4 +1,4 @@
-"""The examples of a release, and its tests of clients and commands, pass unchanged against this code."""
+"""The examples of a release, and its tests of clients and commands, pass against this code."""
 
 import os
 import subprocess
@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from compat.released_code import extract
-from compat.released_tests import COMMITS, PUBLIC, QUICK, excluded
+from compat.released_tests import COMMITS, PUBLIC, QUICK, excluded, with_moved_imports
 from support.common.commands import run_command
 from support.common.environment import CHECKOUT
 from support.common.prerequisites import missing
@@ -31,6 +31,8 @@ def tree(version, tmp_path_factory):
     tree = extract(COMMITS[version], tmp_path_factory.mktemp("released"), *(f":!{name}" for name in packages))
     for name in packages:
         (tree / name).symlink_to(CHECKOUT / name)
+    for file in tree.glob("tests/**/*.py"):
+        file.write_text(with_moved_imports(file.read_text()))
     return tree
 
 

@@ -24,18 +24,18 @@ from forebay.api.quantities import parse_duration, parse_size
 from forebay.api.table_schema import format_schema, parse_schema
 from forebay.cli.channel.lines import read_line
 from forebay.cli.errors import InputError
-from forebay.cli.manifests.mosquitto.acl import Acl
-from forebay.cli.manifests.mosquitto.files import settings_of
-from forebay.cli.manifests.rabbitmq.convert import convert_definitions
-from forebay.cli.migrate.mosquitto import batches
-from forebay.cli.migrate.mosquitto.database import HEADER as MOSQUITTO_HEADER
-from forebay.cli.migrate.mosquitto.database import DatabaseError, parse_database
 from forebay.cli.options import ArticleForm
 from forebay.cli.outfeed.article_formats import ArticleFormatError, split_articles
 from forebay.console import formats, forms, widgets
 from forebay.console.guard import Guard
 from forebay.console.kinds.outfeed import article_bytes
 from forebay.console.source import ConsoleError
+from forebay.migration.mosquitto import batches
+from forebay.migration.mosquitto.acl import Acl
+from forebay.migration.mosquitto.database import HEADER as MOSQUITTO_HEADER
+from forebay.migration.mosquitto.database import DatabaseError, parse_database
+from forebay.migration.mosquitto.files import settings_of
+from forebay.migration.rabbitmq.convert import convert_definitions
 from forebay.outfeed.errors import ArticleError, MigrationError, PatternError
 from forebay.outfeed.incoming import article, dates, nntp_input, wildmat
 from forebay.outfeed.migration.innfeed_conf import read_innfeed_conf

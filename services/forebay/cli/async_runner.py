@@ -9,9 +9,9 @@ from typing import Any
 import uvloop
 
 from forebay.cli.errors import INTERRUPTED
-from forebay.cli.termination import exit_now
 from forebay.client.signals import between_callbacks
 from forebay.runtime import configure_logs
+from forebay.util.termination import exit_now
 
 CLEANUP_SECONDS = 2.0
 """Time that a command gets after Ctrl-C, e.g. to send its acknowledgements."""

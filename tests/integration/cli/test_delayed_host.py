@@ -3,7 +3,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from forebay.cli.hosting.service_group import DelayedHost
+from forebay.hosting.service_group import DelayedHost
 from forebay.runtime import ConfigDocument, HostSettings
 from forebay.runtime.errors import FailedPreconditionError
 from integration.runtime.echo import EchoService

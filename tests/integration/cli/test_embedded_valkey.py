@@ -10,10 +10,10 @@ from structlog.testing import capture_logs
 
 from forebay.api.v1alpha1 import API_VERSION, Spill
 from forebay.cli.errors import InputError, ValkeyError
-from forebay.cli.hosting import embedded_valkey
-from forebay.cli.hosting.embedded_valkey import EmbeddedValkey
-from forebay.cli.hosting.managed_spills import EmbeddedValkeys
 from forebay.cli.spill.location import embedded_url
+from forebay.hosting import embedded_valkey
+from forebay.hosting.embedded_valkey import EmbeddedValkey
+from forebay.hosting.managed_spills import EmbeddedValkeys
 from support.common.eventually import eventually
 
 pytestmark = pytest.mark.slow

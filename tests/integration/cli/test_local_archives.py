@@ -14,11 +14,11 @@ import yaml
 
 from forebay.api import read_files
 from forebay.api.manifests import read_object
-from forebay.cli.hosting import archives
-from forebay.cli.hosting.archives import LocalArchives, job_command
-from forebay.cli.hosting.host_options import HostOptions
 from forebay.console.kinds.compaction import derive, facts, tables
 from forebay.console.source import Ref, Resource
+from forebay.hosting import archives
+from forebay.hosting.archives import LocalArchives, job_command
+from forebay.hosting.host_options import HostOptions
 from support.common.eventually import eventually
 from support.conduit.telemetry import MANIFEST
 

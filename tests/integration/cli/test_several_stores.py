@@ -16,7 +16,7 @@ MANIFEST = CHECKOUT / "examples" / "several-stores" / "stores.yaml"
 ORDERS = [("east", 1), ("east", 2), ("west", 3)]
 WITHOUT_JVM = """
 import sys
-from forebay.cli.hosting import archives
+from forebay.hosting import archives
 
 archives.COMMAND = (sys.executable, "-m", "support.programs.without_jvm")
 """

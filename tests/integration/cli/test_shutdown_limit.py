@@ -17,7 +17,7 @@ pytestmark = pytest.mark.slow
 
 FAULTS = """
 import asyncio, ctypes, threading, time
-from forebay.cli.hosting import shutdown_limit
+from forebay.hosting import shutdown_limit
 from forebay.runtime import Host
 
 async def ignore_cancellation():

@@ -6,7 +6,7 @@ from itertools import count
 
 import pytest
 
-from forebay.cli.migrate.mosquitto import migration
+from forebay.migration.mosquitto import migration
 from forebay.shovel import service
 from forebay_spark.history import reader
 from support.common.environment import CHECKOUT

@@ -17,7 +17,7 @@ from support.store.server import StoreServer
 ENVIRONMENT = {"PATH": "/usr/bin:/bin", "RABBITMQ_PASSWORD": PASSWORD}
 AT_ACKNOWLEDGEMENT = """
 import os, signal
-from forebay.cli.migrate.rabbitmq.connection import SourceConnection
+from forebay.migration.rabbitmq.connection import SourceConnection
 original, batches = SourceConnection.acknowledge, []
 def acknowledge(self, tags):
     batches.append(tags)
@@ -28,7 +28,7 @@ SourceConnection.acknowledge = acknowledge
 """
 KILL_BEFORE_SENDING = """
 import os, signal
-from forebay.cli.migrate.destination import QueueWriter
+from forebay.migration.destination import QueueWriter
 QueueWriter.send = lambda *_: os.kill(os.getpid(), signal.SIGKILL)
 """
 

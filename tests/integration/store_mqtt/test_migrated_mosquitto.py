@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from forebay.cli.errors import IncompleteError, InputError
-from forebay.cli.migrate.mosquitto.run import Job, migrate_mosquitto
+from forebay.cli.migrate.mosquitto import Job, migrate_mosquitto
 from forebay.cli.options import Output
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import InvalidArgumentError

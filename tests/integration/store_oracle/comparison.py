@@ -10,7 +10,7 @@ from typing import Any
 import aiohttp
 import pika
 
-from forebay.cli.manifests.rabbitmq.convert import convert_definitions
+from forebay.migration.rabbitmq.convert import convert_definitions
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from integration.store_oracle.amqp_client import Client, Message, comparable_counts

@@ -5,7 +5,7 @@ from copy import deepcopy
 
 import pytest
 
-from forebay.cli.manifests.rabbitmq.convert import convert_definitions
+from forebay.migration.rabbitmq.convert import convert_definitions
 from integration.store_oracle.installation import DEFINITIONS, QUORUM, Application, count_deliveries, fill, prioritize
 from support.common.prerequisites import missing
 from support.peers import rabbitmq

@@ -19,7 +19,8 @@ from support.common.environment import TESTS
 PRELOADED = [
     "__main__",
     "forebay.cli.kubectl.main",
-    *(f"forebay.cli.hosting.{name}" for name in ("embedded_valkey", "pod", "run", "serve")),
+    *(f"forebay.cli.hosting.{name}" for name in ("run", "serve", "serve_pod")),
+    "forebay.hosting.embedded_valkey",
     "forebay.cli.spill.location",
     "cryptography.x509",
     *(f"forebay.{name}.service" for name in ("announcer", "conduit", "outfeed", "router", "store")),

@@ -7,10 +7,7 @@ from contextlib import closing
 from unittest.mock import Mock, patch
 
 from forebay.cli.errors import IncompleteError
-from forebay.cli.migrate.mosquitto import run as mosquitto
-from forebay.cli.migrate.mosquitto.database import Database, Message, Queued, Session
-from forebay.cli.migrate.rabbitmq import run as rabbitmq
-from forebay.cli.migrate.rabbitmq.endpoint import read_endpoint
+from forebay.cli.migrate import mosquitto, rabbitmq
 from forebay.cli.options import Output
 from forebay.cli.store.login import logged_in
 from forebay.cli.store.replay import replay_messages
@@ -18,6 +15,8 @@ from forebay.client import NotStoredError
 from forebay.client.store.target import PublishTarget
 from forebay.console.kinds import messages as console
 from forebay.console.source import ConsoleError
+from forebay.migration.mosquitto.database import Database, Message, Queued, Session
+from forebay.migration.rabbitmq.endpoint import read_endpoint
 from integration.store_mqtt.clients import Paho
 from support.common.eventually import eventually
 from support.movers.base import ROOM, Mover
@@ -37,7 +36,7 @@ async def completes(command: Awaitable[None]) -> bool:
 class RabbitMqMigration(Mover):
     """The RabbitMQ is a fake: the AMQP listener and the management API of a Store."""
 
-    code = "services/forebay/cli/migrate"
+    code = "services/forebay/migration"
 
     async def fill_source(self):
         """Use transient messages, whose only copy must be durable all the same."""
@@ -73,7 +72,7 @@ class RabbitMqMigration(Mover):
 class MosquittoMigration(Mover):
     """Moves the backlog of one session. The file is a fake, already parsed; its reader has tests of its own."""
 
-    code = "services/forebay/cli/migrate/mosquitto"
+    code = "services/forebay/migration/mosquitto"
     removes = False
 
     async def fill_source(self):

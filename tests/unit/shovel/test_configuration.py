@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.api import read_objects
-from forebay.cli.hosting.addresses import cluster_address
+from forebay.hosting.addresses import cluster_address
 from forebay.runtime import ConfigDocument
 from forebay.runtime.config.changes import compare
 from forebay.shovel.configuration import ShovelEnvironment, select

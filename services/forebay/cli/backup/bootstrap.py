@@ -19,12 +19,12 @@ from forebay.backup.restore import restore
 from forebay.cli.backup.progress import TransferProgress
 from forebay.cli.backup.restore import print_result
 from forebay.cli.errors import InputError
-from forebay.cli.hosting.data_directories import siblings
-from forebay.cli.hosting.pod import find_resource, read_document, service_host
-from forebay.cli.hosting.replicas import StorePods
-from forebay.cli.hosting.service_kind import KINDS
 from forebay.cli.options import Output
 from forebay.cli.terminal import echo
+from forebay.hosting.data_directories import siblings
+from forebay.hosting.pod import find_resource, read_document, service_host
+from forebay.hosting.replicas import StorePods
+from forebay.hosting.service_kind import KINDS
 from forebay.msgstore import reserve
 from forebay.msgstore.bodies.recovery import kept_name, snapshot_name
 from forebay.msgstore.bodies.store import PERSISTENT, TRANSIENT

@@ -19,7 +19,7 @@ from forebay.cli.options import (
     TlsOption,
 )
 from forebay.cli.terminal import echo
-from forebay.cli.termination import exit_on_sigterm
+from forebay.util.termination import exit_on_sigterm
 
 group = typer.Typer(no_args_is_help=True, help="Take a consistent, checksummed backup of a running Store or Outfeed.")
 

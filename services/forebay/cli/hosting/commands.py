@@ -24,9 +24,9 @@ from forebay.cli.options import (
 )
 
 if TYPE_CHECKING:
-    from forebay.cli.hosting.default_broker import DefaultBroker
-    from forebay.cli.hosting.host_options import HostOptions
-    from forebay.cli.hosting.service_kind import ServiceKind
+    from forebay.hosting.default_broker import DefaultBroker
+    from forebay.hosting.host_options import HostOptions
+    from forebay.hosting.service_kind import ServiceKind
     from forebay.runtime.network.address import Address
 
 BROKER_PANEL = "Without -f"
@@ -124,11 +124,11 @@ def up(
     With -f, send SIGHUP or run `forebay apply` to apply changes to the files. Each managed Spill gets an embedded
     Valkey. A Compaction with `archive.interval` runs as a child process, which requires the spark extra.
     """
-    from forebay.cli.hosting.default_broker import DefaultBroker, parse_host, parse_ports, read_login
-    from forebay.cli.hosting.host_options import HostOptions
+    from forebay.cli.hosting.delays import parse_delays
     from forebay.cli.hosting.run import UpOptions, run_up
-    from forebay.cli.hosting.selection import parse_delays
-    from forebay.cli.hosting.service_group import ServiceGroupConfig
+    from forebay.hosting.default_broker import DefaultBroker, parse_host, parse_ports, read_login
+    from forebay.hosting.host_options import HostOptions
+    from forebay.hosting.service_group import ServiceGroupConfig
 
     if files and (listen or port):
         raise InputError("--listen and --port cannot be combined with -f", "Set spec.listeners in the manifests.")
@@ -207,8 +207,8 @@ def _add(title: str, example: str, *, uses_redis: bool = True) -> None:
         drain_calls: CallsOption = 10.0,
         drain_total: TotalOption = 25.0,
     ) -> None:
-        from forebay.cli.hosting.host_options import HostOptions
-        from forebay.cli.hosting.service_kind import KINDS
+        from forebay.hosting.host_options import HostOptions
+        from forebay.hosting.service_kind import KINDS
         from forebay.runtime import DrainSettings
 
         drain = DrainSettings(drain_endpoints, drain_calls, drain_total)
@@ -241,11 +241,11 @@ def _serve(
 ) -> None:
     if files and not config:
         from forebay.cli.hosting.serve import run_serve
-        from forebay.cli.hosting.service_group import ServiceGroupConfig
+        from forebay.hosting.service_group import ServiceGroupConfig
 
         run_serve(ServiceGroupConfig(hosting, files, redis), kind, name)
     elif config and not files:
-        from forebay.cli.hosting.pod import run_pod
+        from forebay.cli.hosting.serve_pod import run_pod
 
         run_pod(hosting, kind, config, name)
     else:

@@ -9,18 +9,18 @@ from typing import TYPE_CHECKING, Any
 import structlog
 
 from forebay.api.kinds import RESOURCE_KINDS
-from forebay.cli.hosting.addresses import client_address
-from forebay.cli.hosting.host_options import HostOptions
 from forebay.cli.hosting.summary import listener_addresses
 from forebay.cli.kubectl import objects
 from forebay.console.server import ConsoleServer
 from forebay.console.source import ConsoleError, Endpoint, Ref, Resource
+from forebay.hosting.addresses import client_address
+from forebay.hosting.host_options import HostOptions
 from forebay.runtime.errors import AddressError
 from forebay.runtime.network.address import Address, parse_address
 
 if TYPE_CHECKING:
-    from forebay.cli.hosting.archives import LocalArchives
-    from forebay.cli.hosting.service_group import ServiceGroup
+    from forebay.hosting.archives import LocalArchives
+    from forebay.hosting.service_group import ServiceGroup
 
 log = structlog.stdlib.get_logger(__name__)
 

@@ -3,8 +3,9 @@
 import asyncio
 import os
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 import structlog
@@ -14,29 +15,30 @@ from forebay.api.v1alpha1 import Outfeed
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.cli.async_runner import run_loop
 from forebay.cli.errors import IncompleteError, InputError
-from forebay.cli.hosting.addresses import grpc_address
-from forebay.cli.hosting.archives import run_archives
 from forebay.cli.hosting.compaction import BacklogCompaction
 from forebay.cli.hosting.console import hide_url, open_console
 from forebay.cli.hosting.drain_timeout import exit_on_drain_timeout
-from forebay.cli.hosting.ports import check_store_ports
-from forebay.cli.hosting.selection import (
-    all_services,
-    check_delayed_names,
-    cluster_only,
-    namespaced_name,
-    outfeed_with_peers,
-)
-from forebay.cli.hosting.service_group import ServiceGroup, ServiceGroupConfig, open_service_group
+from forebay.cli.hosting.summary import report_start
 from forebay.cli.options import Output
 from forebay.cli.outfeed.article_files import ArticleSource, article_files
 from forebay.cli.outfeed.local_feed import LocalFeed
 from forebay.cli.outfeed.offer import OfferReport
 from forebay.cli.outfeed.progress import Display, display
 from forebay.cli.output import print_json
-from forebay.cli.store.login import PASSWORD
+from forebay.hosting.addresses import grpc_address
+from forebay.hosting.archives import run_archives
+from forebay.hosting.ports import check_store_ports
+from forebay.hosting.selection import (
+    all_services,
+    check_delayed_names,
+    cluster_only,
+    namespaced_name,
+    outfeed_with_peers,
+)
+from forebay.hosting.service_group import ServiceGroup, ServiceGroupConfig, open_service_group
 from forebay.runtime import UnavailableError, configure_logs
 from forebay.runtime.network.address import Address
+from forebay.util.password_variable import PASSWORD
 
 STOPPED = "the services were stopped"
 
@@ -101,13 +103,14 @@ async def up(config: ServiceGroupConfig, options: UpOptions) -> None:
             log.warning(f"{PASSWORD} has no effect with -f: only the StoreUsers in the manifests can log in")
         for warning in cluster_only(group.manifests):
             log.warning(warning)
+        on_started = partial(report_start, group, config, options.output, console)
         if options.offer is None:
-            await group.run(options.output, console)
+            await group.run(on_started)
             return
         outfeed = outfeed_with_peers(group.manifests)
         feeding = LocalFeed(grpc_address(outfeed), config.hosting.tls, OfferReport(ArticleSource(files)), options.pace)
         compacting = prepare_compaction(config, group, outfeed) if options.compact else None
-        stop_reason = await feed(group, outfeed.identity, feeding, compacting, options, console)
+        stop_reason = await feed(group, outfeed.identity, feeding, compacting, options, on_started)
     if options.until_delivered:
         report_delivery(feeding, compacting, stop_reason, options)
 
@@ -127,7 +130,7 @@ async def feed(
     feeding: LocalFeed,
     compacting: BacklogCompaction | None,
     options: UpOptions,
-    console: str,
+    on_started: Callable[[], None],
 ) -> str:
     """Run the services while offering articles to one, then drain them.
 
@@ -137,7 +140,7 @@ async def feed(
         # The display may have replaced standard error, so that log entries appear above its table.
         configure_logs("warning")
         # JSON output must be a single document, the delivery report.
-        serving = asyncio.ensure_future(group.run(None if options.output is Output.JSON else options.output, console))
+        serving = asyncio.ensure_future(group.run(None if options.output is Output.JSON else on_started))
         started = group.started, group.hosts[identity].started
         work = asyncio.ensure_future(feed_and_compact(feeding, compacting, started, progress, options))
         deadline = options.deadline if options.until_delivered else None

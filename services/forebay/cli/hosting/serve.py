@@ -6,9 +6,9 @@ from forebay.api import Manifests
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.cli.async_runner import run_loop
 from forebay.cli.hosting.drain_timeout import exit_on_drain_timeout
-from forebay.cli.hosting.selection import select_service
-from forebay.cli.hosting.service_group import ServiceGroupConfig, open_service_group
-from forebay.cli.hosting.service_kind import ServiceKind
+from forebay.hosting.selection import select_service
+from forebay.hosting.service_group import ServiceGroupConfig, open_service_group
+from forebay.hosting.service_kind import ServiceKind
 from forebay.runtime import configure_logs
 
 

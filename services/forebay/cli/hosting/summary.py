@@ -4,12 +4,14 @@ import sys
 from collections.abc import Collection, Iterable, Mapping
 
 from forebay.api.v1alpha1 import Service
-from forebay.cli.hosting.addresses import join_host_port
-from forebay.cli.hosting.host_options import HostOptions
-from forebay.cli.hosting.selection import namespaced_name
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
+from forebay.hosting.addresses import join_host_port
+from forebay.hosting.defaults import summarize
+from forebay.hosting.host_options import HostOptions
+from forebay.hosting.selection import namespaced_name
+from forebay.hosting.service_group import ServiceGroup, ServiceGroupConfig, log_risks
 from forebay.runtime import ResourceResult
 from forebay.runtime.config.changes import Identity
 
@@ -69,3 +71,18 @@ def warn_if_refused(service: Identity, results: Iterable[ResourceResult]) -> Non
     for result in results:
         for each in result.violations if result.identity == service else ():
             echo(f"Warning: {result.kind} {result.name}: {each.field}: {each.description}", err=True)
+
+
+def report_start(group: ServiceGroup, config: ServiceGroupConfig, output: Output, console: str) -> None:
+    """Print the summary of a group that has started, with the URL of the `console`, and then its warnings."""
+    urls = config.broker.urls() if config.broker else None
+    print_summary(group.resources.values(), config.hosting, config.delays, output, console, urls)
+    for note in config.broker.notes() if config.broker else ():
+        echo(note, err=True)
+    if output is not Output.TABLE:
+        log_risks(group.risks)
+        return
+    for identity, host in group.hosts.items():
+        warn_if_refused(identity, host.configuration.revisions.results)
+    for warning in summarize(group.risks):
+        echo(f"Warning: {warning}", err=True)

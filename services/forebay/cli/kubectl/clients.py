@@ -15,6 +15,7 @@ from forebay.cli.kubectl.objects import Object
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
+from forebay.hosting.addresses import principals
 
 TIME = "%Y-%m-%dT%H:%M:%SZ"
 
@@ -61,15 +62,6 @@ def issued(name: str, secret: Object) -> Client:
             f"Secret {secret.name}: tls.crt is not a certificate", "Delete the Secret; the operator recreates it."
         ) from None
     return Client(name, secret.name, principals(certificate), certificate.not_valid_after_utc)
-
-
-def principals(certificate: x509.Certificate) -> tuple[str, ...]:
-    """Return the DNS names and URIs in a certificate."""
-    try:
-        names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except x509.ExtensionNotFound:
-        return ()
-    return (*names.get_values_for_type(x509.DNSName), *names.get_values_for_type(x509.UniformResourceIdentifier))
 
 
 def save_client(kubectl: Kubectl, reference: str, client: str, directory: Path) -> None:

@@ -13,9 +13,9 @@ from contextlib import asynccontextmanager
 from random import Random
 from typing import Any, Self
 
-from forebay.cli.child_process import wait_or_kill
 from forebay.cli.kubectl.errors import ClusterError, KubectlError, parse_failure
 from forebay.runtime import Backoff, BackoffSettings, SystemClock
+from forebay.util.child_process import wait_or_kill
 
 START_SECONDS = 30.0
 """Timeout for kubectl to reach the pod."""

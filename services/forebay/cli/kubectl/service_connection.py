@@ -16,8 +16,8 @@ from forebay.cli.kubectl.kubectl import LOOPBACK, Kubectl
 from forebay.cli.kubectl.objects import Pod, Resource
 from forebay.cli.kubectl.problems import pod_step
 from forebay.cli.kubectl.shared_store import choose_user, read_login, relayed, users_of_shared_store
-from forebay.cli.termination import SIGNAL_EXIT_BASE, TERMINATION_SIGNALS, always_cleaning_up
 from forebay.runtime import PermissionDeniedError, UnavailableError
+from forebay.util.termination import SIGNAL_EXIT_BASE, TERMINATION_SIGNALS, always_cleaning_up
 
 
 @dataclass(frozen=True)

@@ -10,14 +10,14 @@ from uuid import uuid4
 from forebay.api import Manifests, read_files, with_uids
 from forebay.api.uids import UIDS_FILE, read_uids, resource_key, with_uid
 from forebay.cli.errors import CliError, IncompleteError, InputError
-from forebay.cli.hosting.addresses import grpc_address
-from forebay.cli.hosting.service_kind import service_resources
-from forebay.cli.manifests.defaults import summarize, unchosen_defaults
-from forebay.cli.manifests.documents import build_document, next_revision
 from forebay.cli.options import Output
 from forebay.cli.output import message_to_dict, print_json, print_table
 from forebay.cli.terminal import echo
 from forebay.client import ConfigClient
+from forebay.hosting.addresses import grpc_address
+from forebay.hosting.defaults import summarize, unchosen_defaults
+from forebay.hosting.documents import build_document, next_revision
+from forebay.hosting.service_kind import service_resources
 from forebay.pb.config.v1 import config_pb2 as pb
 from forebay.runtime import AbortedError, ConfigDocument, Secret, UnimplementedError
 from forebay.runtime.config.changes import Identity

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from forebay.cli.errors import InputError
+from forebay.util.examples import examples_root
 
 
 class Example(NamedTuple):
@@ -136,9 +137,3 @@ def next_steps(examples: Sequence[Example], directory: Path) -> str:
     commands = "\n".join(f"  {command}" for example in examples for command in example.commands)
     text = f"Start the services:\n  forebay up -f {{dir}}\n\nThen, in another terminal:\n{commands}"
     return text.format(dir=shlex.quote(str(directory)), python=shlex.quote(sys.executable))
-
-
-def examples_root() -> Path:
-    """Return the wheel's copy of the examples or, in an editable install, those of the checkout."""
-    package = Path(__file__).parents[2]
-    return package / "examples" if (package / "examples").is_dir() else package.parents[1] / "examples"

@@ -20,16 +20,16 @@ from forebay.api.serialization import dump_manifests
 from forebay.api.text_file import MAX_TEXT_BYTES, decode_text
 from forebay.api.v1alpha1 import API_VERSION
 from forebay.cli.errors import InputError
-from forebay.cli.manifests.directory import PRIVATE
-from forebay.cli.manifests.merging import Change, Merge
-from forebay.cli.manifests.mosquitto.convert import MosquittoImport
-from forebay.cli.manifests.mosquitto.files import is_mosquitto_file
-from forebay.cli.manifests.rabbitmq.convert import convert_definitions
-from forebay.cli.manifests.rabbitmq.definitions import is_definitions
-from forebay.cli.manifests.rabbitmq.resources import DEFAULT_STORE
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
+from forebay.migration.directory import PRIVATE
+from forebay.migration.merging import Change, Merge
+from forebay.migration.mosquitto.convert import MosquittoImport
+from forebay.migration.mosquitto.files import is_mosquitto_file
+from forebay.migration.rabbitmq.convert import convert_definitions
+from forebay.migration.rabbitmq.definitions import is_definitions
+from forebay.migration.rabbitmq.resources import DEFAULT_STORE
 from forebay.outfeed.errors import MigrationError
 from forebay.outfeed.migration.migration import kind_of, migrate
 

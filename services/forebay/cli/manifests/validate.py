@@ -6,13 +6,13 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from forebay.api import ManifestError, Manifests, Violation, read_files
-from forebay.cli.hosting.addresses import nntp_host
-from forebay.cli.hosting.service_kind import service_kind, service_resources
-from forebay.cli.manifests.defaults import unchosen_defaults
-from forebay.cli.manifests.documents import build_document
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
+from forebay.hosting.addresses import nntp_host
+from forebay.hosting.defaults import unchosen_defaults
+from forebay.hosting.documents import build_document
+from forebay.hosting.service_kind import service_kind, service_resources
 from forebay.outfeed import OutfeedEnvironment
 from forebay.runtime.config.changes import Identity
 from forebay.runtime.network.listeners import loopback_listeners

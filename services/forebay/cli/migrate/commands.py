@@ -113,8 +113,8 @@ def rabbitmq(
         raise InputError("--idle-timeout applies only to --follow", "Add --follow, or omit it.")
 
     from forebay.cli.async_runner import run_loop
-    from forebay.cli.migrate.rabbitmq.endpoint import read_endpoint
-    from forebay.cli.migrate.rabbitmq.run import Job, migrate_rabbitmq
+    from forebay.cli.migrate.rabbitmq import Job, migrate_rabbitmq
+    from forebay.migration.rabbitmq.endpoint import read_endpoint
 
     job = Job(
         dry_run=dry_run,
@@ -157,7 +157,7 @@ def mosquitto(
     newer value, and loads nothing twice. The exit status is 1 if anything is left or dropped.
     """
     from forebay.cli.async_runner import run_loop
-    from forebay.cli.migrate.mosquitto.run import Job, migrate_mosquitto
+    from forebay.cli.migrate.mosquitto import Job, migrate_mosquitto
 
     with logged_in(username, virtual_host):
         run_loop(migrate_mosquitto(address, tls, Job(path, dry_run, allow_snapshot, retry_timeout, output)))

@@ -86,7 +86,8 @@ def _refuse_empty(options: Mapping[str, object]) -> None:
 
 
 def _run(job: str, options: dict[str, object], output: Output, *arguments: str) -> None:
-    from forebay.cli.spark.launcher import format_options, run_job
+    from forebay.cli.spark.launcher import run_job
+    from forebay.hosting.spark_program import format_options
 
     run_job([job, *arguments, *format_options(options)], output)
 
@@ -255,8 +256,9 @@ def preview(
 
     It reads a queue's first messages, or rows of all ages in a table. Nothing is claimed, removed or written.
     """
-    from forebay.cli.spark.launcher import format_options, run_job
+    from forebay.cli.spark.launcher import run_job
     from forebay.cli.spark.preview import print_preview
+    from forebay.hosting.spark_program import format_options
 
     options = {"--store": store, "--tls": tls, "--queue": queue, "--sample": sample, "--rows": rows}
     options |= {"--input": location, "--schema": schema, "--source-time-zone": source_time_zone}
@@ -328,7 +330,8 @@ def gaps(
 ) -> None:
     """List the messages that left their queues before they were archived. The archive can keep running."""
     from forebay.cli.spark.gaps import print_gaps
-    from forebay.cli.spark.launcher import format_options, run_job
+    from forebay.cli.spark.launcher import run_job
+    from forebay.hosting.spark_program import format_options
 
     run_job(["gaps", *format_options({"--output": location, "--clear": clear, "--conf": conf})], output, print_gaps)
 

@@ -7,17 +7,13 @@ import subprocess
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from importlib.util import find_spec
 from types import FrameType
 from typing import Any, NamedTuple
 
-from forebay.cli.errors import InputError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
-from forebay.util.extras import install_hint
-
-PROGRAM = "forebay_spark"
+from forebay.hosting.spark_program import PROGRAM, check_installed, last_error_line
 
 
 class JobOutcome(NamedTuple):
@@ -27,17 +23,6 @@ class JobOutcome(NamedTuple):
     """Statistics by camelCase name; empty if the job failed before reporting any."""
     problem: str
     """The error message; empty on success."""
-
-
-def format_options(options: Mapping[str, object]) -> list[str]:
-    """Convert options to command-line arguments. A list repeats its option, True is a flag, and no value omits it."""
-    # Option and value are one word, because argparse takes a separate value that starts with "-" for an option.
-    return [
-        option if item is True else f"{option}={item}"
-        for option, value in options.items()
-        for item in (value if isinstance(value, list) else [value])
-        if item is not None and item is not False and item != ""
-    ]
 
 
 def install_s3_libraries() -> int:
@@ -87,20 +72,6 @@ async def run_job_quietly(arguments: Sequence[str]) -> JobOutcome:
             await process.wait()
     result = next(filter(None, map(parse_result_line, out.splitlines())), {})
     return JobOutcome(result.get("figures", {}), last_error_line(err) if process.returncode else "")
-
-
-def last_error_line(text: str) -> str:
-    """Return the last non-empty line of a job's standard error, without its prefix."""
-    result = next(
-        (line for line in reversed(text.splitlines()) if line.strip()), "the job failed without an error message"
-    )
-    return result.strip().removeprefix("Error: ").removeprefix("Failed: ")
-
-
-def check_installed() -> None:
-    """Raise `InputError` if Spark is not installed."""
-    if find_spec("pyspark") is None:
-        raise InputError("Spark is not installed", install_hint("spark"))
 
 
 def parse_result_line(line: str) -> dict[str, Any]:

@@ -9,8 +9,8 @@ from forebay.api import Manifests, read_files
 from forebay.api.uids import UIDS_FILE, read_uids, resource_key
 from forebay.api.v1alpha1 import Outfeed, Spill
 from forebay.cli.errors import InputError
-from forebay.cli.hosting.embedded_valkey import LOCK, owns_sockets
-from forebay.cli.hosting.selection import outfeed_with_peers, select_service
+from forebay.hosting.embedded_valkey import LOCK, owns_sockets
+from forebay.hosting.selection import outfeed_with_peers, select_service
 from forebay.runtime.errors import FieldError
 from forebay.spill.resource import resolve_url
 

@@ -9,9 +9,9 @@ from pathlib import Path
 from forebay.cli import options
 from forebay.cli.errors import IncompleteError, UnreachableError
 from forebay.cli.output import print_json, print_table
-from forebay.cli.status.local_services import read_record
 from forebay.cli.terminal import echo_line
 from forebay.client import ConfigClient, ServiceError, UnavailableError
+from forebay.hosting.local_services import read_record
 from forebay.pb.config.v1 import config_pb2 as pb
 
 TIMEOUT = 10.0
@@ -74,8 +74,8 @@ def _from_manifests(files: Sequence[Path]) -> dict[str, str]:
         return {}
     # Imported here, because the resource models take longer to load than the rest of the command.
     from forebay.api import read_files
-    from forebay.cli.hosting.addresses import names_by_address
-    from forebay.cli.hosting.selection import all_services
+    from forebay.hosting.addresses import names_by_address
+    from forebay.hosting.selection import all_services
 
     return names_by_address(all_services(read_files(files)))
 

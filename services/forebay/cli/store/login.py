@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from forebay.cli.errors import InputError
+from forebay.util.password_variable import PASSWORD
 from forebay.util.qualified_names import DEFAULT_HOST
 
 if TYPE_CHECKING:
     from forebay.client.store.client import Store
 
-PASSWORD = "FOREBAY_PASSWORD"  # noqa: S105 the name of a variable
 UsernameOption = Annotated[
     str,
     typer.Option(

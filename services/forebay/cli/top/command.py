@@ -35,7 +35,7 @@ def top(
     """
     from forebay.cli.async_runner import run_call
     from forebay.cli.outfeed.top_view import TopOptions
-    from forebay.cli.status.local_services import read_record
     from forebay.cli.top.run import show_top
+    from forebay.hosting.local_services import read_record
 
     run_call(show_top(TopOptions(names or [], interval, output, once), addresses or [], tls, read_record(data)))

@@ -13,12 +13,12 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from forebay.cli.hosting.service_kind import STORE
 from forebay.msgstore import disk
 from forebay.runtime import HostSettings, Service
 from forebay.store.replication.primary import disk_monitor
 from support.common import processes
 from support.common.harness import Factory
+from support.common.hosting import hosting_module
 from support.common.mounts import enter_mount_namespace, small_volume
 from support.store.pods import StorePods
 from support.store.server import StoreServer
@@ -50,7 +50,8 @@ class Replica(StoreServer):
 
     def _settings(self) -> HostSettings:
         settings = super()._settings()
-        return replace(settings, grpc=replace(settings.grpc, concurrent_calls=STORE.concurrent_calls))
+        calls = hosting_module("service_kind").STORE.concurrent_calls
+        return replace(settings, grpc=replace(settings.grpc, concurrent_calls=calls))
 
     def delay_syncs(self, seconds: float) -> None:
         (self.directory / "next-delay").write_text(str(seconds))

@@ -8,14 +8,14 @@ from typer.testing import CliRunner
 
 from forebay.api import read_files
 from forebay.cli.errors import InputError
-from forebay.cli.hosting.host_options import HostOptions
-from forebay.cli.hosting.selection import cluster_only
-from forebay.cli.hosting.service_kind import service_resources
 from forebay.cli.hosting.summary import print_summary
 from forebay.cli.kubectl.main import app as plugin
 from forebay.cli.main import app
 from forebay.cli.manifests.commands import init
 from forebay.cli.options import Output
+from forebay.hosting.host_options import HostOptions
+from forebay.hosting.selection import cluster_only
+from forebay.hosting.service_kind import service_resources
 from forebay_operator.main import app as operator
 
 KINDS = {"outfeed": "Outfeed", "store": "Store", "announcer": "Announcer", "router": "Router", "conduit": "ConduitNode"}

@@ -5,6 +5,7 @@ import pytest
 from forebay.cli.errors import InputError
 from forebay.cli.options import Output
 from forebay.cli.spark import launcher
+from forebay.hosting import spark_program
 
 JOB = """\
 import sys
@@ -24,12 +25,12 @@ def job(tmp_path, monkeypatch):
 
 
 def test_job_options_without_a_value_are_omitted():
-    assert launcher.format_options({"--max-age": "10d", "--max-bytes": "", "--cores": None}) == ["--max-age=10d"]
+    assert spark_program.format_options({"--max-age": "10d", "--max-bytes": "", "--cores": None}) == ["--max-age=10d"]
 
 
 def test_lists_repeat_their_option_and_flags_have_no_value():
     options = {"--queue": ["a", "b"], "--on": True, "--off": False, "--where": "-priority < 0"}
-    assert launcher.format_options(options) == ["--queue=a", "--queue=b", "--on", "--where=-priority < 0"]
+    assert spark_program.format_options(options) == ["--queue=a", "--queue=b", "--on", "--where=-priority < 0"]
 
 
 def test_job_stats_are_printed_as_a_table_after_its_output(job, capsys):
@@ -65,7 +66,7 @@ async def test_failed_job_reports_its_last_error_line(monkeypatch):
 
 @pytest.mark.parametrize("text", ["Error: no Java\n\n", "WARN a\nFailed: no Java\n"])
 def test_last_error_line_strips_the_error_prefix(text):
-    assert launcher.last_error_line(text) == "no Java"
+    assert spark_program.last_error_line(text) == "no Java"
 
 
 def test_job_that_fails_without_stats_prints_no_table(monkeypatch, capsys):
@@ -76,7 +77,7 @@ def test_job_that_fails_without_stats_prints_no_table(monkeypatch, capsys):
 
 
 def test_missing_spark_error_explains_how_to_install_pyspark(monkeypatch):
-    monkeypatch.setattr(launcher, "find_spec", lambda name: None)
+    monkeypatch.setattr(spark_program, "find_spec", lambda name: None)
     with pytest.raises(InputError) as raised:
         launcher.run_job([], Output.TABLE)
     assert "pyspark>=" in raised.value.remedy

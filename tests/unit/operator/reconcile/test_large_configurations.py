@@ -6,7 +6,7 @@ from base64 import b64encode
 import pytest
 
 from forebay.api.password_file import parse_password_file
-from forebay.cli.hosting.pod import read_document
+from forebay.hosting.pod import read_document
 from forebay.runtime.config import parts
 from forebay_operator.configuration import encoding, placement
 from forebay_operator.kube.kinds import POD, SECRET, STATEFUL_SET, STORE, STORE_QUEUE, STORE_USER

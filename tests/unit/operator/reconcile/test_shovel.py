@@ -5,12 +5,12 @@ from datetime import timedelta
 import pytest
 from cryptography import x509
 
-from forebay.cli.hosting.addresses import cluster_address
-from forebay.cli.hosting.pod import CLIENT_TLS
 from forebay.cli.kubectl.cluster import Inventory
 from forebay.cli.kubectl.objects import Pod, Resource
 from forebay.cli.kubectl.problems import problems
 from forebay.cli.kubectl.tree import find_trees
+from forebay.hosting.addresses import cluster_address
+from forebay.hosting.pod import CLIENT_TLS
 from forebay.pb.shovel.v1 import shovel_pb2 as pb
 from forebay.shovel.configuration import ShovelEnvironment, select
 from forebay_operator.kube.kinds import NETWORK_POLICY, POD, SECRET, SHOVEL, STATEFUL_SET, STORE

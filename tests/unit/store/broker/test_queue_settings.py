@@ -11,8 +11,8 @@ from forebay.api import setting_values as values
 from forebay.api.manifests import read_object
 from forebay.api.queue_settings import BY_ARGUMENT, IMMUTABLE, SETTINGS, complete, to_fields
 from forebay.api.v1alpha1 import StoreQueueSpec
-from forebay.cli.manifests.rabbitmq.convert import convert_definitions
-from forebay.cli.manifests.rabbitmq.resources import Subject
+from forebay.migration.rabbitmq.convert import convert_definitions
+from forebay.migration.rabbitmq.resources import Subject
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, InvalidArgumentError
 from forebay.store.broker.arguments import check_fits_resource, declared_spec

@@ -1,1 +1,0 @@
-"""Converts the configuration of Mosquitto to a Store."""

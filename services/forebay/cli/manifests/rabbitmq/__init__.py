@@ -1,1 +1,0 @@
-"""Converts RabbitMQ's exported definitions to manifests."""

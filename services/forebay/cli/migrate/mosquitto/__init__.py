@@ -1,1 +1,0 @@
-"""`forebay migrate mosquitto`: loads the persistence file of a stopped Mosquitto into a Store."""

@@ -1,1 +1,0 @@
-"""A running RabbitMQ as the source of a migration."""

@@ -1,0 +1,59 @@
+"""Shows the counts of a migration."""
+
+from collections.abc import Sequence
+
+from forebay.cli.output import print_listing
+from forebay.cli.terminal import echo, echo_line
+from forebay.migration.counts import QueueCounts
+
+
+def warn(text: str) -> None:
+    """Print a line to standard error."""
+    echo(text, err=True)
+
+
+def describe_progress(queues: Sequence[QueueCounts], unit: str = "messages") -> str:
+    """Return one line with the totals."""
+    line = f"Moved {sum(each.moved for each in queues):,} {unit}; {sum(each.left for each in queues):,} are left"
+    stuck = [each for each in queues if each.may_have_messages and each.problem]
+    if not stuck:
+        return line
+    others = f" (and {len(stuck) - 1:,} more queues)" * (len(stuck) > 1)
+    return f"{line}. {stuck[0].queue!r}{others}: {stuck[0].problem}"
+
+
+def print_plan(queues: Sequence[QueueCounts]) -> None:
+    """Print what a move would do with the queues that have messages."""
+    waiting = [each for each in queues if each.may_have_messages]
+    if waiting:
+        print_listing(("queue", ">messages", "plan"), ((each.queue, each.left_text, _plan(each)) for each in waiting))
+    movable = sum(each.left for each in waiting if not each.problem)
+    total = sum(each.left for each in waiting)
+    echo(f"{movable:,} of {total:,} messages can move now. {len(queues) - len(waiting):,} queues are empty.")
+
+
+def _plan(counts: QueueCounts) -> str:
+    return f"stay: {counts.problem}" if counts.problem else "; ".join(filter(None, ("move", counts.notice)))
+
+
+def print_counts(queues: Sequence[QueueCounts]) -> None:
+    """Print the counts of the queues that had messages, and why any are left."""
+    used = [each for each in queues if each.before or each.moved or each.may_have_messages]
+    fields = ("before", "arrived", "removed", "moved", "left", "possible_duplicates", "in_store")
+    totals = ("(total)", *(_number(sum(getattr(each, field) or 0 for each in used)) for field in fields))
+    print_columns("queue", fields, used, totals)
+    for each in used:
+        if each.may_have_messages:
+            echo_line(f"{each.queue}: {each.left_text} left: {each.problem}")
+        if each.discarded:
+            echo_line(f"{each.queue}: {each.discarded:,} expired in the Store, or exceeded the queue's limit there")
+
+
+def print_columns(heading: str, fields: Sequence[str], counts: Sequence[QueueCounts], *last: Sequence[str]) -> None:
+    """Print a table of these fields, which ends with the rows in `last`."""
+    rows = [(each.queue, *(_number(getattr(each, field)) for field in fields)) for each in counts]
+    print_listing((heading, *(f">{field.replace('_', ' ')}" for field in fields)), [*rows, *last])
+
+
+def _number(count: int | None) -> str:
+    return "-" if count is None else f"{count:,}"

@@ -1,0 +1,253 @@
+"""Runs the continuous archives of `forebay up` as child processes, and restarts them as the operator would."""
+
+import asyncio
+import json
+import posixpath
+import sys
+from collections import deque
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
+from datetime import UTC, datetime
+from pathlib import Path, PurePosixPath
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import structlog
+
+from forebay.api import ApiError, read_files
+from forebay.api.archive_job import STEADY_UPTIME, archive_arguments, restart_delay, store_arguments
+from forebay.api.table_schema import HIGH_MISFIT_PERCENT
+from forebay.api.v1alpha1 import Compaction, CompactionSpec
+from forebay.hosting.addresses import client_address
+from forebay.hosting.host_options import HostOptions
+from forebay.hosting.spark_program import PROGRAM, check_installed, format_options, last_error_line
+from forebay.util.command_errors import InputError
+
+if TYPE_CHECKING:
+    from forebay.api.v1alpha1 import Service as ServiceResource
+    from forebay.hosting.service_group import ServiceGroup, ServiceGroupConfig
+    from forebay.runtime.config.changes import Identity
+
+COMMAND = (sys.executable, "-m", f"{PROGRAM}.supervised")
+STOP_SECONDS = 5.0
+"""Time for a job to finish its batch. Killing it afterwards loses nothing."""
+POLL_SECONDS = 1.0
+"""Interval at which to look for a new configuration."""
+MAX_LINE_BYTES = 1024**2
+
+log = structlog.stdlib.get_logger(__name__)
+
+
+class JobCommand(NamedTuple):
+    """The arguments of a job, or the reason why it cannot run."""
+
+    arguments: Sequence[str] = ()
+    problem: str = ""
+
+
+def local_output(spec: CompactionSpec, data: Path) -> str:
+    """Return where the table is. A claim in `spec.volumes` is the directory `volumes/CLAIM` of the data directory."""
+    if spec.output.startswith(("s3:", "s3a:")):
+        return spec.output
+    path = PurePosixPath(posixpath.normpath(spec.output.removeprefix("file://")))
+    mounts = [volume for volume in spec.volumes if path.is_relative_to(volume.path)]
+    if not mounts:
+        return str(path)
+    mount = max(mounts, key=lambda volume: len(volume.path))
+    return str(data.absolute() / "volumes" / mount.claim / path.relative_to(mount.path))
+
+
+def job_command(
+    compaction: Compaction, services: Mapping["Identity", "ServiceResource"], hosting: HostOptions
+) -> JobCommand:
+    """Return the command that archives from the `services` of this process."""
+    spec, addresses = compaction.spec, {}
+    if spec.output == CompactionSpec.model_fields["output"].default:
+        return JobCommand(problem="spec.output is missing; set it to a directory or an s3:// URI")
+    for name in spec.archived_queues:
+        if (store := services.get(("Store", compaction.metadata.namespace, name))) is None:
+            return JobCommand(problem=f"Store {name} is not run by this process; add it to the manifests, and restart")
+        addresses[name] = client_address(store, hosting.tls)
+    conf = {"spark.driver.memory": f"{spec.driver.memory // 1024**2}m", **spec.spark_conf}
+    options = {
+        "--output": local_output(spec, hosting.data),
+        "--tls": hosting.tls,
+        "--cores": spec.driver.cores,
+        "--conf": [f"{key}={value}" for key, value in conf.items()],
+        "--status": "-",
+    }
+    return JobCommand(
+        ["archive", *store_arguments(spec, addresses), *archive_arguments(spec), *format_options(options)]
+    )
+
+
+class LocalArchive:
+    """One continuous archive."""
+
+    def __init__(self, name: str, command: JobCommand) -> None:
+        self.command = command
+        self.status: dict[str, Any] = {}
+        """The part of a Compaction's status that the console shows."""
+        self._name = name
+        self._log = log.bind(compaction=name)
+        self._attempts = 0
+        self._task = asyncio.ensure_future(self._supervise())
+
+    async def stop(self) -> None:
+        """Stop the job, and wait until its process has exited."""
+        self._task.cancel()
+        await asyncio.gather(self._task, return_exceptions=True)
+
+    async def _supervise(self) -> None:
+        problem = self.command.problem
+        try:
+            check_installed()
+        except InputError as error:
+            problem = f"{error.message}. {error.remedy}"
+        if problem:
+            self._log.error("the archive cannot run", problem=problem)
+            self._record("Failed", problem)
+            return
+        failures = 0
+        while True:
+            started = datetime.now(UTC)
+            self._attempts += 1
+            self._record("Starting", started=f"{started:%Y-%m-%dT%H:%M:%SZ}")
+            try:
+                problem = await self._run()
+            except (OSError, ValueError) as error:
+                problem = str(error)
+            failures = failures + 1 if datetime.now(UTC) - started < STEADY_UPTIME else 0
+            delay = restart_delay(failures).total_seconds()
+            self._log.error("the archive has ended, and is restarted", problem=problem, seconds=delay)
+            self._record("Retrying", problem)
+            await asyncio.sleep(delay)
+
+    async def _run(self) -> str:
+        """Run the job until it exits, and return the reason."""
+        pipe = asyncio.subprocess.PIPE
+        # In its own session, so that Ctrl-C does not reach its JVM. It exits when its standard input closes.
+        process = await asyncio.create_subprocess_exec(
+            *COMMAND,
+            *self.command.arguments,
+            stdin=pipe,
+            stdout=pipe,
+            stderr=asyncio.subprocess.STDOUT,
+            limit=MAX_LINE_BYTES,
+            start_new_session=True,
+        )
+        assert process.stdout is not None  # noqa: S101 it is a pipe
+        recent = deque[str](maxlen=20)
+        try:
+            async for data in process.stdout:
+                line = data.decode(errors="replace")
+                if line.startswith('{"status":'):
+                    self._report(json.loads(line)["status"])
+                elif not line.startswith('{"job":'):
+                    recent.append(line)
+            code = await process.wait()
+        finally:
+            await _terminate(process)
+        return f"exit code {code}: {last_error_line(''.join(recent))}" if code > 0 else "it was stopped by a signal"
+
+    def _report(self, progress: dict[str, Any]) -> None:
+        if self.status["lastRun"]["state"] != "Running":
+            output = next(each for each in self.command.arguments if each.startswith("--output="))
+            self._log.info("the archive is running", output=output.partition("=")[2])
+            self._record("Running")
+        known = set(_errors(self.status.get("archive", {})))
+        for error in _errors(progress):
+            if error not in known:
+                self._log.warning("the archive has a problem, and keeps trying", problem=error)
+        self.status = {**self.status, "archive": progress}
+
+    def _record(self, state: str, message: str = "", **more: str) -> None:
+        run = {"name": self._name, "trigger": "Continuous", "state": state, "attempts": self._attempts}
+        self.status = {**self.status, "lastRun": {**self.status.get("lastRun", {}), **run, "message": message, **more}}
+
+
+def _errors(progress: Mapping[str, Any]) -> Iterator[str]:
+    yield from (f"{each['queue']}: {each['error']}" for each in progress.get("queues", ()) if "error" in each)
+    for each in progress.get("queues", ()):
+        if each.get("gaps"):
+            yield f"{each['queue']}: messages left the queue before they were archived; see `forebay spark gaps`"
+        if each.get("misfitPercent", 0) >= HIGH_MISFIT_PERCENT:
+            yield f"{each['queue']}: many of the latest rows do not fit the schema; see the column body_error"
+    if progress.get("figures", {}).get("rowsRejected"):
+        yield "rows that violate the table's constraints are kept in its _forebay/QUEUE/rejected"
+    if "error" in progress:
+        yield progress["error"]
+
+
+async def _terminate(process: asyncio.subprocess.Process) -> None:
+    try:
+        with suppress(ProcessLookupError, TimeoutError):
+            process.terminate()
+            async with asyncio.timeout(STOP_SECONDS):
+                await process.wait()
+    finally:
+        if process.returncode is None:
+            with suppress(ProcessLookupError):
+                process.kill()
+            await process.wait()
+
+
+class LocalArchives:
+    """The continuous archives in the manifests."""
+
+    def __init__(self, services: Mapping["Identity", "ServiceResource"], hosting: HostOptions) -> None:
+        self.jobs: dict[Identity, LocalArchive] = {}
+        self._services = services
+        self._hosting = hosting
+
+    async def apply(self, compactions: Sequence[Compaction]) -> None:
+        """Start, replace and stop jobs to match the resources."""
+        wanted = {
+            each.identity: job_command(each, self._services, self._hosting)
+            for each in compactions
+            if each.spec.is_continuous and not each.spec.suspend
+        }
+        await self._stop([identity for identity, job in self.jobs.items() if wanted.get(identity) != job.command])
+        for identity in wanted.keys() - self.jobs.keys():
+            self.jobs[identity] = LocalArchive(identity[-1], wanted[identity])
+
+    async def follow(self, group: "ServiceGroup", files: Sequence[Path]) -> None:
+        """Run the jobs until cancelled, and read the files again whenever the services get a new configuration.
+
+        That configuration is not used itself: any client may have sent it, and `sparkConf` can run any program.
+        """
+
+        def revisions() -> list[int]:
+            return [host.document.revision for host in group.hosts.values()]
+
+        applied = revisions()
+        await group.started.wait()
+        try:
+            await self.apply(group.manifests.of(Compaction))
+            while True:
+                await asyncio.sleep(POLL_SECONDS)
+                if (current := revisions()) == applied:
+                    continue
+                applied = current
+                try:
+                    await self.apply((await asyncio.to_thread(read_files, files)).of(Compaction))
+                except (ApiError, OSError) as error:
+                    if self.jobs:
+                        log.warning("keeping the current archives", problems=str(error).splitlines())
+        finally:
+            await self._stop([*self.jobs])
+
+    async def _stop(self, identities: Sequence["Identity"]) -> None:
+        await asyncio.gather(*(self.jobs.pop(identity).stop() for identity in identities))
+
+
+@asynccontextmanager
+async def run_archives(group: "ServiceGroup", config: "ServiceGroupConfig") -> AsyncIterator[LocalArchives]:
+    """Run the continuous archives of a group's manifests for the block."""
+    archives = LocalArchives(group.resources, config.hosting)
+    task = asyncio.ensure_future(archives.follow(group, config.files))
+    try:
+        yield archives
+    finally:
+        task.cancel()
+        with suppress(asyncio.CancelledError):
+            await task

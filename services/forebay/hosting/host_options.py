@@ -1,0 +1,73 @@
+"""Command-line options that determine how a service is hosted: data directory, TLS, listeners and shutdown."""
+
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from forebay.api.v1alpha1 import Outfeed, Store
+from forebay.api.v1alpha1 import Service as ServiceResource
+from forebay.hosting.addresses import join_host_port
+from forebay.hosting.service_kind import service_kind
+from forebay.runtime import DrainSettings, GrpcSettings, HostSettings
+from forebay.runtime.network.dual_stack import EVERYWHERE
+
+
+@dataclass(frozen=True)
+class HostOptions:
+    """Hosting options shared by `forebay up` and `forebay serve`."""
+
+    data: Path
+    tls: Path | None = None
+    insecure: bool = False
+    operator: str = ""
+    """Glob of the certificate names that may apply configuration."""
+    traces: str = ""
+    """OTLP endpoint. Tracing is disabled if empty."""
+    drain: DrainSettings = field(default_factory=DrainSettings)
+    http: str = ""
+    """Address for health checks and metrics. If empty, the manifest's address is used."""
+    login_host: str = ""
+    """Address on which gRPC without TLS serves other machines if they have a password."""
+
+    def directory(self, resource: ServiceResource) -> Path:
+        """Return the data directory of a service."""
+        return self.data / service_kind(resource).lower_name / f"{resource.metadata.namespace}.{resource.metadata.name}"
+
+    def settings(self, resource: ServiceResource) -> HostSettings:
+        """Return a service's host settings. Listeners default to loopback, or to all addresses with TLS."""
+        default = EVERYWHERE if self.tls else "127.0.0.1"
+        kind = service_kind(resource)
+        listeners = resource.spec.listeners
+        grpc = join_host_port(listeners.grpc.address or default, listeners.grpc.port)
+        return HostSettings(
+            grpc=GrpcSettings(
+                grpc,
+                tls=self.tls,
+                insecure=self.insecure,
+                reflection=True,
+                receive_limit=kind.message_limit,
+                send_limit=kind.message_limit,
+                concurrent_calls=kind.concurrent_calls,
+                memory_limit=_memory_limit(resource),
+                limits_each_connection=isinstance(resource, Store),
+                requires_login=bool(self.login_host),
+                login_listen=self._login_listen(resource),
+            ),
+            http=self.http or join_host_port(listeners.health.address or default, listeners.health.port),
+            drain=self.drain,
+            operator=self.operator,
+            traces=self.traces,
+        )
+
+    def _login_listen(self, resource: ServiceResource) -> str:
+        """Return the second address of gRPC, for logins with a password; empty if there is none."""
+        grpc = resource.spec.listeners.grpc
+        if isinstance(resource, Store) and (grpcs := resource.spec.listeners.grpcs):
+            return join_host_port(grpcs.address or grpc.address or EVERYWHERE, grpcs.port)
+        return join_host_port(self.login_host, grpc.port) if self.login_host not in ("", grpc.address) else ""
+
+
+def _memory_limit(resource: ServiceResource) -> int:
+    """Return a service's memory limit, or 0. gRPC needs it before the service is configured."""
+    if isinstance(resource, Store):
+        return resource.spec.memory.limit
+    return 0 if isinstance(resource, Outfeed) else resource.spec.memory

@@ -1,0 +1,36 @@
+"""Checks a Store's ports before `forebay up` prints them. Otherwise clients would reach another broker unnoticed."""
+
+import errno
+from collections.abc import Iterable
+
+from forebay.api.v1alpha1 import Service, Store
+from forebay.runtime.network.acceptor import bind
+from forebay.runtime.network.address import Address
+from forebay.runtime.network.dual_stack import IPV4_LOCALHOST, IPV6_LOOPBACK
+from forebay.util.command_errors import CliError
+
+STOP_OTHER = "Stop the program that listens there, such as RabbitMQ, Mosquitto or another `forebay up`"
+
+
+def bind_error(address: Address) -> int:
+    """Return the number of the error that listening on an address would give; 0 for none."""
+    try:
+        for listener in bind(address):
+            listener.close()
+    except OSError as error:
+        return error.errno or errno.EINVAL
+    if address.host in IPV4_LOCALHOST and bind_error(Address(IPV6_LOOPBACK, address.port)) == errno.EADDRINUSE:
+        return errno.EADDRINUSE  # `localhost` would lead to the other program.
+    return 0
+
+
+def check_store_ports(services: Iterable[Service]) -> None:
+    """Raise `CliError` if the port of an AMQP, MQTT or management listener is in use."""
+    problems = []
+    for store in (each for each in services if isinstance(each, Store)):
+        for name, listener in store.spec.listeners.user_listeners.items():
+            address = Address(listener.address or "127.0.0.1", listener.port)
+            if bind_error(address) == errno.EADDRINUSE:
+                problems.append(f"Store {store.metadata.name}: spec.listeners.{name}: {address} is in use")
+    if problems:
+        raise CliError("\n  ".join(problems), f"{STOP_OTHER}, or set another port in the manifest.")

@@ -1,0 +1,162 @@
+"""Identity and peer addresses of the replicas of a Store, Router or ConduitNode in a Kubernetes StatefulSet."""
+
+from __future__ import annotations
+
+import os
+import socket
+from typing import TYPE_CHECKING
+
+from forebay.client.channels import FastReconnectSettings
+from forebay.runtime import CertificateDirectory, ClientChannel, SystemClock, in_cluster
+from forebay.runtime.errors import SettingsError
+from forebay.runtime.grpc.server import LARGE_MESSAGE_LIMIT
+
+if TYPE_CHECKING:  # The functions import their own service, since a pod runs only one.
+    from pathlib import Path
+
+    from forebay.api.v1alpha1 import ConduitNode, Router, Store
+    from forebay.conduit.service import ConduitNodeService
+    from forebay.router.configuration import RouterEnvironment
+    from forebay.spill.resource import ManagedUrl
+    from forebay.store.replication.cluster import Cluster
+
+POD = "FOREBAY_POD"
+"""Environment variable with the pod's name, which differs from the host name under `hostNetwork`."""
+LEASE_SECONDS = 5.0
+"""Kept short, because nothing is confirmed between a primary's failure and the expiry of its lease."""
+
+
+def store_cluster(store: Store, service: str, tls: Path | None) -> Cluster:
+    """Return the replication cluster of this Store pod, whose name is the host name.
+
+    `service` is the DNS name of the Store's Service, which the pods' certificates contain. Requires a running event
+    loop. Raises `SettingsError` outside Kubernetes.
+    """
+    from forebay.store.replication.cluster import Cluster
+    from forebay.store.replication.lease import StoreLease
+
+    namespace, stateful_set = store.metadata.namespace, service.split(".", 1)[0]
+    pods = StorePods(stateful_set, namespace, store.spec.listeners.grpc.port, service if tls else "", tls)
+    owner = {
+        "apiVersion": store.api_version,
+        "kind": store.kind,
+        "name": store.metadata.name,
+        "uid": store.metadata.uid,
+    }
+    lease = StoreLease(in_cluster(), namespace, stateful_set, SystemClock(), LEASE_SECONDS, owner)
+    return Cluster(socket.gethostname(), lease, pods.connect, pods.address, pods.others, pods.server_name)
+
+
+class PodChannelSettings(FastReconnectSettings):
+    """Settings of a channel between the pods of a Store."""
+
+    def options(self) -> list[tuple[str, int | str]]:
+        """Keep forwarded streams small: gRPC would buffer up to 4 MB of each one's responses, and keep its requests."""
+        return [*super().options(), ("grpc.http2.bdp_probe", 0), ("grpc.enable_retries", 0)]
+
+
+class StorePods:
+    """Names, addresses and channels of a Store's pods."""
+
+    def __init__(self, stateful_set: str, namespace: str, port: int, server_name: str, tls: Path | None) -> None:
+        """`server_name` is the name in the pods' certificates, or empty without TLS."""
+        self.server_name = server_name
+        self._stateful_set = stateful_set
+        self._namespace = namespace
+        self._port = port
+        self._tls = tls
+
+    def others(self, mirrors: int) -> list[str]:
+        """Return the names of all other pods."""
+        own_name = socket.gethostname()
+        return [name for name in map(self.name, range(mirrors + 1)) if name != own_name]
+
+    def name(self, ordinal: int) -> str:
+        """Return the name of a pod."""
+        return f"{self._stateful_set}-{ordinal}"
+
+    def address(self, name: str) -> str:
+        """Return the in-cluster gRPC address of a pod."""
+        endpoint = f"{name}.{self._stateful_set}-pods.{self._namespace}.svc:{self._port}"
+        return f"{self.server_name}@{endpoint}" if self.server_name else endpoint
+
+    def connect(self, name: str) -> ClientChannel:
+        """Open a channel to a pod."""
+        endpoint = self.address(name).rpartition("@")[2]
+        limit = LARGE_MESSAGE_LIMIT
+        settings = PodChannelSettings(server_name=self.server_name, receive_limit=limit, send_limit=limit)
+        return ClientChannel(f"dns:///{endpoint}", CertificateDirectory(self._tls) if self._tls else None, settings)
+
+
+def router_pod_environment(
+    service: str, address: str, managed_url: ManagedUrl | None, tls: Path | None
+) -> RouterEnvironment:
+    """Return the environment of this Router pod, whose name is the host name.
+
+    `service` is the DNS name of the Router's Service, which the pods' certificates contain. `address` is the default
+    UDP listen address.
+    """
+    from forebay.router.configuration import RouterEnvironment
+
+    stateful_set, namespace = service.split(".")[:2]
+    pods = RouterPods(stateful_set, namespace)
+    return RouterEnvironment(managed_url, address, socket.gethostname(), pods.addresses, tls, service if tls else "")
+
+
+class RouterPods:
+    """Addresses of a Router's pods."""
+
+    def __init__(self, stateful_set: str, namespace: str) -> None:
+        self._stateful_set = stateful_set
+        self._namespace = namespace
+
+    def addresses(self, router: Router) -> list[str]:
+        """Return `host:port` of all other pods."""
+        spec, own_name = router.spec, socket.gethostname()
+        names = [f"{self._stateful_set}-{ordinal}" for ordinal in range(spec.replicas)]
+        endpoint = f"{self._stateful_set}-pods.{self._namespace}.svc:{spec.listeners.grpc.port}"
+        return [f"{name}.{endpoint}" for name in names if name != own_name]
+
+
+def conduit_pod(
+    identity: tuple[str, str], directory: Path, service: str, address: str, managed_url: ManagedUrl | None
+) -> ConduitNodeService:
+    """Create the service of this ConduitNode pod. Raises `SettingsError`.
+
+    `service` is the DNS name of its Service, and `address` is the default listen address.
+    """
+    from forebay.conduit.configuration import ConduitEnvironment
+    from forebay.conduit.service import ConduitNodeService
+
+    stateful_set, namespace = service.split(".")[:2]
+    pods = ConduitPods(stateful_set, namespace, pod_ordinal(stateful_set))
+    return ConduitNodeService(
+        identity,
+        directory,
+        ConduitEnvironment(managed_url, address, pods.ordinal, pods.addresses),
+    )
+
+
+def pod_ordinal(stateful_set: str) -> int:
+    """Return this pod's ordinal in a StatefulSet. Raises `SettingsError`."""
+    name = os.environ.get(POD) or socket.gethostname()
+    number = name.removeprefix(f"{stateful_set}-")
+    if not (number.isascii() and number.isdecimal()):
+        raise SettingsError(f"pod name {name} is not of the form {stateful_set}-N; set {POD} to the pod's name")
+    return int(number)
+
+
+class ConduitPods:
+    """Addresses of a ConduitNode's pods."""
+
+    def __init__(self, stateful_set: str, namespace: str, ordinal: int) -> None:
+        """`ordinal` is that of this pod."""
+        self.ordinal = ordinal
+        self._stateful_set = stateful_set
+        self._namespace = namespace
+
+    def addresses(self, node: ConduitNode) -> list[str]:
+        """Return `udp/host:port` of all other pods."""
+        others = (ordinal for ordinal in range(node.spec.replicas) if ordinal != self.ordinal)
+        endpoint = f"{self._stateful_set}-pods.{self._namespace}.svc:{node.spec.listeners.udp.port}"
+        return [f"udp/{self._stateful_set}-{ordinal}.{endpoint}" for ordinal in others]

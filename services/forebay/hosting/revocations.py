@@ -1,0 +1,47 @@
+"""Reads what invalid manifest files state, so that a revocation in them never waits."""
+
+from collections.abc import Iterable
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from forebay.api.errors import SecretError
+from forebay.api.manifest_files import find_documents
+from forebay.api.manifests import identify
+from forebay.api.secrets import is_secret, read_secret
+from forebay.api.v1alpha1 import KINDS
+from forebay.runtime import Secret
+from forebay.runtime.config.narrowing import Manifest, StatedConfig
+
+if TYPE_CHECKING:
+    from forebay.runtime.config.changes import Identity
+
+_UNREADABLE: dict[str, Any] = {}
+
+
+def read_stated(paths: Iterable[Path]) -> StatedConfig:
+    """Return the readable manifests and Secrets of some files.
+
+    Conflicting copies count as unreadable, because the outdated one could undo a rotation.
+    """
+    manifests: dict[Identity, Manifest] = {}
+    texts: dict[str, dict[str, str]] = {}
+    problems: list[str] = []
+    for document in find_documents(paths, problems, salvage=True):
+        if is_secret(document.value):
+            try:
+                _add_unless_conflicting(texts, *read_secret(document.value))
+            except SecretError:
+                texts["{1}/{2}".format(*identify(document.value).identity)] = _UNREADABLE
+        else:
+            manifest = document.value if isinstance(document.value, dict) else {}
+            _add_unless_conflicting(manifests, identify(manifest).identity, manifest)
+    secrets = {
+        name: None if keys is _UNREADABLE else {key: Secret(text) for key, text in keys.items()}
+        for name, keys in texts.items()
+    }
+    return StatedConfig(manifests, secrets, not problems and all(kind in KINDS and name for kind, _, name in manifests))
+
+
+def _add_unless_conflicting(found: dict[Any, dict[str, Any]], name: object, value: dict[str, Any]) -> None:
+    if found.setdefault(name, value) != value:
+        found[name] = _UNREADABLE

@@ -1,0 +1,117 @@
+"""Registry of the service kinds, with the factory and gRPC limits of each.
+
+Each factory imports its service when called, so that a process loads only the services that it runs.
+"""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+from forebay.api import Manifests
+from forebay.api.v1alpha1 import Announcer, ConduitNode, Outfeed, Router, Shovel, Store
+from forebay.api.v1alpha1 import Service as ServiceResource
+from forebay.hosting.addresses import grpc_address
+from forebay.outfeed import OutfeedEnvironment
+from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT, MESSAGE_LIMIT
+from forebay.runtime.service import ResourceService
+
+
+@dataclass(frozen=True)
+class ServiceKind:
+    """The factory and gRPC limits of one kind of service."""
+
+    title: str
+    """Resource kind, such as `Outfeed`."""
+    model: type[ServiceResource]
+    make: Callable[[tuple[str, str], Path, OutfeedEnvironment, Path | None], ResourceService]
+    """Creates the service from its namespace and name, data directory, environment and TLS directory."""
+    message_limit: int
+    """Maximum size of a gRPC message, in bytes."""
+    concurrent_calls: int = 1000
+    """Maximum number of concurrent streams, and separately of unary calls."""
+
+    @property
+    def lower_name(self) -> str:
+        """The kind in lower case, as used in `forebay serve`, directory names and Service names."""
+        return self.title.lower()
+
+
+def make_outfeed(
+    identity: tuple[str, str], directory: Path, environment: OutfeedEnvironment, _: Path | None
+) -> ResourceService:
+    """Create an Outfeed service."""
+    from forebay.outfeed import OutfeedService
+
+    return OutfeedService(identity, directory, environment)
+
+
+def make_store(identity: tuple[str, str], directory: Path, _: OutfeedEnvironment, __: Path | None) -> ResourceService:
+    """Create an unreplicated Store service."""
+    from forebay.store.service import StoreService
+
+    return StoreService(identity, directory)
+
+
+def make_router(
+    identity: tuple[str, str], directory: Path, environment: OutfeedEnvironment, tls: Path | None
+) -> ResourceService:
+    """Create a Router service. Its UDP listener has the same default address as an Outfeed's NNTP listener."""
+    from forebay.router.configuration import RouterEnvironment
+    from forebay.router.service import RouterService
+
+    service_environment = RouterEnvironment(
+        environment.managed_url, environment.nntp_address, tls=tls, aliases=environment.aliases
+    )
+    return RouterService(identity, directory, service_environment)
+
+
+def make_announcer(
+    identity: tuple[str, str], directory: Path, environment: OutfeedEnvironment, _: Path | None
+) -> ResourceService:
+    """Create an Announcer service. Its listeners have the same default address as an Outfeed's NNTP listener."""
+    from forebay.announcer.configuration import AnnouncerEnvironment
+    from forebay.announcer.service import AnnouncerService
+
+    service_environment = AnnouncerEnvironment(environment.managed_url, environment.nntp_address)
+    return AnnouncerService(identity, directory, service_environment)
+
+
+def make_conduitnode(
+    identity: tuple[str, str], directory: Path, environment: OutfeedEnvironment, _: Path | None
+) -> ResourceService:
+    """Create a ConduitNode service. Its listeners have the same default address as an Outfeed's NNTP listener."""
+    from forebay.conduit.configuration import ConduitEnvironment
+    from forebay.conduit.service import ConduitNodeService
+
+    service_environment = ConduitEnvironment(
+        environment.managed_url, environment.nntp_address, aliases=environment.aliases
+    )
+    return ConduitNodeService(identity, directory, service_environment)
+
+
+def make_shovel(identity: tuple[str, str], directory: Path, _: OutfeedEnvironment, tls: Path | None) -> ResourceService:
+    """Create a Shovel service whose endpoints run on this host."""
+    from forebay.shovel.configuration import ShovelEnvironment
+    from forebay.shovel.service import ShovelService
+
+    return ShovelService(identity, directory, ShovelEnvironment(lambda service, _: grpc_address(service), tls))
+
+
+OUTFEED = ServiceKind("Outfeed", Outfeed, make_outfeed, MESSAGE_LIMIT)
+STORE = ServiceKind("Store", Store, make_store, LARGE_MESSAGE_LIMIT, concurrent_calls=200_000)
+ANNOUNCER = ServiceKind("Announcer", Announcer, make_announcer, MESSAGE_LIMIT)
+ROUTER = ServiceKind("Router", Router, make_router, LARGE_MESSAGE_LIMIT, concurrent_calls=200_000)
+CONDUITNODE = ServiceKind("ConduitNode", ConduitNode, make_conduitnode, LARGE_MESSAGE_LIMIT, concurrent_calls=50_000)
+SHOVEL = ServiceKind("Shovel", Shovel, make_shovel, MESSAGE_LIMIT)
+KINDS = {kind.title: kind for kind in (OUTFEED, STORE, ANNOUNCER, ROUTER, CONDUITNODE, SHOVEL)}
+"""Service kinds by resource kind, in the order in which they start."""
+
+
+def service_kind(resource: ServiceResource) -> ServiceKind:
+    """Return the service kind of a resource."""
+    return KINDS[resource.kind]
+
+
+def service_resources(manifests: Manifests) -> tuple[ServiceResource, ...]:
+    """Return the resources that run services."""
+    return tuple(resource for kind in KINDS.values() for resource in manifests.of(kind.model))

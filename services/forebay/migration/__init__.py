@@ -1,0 +1,1 @@
+"""Converts the configuration of other brokers, and moves their messages into a Store."""

@@ -1,0 +1,161 @@
+"""A directory of manifests in which single resources can be replaced. All others keep their text and comments."""
+
+import os
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from tempfile import NamedTemporaryFile, TemporaryDirectory
+from typing import Any
+
+from forebay.api import ManifestError, read_files
+from forebay.api.document import parse_documents
+from forebay.api.manifest_files import KUSTOMIZATION_FILES, SUFFIXES
+from forebay.api.serialization import dump_manifests
+from forebay.api.text_file import MAX_TEXT_BYTES, decode_text
+from forebay.util.command_errors import InputError
+
+Manifest = dict[str, Any]
+PRIVATE = 0o600
+_DOCUMENT_START = re.compile(r"^(?=---(?:\s|$))", re.MULTILINE)
+_COMMENT = re.compile(r"(?:^|\s)#")
+
+
+@dataclass
+class _Document:
+    file: str
+    text: str
+    value: Any
+
+
+def title_of(manifest: Any) -> str:
+    """Return `Kind/name`, or an empty string for a document that is no resource."""
+    try:
+        return f"{manifest['kind']}/{manifest['metadata']['name']}"
+    except (LookupError, TypeError):
+        return ""
+
+
+class ManifestDirectory:
+    """Changes stay in memory until `write`. The constructor raises `ManifestError` or `InputError`."""
+
+    def __init__(self, path: Path | None) -> None:
+        """Without a path, it is empty and cannot be written."""
+        self._path = path or Path()
+        files = sorted(path.iterdir()) if path and path.exists() else []
+        self._files = {
+            file.name: list(_read(file))
+            for file in files
+            if file.suffix.lower() in SUFFIXES and file.is_file() and not file.name.startswith("._")
+        }
+        self.was_empty = not self._files
+        self._documents = {title_of(each.value): each for documents in self._files.values() for each in documents}
+        self._sizes = {name: len(self._text(name).encode()) for name in self._files}
+        self._changed: dict[str, None] = {}
+        self.backups: set[str] = set()
+        """The files that lose comments, and so are kept as NAME.orig."""
+
+    @property
+    def changed_files(self) -> list[Path]:
+        """The files that `write` writes."""
+        return [self._path / name for name in self._changed]
+
+    @property
+    def unlisted_files(self) -> list[str]:
+        """The new files, if a kustomization would have to list them."""
+        has_kustomization = not self._files.keys().isdisjoint(KUSTOMIZATION_FILES)
+        return [name for name in self._changed if has_kustomization and not (self._path / name).exists()]
+
+    def get(self, title: str) -> Manifest | None:
+        """Return a resource."""
+        return self._documents[title].value if title in self._documents else None
+
+    def file_of(self, title: str) -> str:
+        """Return the name of a resource's file."""
+        return self._documents[title].file
+
+    def add(self, file: str, manifest: Manifest) -> None:
+        """Append a resource to a file or, if that would become too large to be read, to one with a similar name."""
+        text = dump_manifests([manifest])
+        size = len(f"\n---\n{text}".encode())
+        while self._sizes.get(file, 0) + size > MAX_TEXT_BYTES and self._sizes.get(file):
+            file = f"{Path(file).stem}-more.yaml"
+        documents = self._files.setdefault(file, [])
+        if documents:
+            text = "\n" * (documents[-1].text[-1:] not in ("", "\n")) + f"---\n{text}"
+        documents.append(_Document(file, text, manifest))
+        self._documents[title_of(manifest)] = documents[-1]
+        self._sizes[file] = self._sizes.get(file, 0) + size
+        self._changed[file] = None
+
+    def replace(self, title: str, manifest: Manifest | None) -> None:
+        """Change a resource, or remove it."""
+        document = self._documents[title]
+        if _COMMENT.search(document.text) and document.text.strip("-\n") != dump_manifests([document.value]).strip():
+            self.backups.add(document.file)
+        separator = "---\n" * (document is not self._files[document.file][0])
+        document.text = separator + dump_manifests([manifest]) if manifest else ""
+        document.value = manifest
+        self._changed[document.file] = None
+
+    def check(self) -> None:
+        """Raise `InputError` unless all resources are valid together."""
+        with TemporaryDirectory() as name:
+            for file in self._files:
+                if file not in KUSTOMIZATION_FILES:
+                    Path(name, file).write_text(self._text(file), encoding="utf-8")
+            try:
+                read_files([Path(name)], partial=True, teams=True)
+            except ManifestError as error:
+                problem = error.problems[0].replace(name, str(self._path))
+                remedy = "Change the resource that it conflicts with, or specify another directory or --name."
+                raise InputError(f"the result would be invalid, so nothing was written: {problem}", remedy) from None
+
+    def write(self) -> None:
+        """Write the changed files. Only the owner may read one with a Secret."""
+        self._path.mkdir(parents=True, exist_ok=True)
+        for name in self._changed:
+            is_private = any(title_of(each.value).startswith("Secret/") for each in self._files[name])
+            if name in self.backups:
+                write_file(self._path / f"{name}.orig", (self._path / name).read_bytes(), is_private=is_private)
+            write_file(self._path / name, self._text(name).encode(), is_private=is_private)
+
+    def _text(self, file: str) -> str:
+        return "".join(each.text for each in self._files[file])
+
+
+def write_file(path: Path, content: bytes, *, is_private: bool) -> None:
+    """Create or replace a file, so that an interruption leaves either version."""
+    path = path.resolve()
+    umask = os.umask(0o077)
+    os.umask(umask)
+    mode = PRIVATE if is_private else path.stat().st_mode if path.exists() else 0o666 & ~umask
+    with NamedTemporaryFile(dir=path.parent, prefix=".", suffix=".partial", delete=False) as file:
+        try:
+            file.write(content)
+            file.flush()
+            os.fchmod(file.fileno(), mode)
+            os.fsync(file.fileno())
+            Path(file.name).replace(path)
+        finally:
+            Path(file.name).unlink(missing_ok=True)
+
+
+def _read(file: Path) -> Iterator[_Document]:
+    with file.open("rb") as stream:
+        data = stream.read(MAX_TEXT_BYTES + 1)
+    try:
+        text = decode_text(data) if len(data) <= MAX_TEXT_BYTES else None
+    except UnicodeDecodeError:
+        text = None
+    if text is None:
+        problem = f"{file} is not a text file of at most {MAX_TEXT_BYTES >> 20} MiB"
+        raise InputError(problem, "Remove it, or specify another directory with --to.")
+    for part in _DOCUMENT_START.split(text):
+        try:
+            values = [each.value for each in parse_documents(str(file), part)]
+        except ManifestError:
+            # This raises an error with its line in the file, unless the part is only a directive of the next.
+            list(parse_documents(str(file), text))
+            values = []
+        yield _Document(file.name, part, values[0] if values else None)

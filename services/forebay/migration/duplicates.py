@@ -1,0 +1,39 @@
+"""Names the messages that a migration may have stored twice."""
+
+import json
+import os
+from collections.abc import Sequence
+from hashlib import sha256
+from pathlib import Path
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.amqp_codec.errors import AmqpError
+from forebay.store.amqp_codec.properties import Properties, exchange_of
+from forebay.util.command_errors import CliError
+
+
+def record_duplicates(path: Path, queue: str, messages: Sequence[pb.Message]) -> None:
+    """Append one line of JSON for each message, durably, so that it outlasts a kill. Raises `CliError`."""
+    lines = "".join(json.dumps({"queue": queue, **identify(message)}) + "\n" for message in messages)
+    try:
+        with path.open("a", encoding="utf-8") as file:
+            file.write(lines)
+            file.flush()
+            os.fsync(file.fileno())
+    except OSError as error:
+        raise CliError(f"cannot write {path}: {error.strerror}", "Specify another file with --duplicates.") from None
+
+
+def identify(message: pb.Message) -> dict[str, str | None]:
+    """Return what tells a message from others, without its content."""
+    try:
+        properties = Properties.decode(message.amqp_properties)
+    except AmqpError:
+        properties = Properties()
+    return {
+        "exchange": exchange_of(message),
+        "routing_key": message.address,
+        "message_id": properties.text("message_id"),
+        "correlation_id": properties.text("correlation_id"),
+        "body_sha256": sha256(message.body).hexdigest(),
+    }

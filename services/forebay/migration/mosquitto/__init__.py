@@ -1,0 +1,1 @@
+"""Converts Mosquitto's configuration, and moves its sessions and retained messages."""

@@ -1,0 +1,158 @@
+"""Reads mosquitto.conf, and assigns each setting to its listener or to the whole broker."""
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from forebay.migration.mosquitto.files import Files, Notes, Setting, settings_of
+
+Settings = dict[str, Setting]
+
+LIMITS = (
+    *("max_queued_messages", "max_queued_bytes", "message_size_limit", "max_packet_size"),
+    *("persistent_client_expiration", "max_inflight_messages"),
+)
+DEFAULTS = {"max_queued_messages": 1000, "max_queued_bytes": 0, "max_inflight_messages": 20, "message_size_limit": 0}
+"""The limits that Mosquitto 2 applies without a line. 0 means none."""
+PLUGINS = ("plugin", "auth_plugin", "global_plugin", "plugin_load")
+SECURITY = ("allow_anonymous", "password_file", "acl_file")
+"""These belong to a listener if `per_listener_settings` is true."""
+OF_LISTENER = (
+    *("protocol", "certfile", "keyfile", "cafile", "require_certificate", "use_identity_as_username"),
+    *("use_subject_as_username", "mount_point", "psk_hint", "max_connections", "bind_interface"),
+    *("listener_allow_anonymous", "websockets_origin"),
+)
+_OF_BRIDGE = (
+    *("address", "bridge_", "cleansession", "clientid", "idle_timeout", "keepalive_interval", "local_", "notification"),
+    *("password", "remote_", "restart_timeout", "round_robin", "start_type", "threshold", "topic", "try_private"),
+    "username",
+)
+_REASONS = {
+    ("persistence", "autosave_"): "the Store always syncs to disk; `forebay migrate mosquitto` loads mosquitto.db",
+    ("queue_qos0_messages",): "a session collects only messages with QoS 1 or 2 while it is offline",
+    ("log_", "connection_messages", "websockets_log_level"): "the Store logs to standard error",
+    ("clientid_prefixes",): "every client ID is accepted",
+    _OF_BRIDGE: "part of an outgoing bridge",
+    ("connection",): "the Store opens no bridges: configure this one on the other broker",
+    ("user", "pid_file"): "the pod or the service manager runs the process",
+    ("sys_interval",): "there is no $SYS tree: use the Store's metrics",
+    ("crlfile",): "revoked certificates are ACCEPTED until you list their names in spec.devices.revoked",
+    ("capath",): "put those certificates into one file, and name it as cafile",
+    ("tls_", "ciphers", "dhparamfile"): "the Store offers TLS 1.2 and 1.3 with Python's default ciphers",
+    ("memory_limit",): "set spec.memory.limit, which covers the whole process",
+    ("max_inflight_bytes",): "a client may have 4 MiB of unacknowledged messages",
+    ("use_username_as_clientid",): "client IDs are separate for each login; %c is imported as {username}",
+    ("plugin", "auth_", "global_plugin"): "the logins and permissions of plugins are not imported",
+}
+"""Why settings are dropped, by the start of their names."""
+
+
+@dataclass(eq=False)
+class Listener:
+    """A listener, with the security settings that apply to it."""
+
+    start: Setting
+    port: int = 1883
+    address: str = ""
+    settings: Settings = field(default_factory=dict)
+    origins: list[str] = field(default_factory=list)
+
+    def flag(self, name: str) -> bool:
+        """Return a setting that is false by default."""
+        return name in self.settings and self.settings[name].flag()
+
+    def value(self, name: str) -> str:
+        """Return a setting's text; empty if it is not set."""
+        return self.settings[name].value if name in self.settings else ""
+
+    @property
+    def identifies_by_certificate(self) -> bool:
+        """Whether the common name of a client's certificate is its user name."""
+        return self.flag("require_certificate") and self.flag("use_identity_as_username")
+
+    @property
+    def allows_anonymous(self) -> bool:
+        """Whether it serves clients without a user name."""
+        name = "listener_allow_anonymous" if "listener_allow_anonymous" in self.settings else "allow_anonymous"
+        return self.flag(name) and not self.identifies_by_certificate
+
+
+@dataclass
+class Configuration:
+    """The settings of a broker. Of a repeated one, the last counts."""
+
+    listeners: list[Listener]
+    settings: Settings
+    """Those that belong to no listener."""
+
+
+def read_configuration(paths: list[Path], files: Files, notes: Notes) -> Configuration:
+    """Read files in order, and note the settings that have no equivalent. Raises `InputError`."""
+    settings = list(_with_includes(paths, files))
+    per_listener = any(each.name == "per_listener_settings" and each.flag() for each in settings)
+    default = Listener(Setting(paths[0], 1, "listener", ""))
+    found = Configuration([default], {})
+    for each in settings:
+        current = found.listeners[-1]
+        if each.name == "listener":
+            address = "".join(each.value.partition("#")[0].split()[1:2])
+            found.listeners.append(Listener(each, _port(each), address))
+        elif each.name == "websockets_origin":
+            current.origins.append(each.word)
+        elif each.name in OF_LISTENER or (per_listener and each.name in SECURITY):
+            current.settings[each.name] = each
+        else:
+            found.settings[each.name] = each
+            if each.name not in (*SECURITY, *LIMITS, "per_listener_settings", "port", "bind_address"):
+                notes.append(each.note(f"dropped: {_reason(each.name)}"))
+    for name, value in DEFAULTS.items():
+        found.settings.setdefault(name, Setting(paths[0], 0, name, str(value)))
+    for listener in found.listeners:
+        listener.settings |= {name: found.settings[name] for name in SECURITY if name in found.settings}
+    _complete_default(found, notes)
+    return found
+
+
+def _complete_default(found: Configuration, notes: Notes) -> None:
+    """Set up or remove the listener that precedes the first `listener` line."""
+    default = found.listeners[0]
+    port = found.settings.get("port")
+    address = found.settings.get("bind_address")
+    if start := port or address:
+        default.start = start
+        default.port = _port(port) if port else default.port
+        default.address = address.word if address else ""
+    elif len(found.listeners) > 1:
+        del found.listeners[0]
+        own = (each for name, each in default.settings.items() if name not in found.settings)
+        notes += (each.note("dropped: it precedes the first listener") for each in own)
+    else:
+        default.address = "localhost"
+        if "password_file" not in default.settings:
+            default.settings.setdefault("allow_anonymous", default.start._replace(name="allow_anonymous", value="true"))
+
+
+def _with_includes(paths: Iterable[Path], files: Files) -> Iterator[Setting]:
+    """Yield the settings of each file once. As in Mosquitto, an included file cannot include others."""
+    for path in paths:
+        for setting in _unless_read(path, files):
+            if setting.name != "include_dir":
+                yield setting
+                continue
+            included = files.require(setting, Path.is_dir).glob("*.conf")
+            for each in sorted(filter(Path.is_file, included), key=lambda each: (each.name.lower(), each.name)):
+                yield from _unless_read(each, files)
+
+
+def _unless_read(path: Path, files: Files) -> Iterable[Setting]:
+    return () if path.resolve() in files.used else settings_of(path, files.read(path))
+
+
+def _port(setting: Setting) -> int:
+    if not 0 <= setting.number() <= 0xFFFF:
+        raise setting.invalid("a port from 1 to 65535")
+    return setting.number()
+
+
+def _reason(name: str) -> str:
+    return next((text for starts, text in _REASONS.items() if name.startswith(starts)), "the Store has no equivalent")

@@ -1,0 +1,197 @@
+"""Builds the Store, its users and their Secrets from Mosquitto's files."""
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+from forebay.api.password_file import parse_password_file
+from forebay.api.v1alpha1 import API_VERSION
+from forebay.migration.mosquitto.acl import USERNAME, Acl
+from forebay.migration.mosquitto.configuration import PLUGINS, Listener, read_configuration
+from forebay.migration.mosquitto.files import Files, Notes, Setting, is_configuration, settings_of
+from forebay.migration.mosquitto.limits import session_limits, store_limits, stricter_limits
+from forebay.migration.mosquitto.listeners import bind_address, has_logins, is_local, select_listeners
+from forebay.util.command_errors import InputError
+
+Manifest = dict[str, Any]
+
+SECRET_BYTES = 200_000
+"""`kubectl apply` copies a Secret into an annotation, which holds 256 KiB."""
+ANONYMOUS = "anonymous"
+ALL_TOPICS = {"configure": "^amq[.]share[.]", "write": "^amq[.]topic$", "read": "^amq[.](topic$|share[.])"}
+
+
+class MosquittoImport:
+    """The result of an import. The constructor raises `InputError` or `OSError`."""
+
+    def __init__(self, sources: Mapping[Path, str], name: str, read: Callable[[Path], str]) -> None:
+        self.users: list[Manifest] = []
+        self.secrets: list[Manifest] = []
+        self.notes: Notes = []
+        self._name = name
+        paths = [path for path, text in sources.items() if is_configuration(path, text)]
+        if not paths:
+            raise InputError(f"{next(iter(sources))} cannot be imported alone", "Specify mosquitto.conf too.")
+        paths.sort(key=lambda path: path.name.lower() != "mosquitto.conf")
+        self._files = Files(sources, paths[0].parent, read, self.notes)
+        configuration = read_configuration(paths, self._files, self.notes)
+        self._settings = configuration.settings
+        self._listeners = select_listeners(configuration.listeners, self.notes)
+        if not self._listeners:
+            place, _, reason = self.notes[-1]
+            raise InputError(f"no listener can be imported; {place}: {reason}", "Change it, or add another.")
+        self.store = _manifest("Store", name, self._store_spec())
+        if not self.users:
+            reason = "no client can log in: add a StoreUser or, for Mosquitto 1.x, import with allow_anonymous true"
+            self.notes.append((str(paths[0]), "allow_anonymous", reason))
+        self._note_origin_rules()
+        self.notes += stricter_limits(str(paths[0]), self._settings)
+        unused = (path for path in sources if path.resolve() not in self._files.used)
+        self.notes += ((str(path), "(skipped)", "no imported setting names this file") for path in unused)
+
+    def _store_spec(self) -> Manifest:
+        self._add_devices()
+        return {
+            "listeners": {kind: self._listener(kind, each) for kind, each in self._listeners.items()},
+            "mqtt": {"dropRefusedMessages": True} | self._add_anonymous() | session_limits(self._settings, self.notes),
+            **store_limits(self._settings, self._listeners.values(), self.notes),
+        }
+
+    def _listener(self, kind: str, listener: Listener) -> Manifest:
+        spec: Manifest = {"port": listener.port}
+        if address := bind_address(listener, self.notes):
+            spec["address"] = address
+        if listener.origins and kind.startswith("ws"):
+            spec["allowedOrigins"] = listener.origins
+        if "certfile" in listener.settings:
+            keys = {"tls.crt": "certfile", "tls.key": "keyfile"}
+            spec["tls"] = {}
+            if listener.flag("require_certificate"):
+                keys["ca.crt"] = "cafile"
+                spec["tls"]["requireClientCertificate"] = True
+            elif authority := listener.settings.get("cafile"):
+                self.notes.append(authority.note("dropped: if it has intermediate certificates, add them to tls.crt"))
+            secret = self._add_pem_secret(kind, {key: listener.settings[name] for key, name in keys.items()})
+            spec["tls"]["secretRef"] = {"name": secret}
+        return spec
+
+    def _note_origin_rules(self) -> None:
+        """Name the web pages that Mosquitto serves, and a Store does not."""
+        has_local_user = any(user["spec"].get("loopbackOnly") for user in self.users)
+        for kind, listener in self._listeners.items():
+            if (
+                kind.startswith("ws")
+                and not listener.origins
+                and (has_local_user or listener.identifies_by_certificate)
+            ):
+                login = "as a user with loopbackOnly" if has_local_user else "with a certificate"
+                problem = f"stricter than Mosquitto: a web page from another host cannot log in {login}"
+                remedy = f"list it in spec.listeners.{kind}.allowedOrigins"
+                self.notes.append(listener.start._replace(name="websockets_origin").note(f"{problem}: {remedy}"))
+
+    def _add_devices(self) -> None:
+        listeners = list(filter(has_logins, self._listeners.values()))
+        devices: Manifest = {}
+        if listener := next((each for each in listeners if not each.identifies_by_certificate), None):
+            secrets = self._add_passwords(listener.settings["password_file"])
+            devices["passwordsFrom"] = [{"secretRef": {"name": each, "key": "passwords"}} for each in secrets]
+        if listener := next((each for each in listeners if each.identifies_by_certificate), None):
+            secret = self._add_pem_secret("devices-ca", {"ca.crt": listener.settings["cafile"]})
+            devices["caFrom"] = {"secretRef": {"name": secret, "key": "ca.crt"}}
+        if not devices:
+            return
+        acl = self._acl(listeners[0])
+        self._add_user("devices", {"devices": devices} | _locality(listeners), acl.device_rules() if acl else None)
+        source = ", from loopback addresses" if _locality(listeners) else ""
+        for each in self._listeners.values():
+            for login in _new_logins(each, devices):
+                self.notes.append(each.start.note(f"the {login} of other listeners also log in here{source}"))
+
+    def _add_anonymous(self) -> Manifest:
+        """Add the user for clients without credentials, and return its fields of `spec.mqtt`."""
+        listeners = {kind: each for kind, each in self._listeners.items() if each.allows_anonymous}
+        if not (first := next(iter(listeners.values()), None)):
+            return {}
+        for kind, each in list(listeners.items()):
+            if each.value("acl_file") != first.value("acl_file"):
+                reason = f"anonymous clients are refused here, because port {first.port} gives them other topics"
+                self.notes.append(listeners.pop(kind).start.note(reason))
+        acl = self._acl(first)
+        spec = _locality(listeners.values())
+        self._add_user(ANONYMOUS, spec, acl.anonymous_rules(ANONYMOUS) if acl else None)
+        fields: Manifest = {"anonymousUser": ANONYMOUS}
+        if len(listeners) < len(self._listeners):
+            fields["anonymousListeners"] = list(listeners)
+        if not any(map(has_logins, listeners.values())):
+            fields["ignoreUnknownLogins"] = True
+            if setting := first.settings.get("acl_file"):
+                self.notes.append(setting.note("a name without a password gets only the topics of anonymous clients"))
+        return fields
+
+    def _acl(self, listener: Listener) -> Acl | None:
+        """Return the restrictions of a listener's clients, if it has any."""
+        # With this setting a client cannot choose its ID, and the ACL may rely on that.
+        replaced = self._settings.get("use_username_as_clientid")
+        client_id = USERNAME if replaced and replaced.flag() else "{clientId}"
+        if setting := listener.settings.get("acl_file"):
+            path = self._files.require(setting)
+            return Acl(settings_of(path, self._files.read(path)), client_id, self.notes)
+        if plugin := next((self._settings[name] for name in PLUGINS if name in self._settings), None):
+            self.notes.append(plugin.note("it may restrict topics, so the users have none: add their mqtt rules"))
+            return Acl((), client_id, self.notes)
+        return None
+
+    def _add_user(self, username: str, spec: Manifest, rules: list[Manifest] | None) -> None:
+        permissions = [{"mqtt": rules} if rules else dict(ALL_TOPICS)]
+        spec = {"storeRef": {"name": self._name}, "username": username, **spec, "permissions": permissions}
+        self.users.append(_manifest("StoreUser", f"{self._name}-{username}", spec))
+
+    def _add_passwords(self, setting: Setting) -> list[str]:
+        """Divide a password file among Secrets, and return their names."""
+        parts: list[list[str]] = [[]]
+        if path := self._files.find(setting):
+            hashes, problems = parse_password_file(self._files.read(path))
+            self.notes += ((f"{path}:{number}", "(skipped)", problem) for number, problem in problems)
+            size = 0
+            for name, hashed in hashes.items():
+                if size > SECRET_BYTES * len(parts):
+                    parts.append([])
+                parts[-1].append(f"{name}:{hashed}\n")
+                size += len(parts[-1][-1].encode())
+        else:
+            reason = f"not found, so nobody can log in with a password: put it in the Secret {self._name}-passwords-1"
+            self.notes.append(setting.note(reason))
+        return [self._add_secret(f"passwords-{at}", {"passwords": "".join(part)}) for at, part in enumerate(parts, 1)]
+
+    def _add_pem_secret(self, suffix: str, settings: Mapping[str, Setting]) -> str:
+        values = {}
+        for key, setting in settings.items():
+            if path := self._files.find(setting):
+                values[key] = self._files.read(path)
+                if "-----BEGIN " not in values[key]:
+                    raise setting.invalid("a PEM file")
+            else:
+                self.notes.append(setting.note(f"not found: add it as {key} to the Secret {self._name}-{suffix}"))
+        return self._add_secret(suffix, values)
+
+    def _add_secret(self, suffix: str, values: dict[str, str]) -> str:
+        name = f"{self._name}-{suffix}"
+        self.secrets.append({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": values})
+        return name
+
+
+def _locality(listeners: Iterable[Listener]) -> Manifest:
+    """Return the field that keeps a user local, if all of its listeners were."""
+    return {"loopbackOnly": True} if all(map(is_local, listeners)) else {}
+
+
+def _new_logins(listener: Listener, devices: Manifest) -> Iterator[str]:
+    """Yield the credentials that a listener did not accept in Mosquitto."""
+    if "passwordsFrom" in devices and (listener.identifies_by_certificate or not has_logins(listener)):
+        yield "passwords"
+    if "caFrom" in devices and "certfile" in listener.settings and not listener.identifies_by_certificate:
+        yield "certificates"
+
+
+def _manifest(kind: str, name: str, spec: Manifest) -> Manifest:
+    return {"apiVersion": API_VERSION, "kind": kind, "metadata": {"name": name}, "spec": spec}

@@ -1,0 +1,91 @@
+"""Selects the listeners that a Store can serve without giving any client more rights."""
+
+from ipaddress import ip_address
+
+from forebay.migration.mosquitto.configuration import Listener
+from forebay.migration.mosquitto.files import Notes
+from forebay.runtime.network.address import Address
+
+LOOPBACK = "127.0.0.1"
+
+
+def is_local(listener: Listener) -> bool:
+    """Return whether only its own machine can connect."""
+    return Address(listener.address.lower(), 0).is_loopback
+
+
+def has_logins(listener: Listener) -> bool:
+    """Return whether it authenticates any client."""
+    return listener.identifies_by_certificate or "password_file" in listener.settings
+
+
+def select_listeners(listeners: list[Listener], notes: Notes) -> dict[str, Listener]:
+    """Return listeners by their names in a Store, which has one of each kind. Raises `InputError`."""
+    selected: dict[str, Listener] = {}
+    for listener in sorted(listeners, key=is_local):
+        kind = _kind(listener)
+        problem = _unsupported(listener) or _conflict(listener, list(selected.values()))
+        if kind in selected:
+            problem = f"a Store has one {kind} listener, and port {selected[kind].port} became that"
+        if problem:
+            notes.append(listener.start.note(f"port {listener.port} is skipped: {problem}"))
+        else:
+            selected[kind] = listener
+    return selected
+
+
+def _kind(listener: Listener) -> str:
+    protocol = listener.settings.get("protocol")
+    if protocol and protocol.word not in ("mqtt", "websockets", "http_api"):
+        raise protocol.invalid("mqtt or websockets")
+    for name, other in ("certfile", "keyfile"), ("keyfile", "certfile"):
+        if name in listener.settings and other not in listener.settings:
+            raise listener.settings[name].invalid(f"a {other} for the same listener")
+    plain = protocol.word.replace("websockets", "ws") if protocol else "mqtt"
+    return f"{plain}s" if "certfile" in listener.settings else plain
+
+
+def _unsupported(listener: Listener) -> str:
+    has_tls = listener.settings.keys() >= {"certfile", "cafile"}
+    problems = {
+        "the Store has no Unix sockets": not listener.port,
+        "the Store does not have Mosquitto's HTTP API": _kind(listener).startswith("http"),
+        "use a virtual host in place of mount_point": "mount_point" in listener.settings,
+        "the Store has no pre-shared keys": "psk_hint" in listener.settings,
+        "require_certificate needs cafile, certfile and keyfile": listener.flag("require_certificate") and not has_tls,
+        "a device is named by its common name, not by its whole subject": (
+            listener.flag("use_subject_as_username") and not listener.identifies_by_certificate
+        ),
+    }
+    return next((problem for problem, applies in problems.items() if applies), "")
+
+
+def _conflict(listener: Listener, others: list[Listener]) -> str:
+    for other in others:
+        if other.port == listener.port:
+            return "another listener has that port"
+        shared = {
+            "acl_file": has_logins(listener) and has_logins(other),
+            "password_file": listener.value("password_file") and other.value("password_file"),
+            "cafile": listener.identifies_by_certificate and other.identifies_by_certificate,
+        }
+        for name, applies in shared.items():
+            if applies and listener.value(name) != other.value(name):
+                return f"logins apply to all listeners, and port {other.port} has another {name}"
+    return ""
+
+
+def bind_address(listener: Listener, notes: Notes) -> str | None:
+    """Return the `address` of a listener in a Store."""
+    if not (listener.address or listener.value("bind_interface")):
+        reason = f"outside Kubernetes it listens on {LOOPBACK}, until you set its address to 0.0.0.0"
+        notes.append(listener.start.note(reason))
+        return None
+    try:
+        address = ip_address(LOOPBACK if listener.address.lower() == "localhost" else listener.address)
+    except ValueError:
+        notes.append(listener.start.note(f"changed to {LOOPBACK}: set its address to an IP address, or remove that"))
+        return LOOPBACK
+    if not address.is_unspecified:
+        notes.append(listener.start.note(f"it listens only on {address}: remove its address for Kubernetes"))
+    return str(address)

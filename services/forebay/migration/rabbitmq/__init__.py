@@ -1,0 +1,1 @@
+"""Converts RabbitMQ's definitions, and moves the messages of its queues."""

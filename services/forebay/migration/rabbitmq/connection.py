@@ -1,0 +1,242 @@
+"""A blocking AMQP connection that takes messages from RabbitMQ's queues, and never returns one while it is open.
+
+A quorum queue counts each return against its delivery limit, also that of a message which was on its way to a cancelled
+consumer. So a consumer asks for exactly as many messages as are ready, and is cancelled when it has them all.
+"""
+
+import socket
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from typing import Any, NamedTuple
+
+import amqp
+from amqp import spec
+
+from forebay.migration.rabbitmq.deliveries import Delivery, DeliveryAssembler
+from forebay.migration.rabbitmq.endpoint import AMQP_EXAMPLE, Endpoint, Listener
+from forebay.migration.rabbitmq.management import SourceQueue
+from forebay.store.amqp_codec.frames import FRAME, FRAME_MAX, OVERHEAD
+from forebay.util.command_errors import CliError, InputError, UnreachableError
+
+CONNECTION_NAME = "forebay migrate"
+TIMEOUT_SECONDS = 30.0
+"""For an answer of the broker."""
+HEARTBEAT_SECONDS = 60
+IDLE_SECONDS = 1.0
+"""After this long without a delivery, the missing messages are assumed to have expired."""
+SETTLE_SECONDS = 10.0
+BATCH_BYTES = 4 << 20
+RECEIVE_BYTES = 256 << 10
+WRONG_LISTENER = f"Specify RabbitMQ's AMQP listener, as in --amqp {AMQP_EXAMPLE}."
+
+
+class QueueError(CliError):
+    """A queue is missing, or RabbitMQ refuses access to it or to its virtual host."""
+
+
+class QueueDownError(QueueError, UnreachableError):
+    """A queue's node is down or starting. A move waits for that, but the other queues go on."""
+
+
+class Depth(NamedTuple):
+    """The exact state of a queue."""
+
+    ready: int
+    consumers: int
+    """A quorum queue includes the cancelled ones that have unacknowledged messages."""
+
+
+class _Client(amqp.Connection):  # type: ignore[misc]
+    """Reads many frames with each system call, and passes those of deliveries to an assembler."""
+
+    def __init__(self, assembler: DeliveryAssembler, **options: Any) -> None:
+        self._assembler = assembler
+        self._received = b""
+        self._offset = 0
+        super().__init__(**options)
+
+    def blocking_read(self, timeout: float | None = None) -> bool:
+        """Handle one frame, and return whether it completed a method of the library."""
+        while len(self._received) < self._offset + FRAME.size:
+            self._receive(timeout)
+        kind, channel, size = FRAME.unpack_from(self._received, self._offset)
+        if size > FRAME_MAX:
+            raise ConnectionError("it does not speak AMQP 0-9-1")
+        while len(self._received) < self._offset + size + OVERHEAD:
+            self._receive(timeout)
+        start = self._offset + FRAME.size
+        self._offset += size + OVERHEAD
+        payload = self._received[start : start + size]
+        return not self._assembler.feed(kind, payload) and self.on_inbound_frame((kind, channel, payload))
+
+    def _receive(self, timeout: float | None) -> None:
+        self.sock.settimeout(timeout or TIMEOUT_SECONDS)
+        try:
+            data = self.sock.recv(RECEIVE_BYTES)
+        finally:
+            self.sock.settimeout(TIMEOUT_SECONDS)
+        if not data:
+            raise ConnectionError("the connection was closed")
+        self._received = self._received[self._offset :] + data
+        self._offset = 0
+
+
+class SourceConnection:
+    """One channel in one virtual host. Methods raise `QueueError` or `UnreachableError`, and are then closed."""
+
+    def __init__(self, endpoint: Endpoint, listener: Listener, virtual_host: str) -> None:
+        self.virtual_host = virtual_host
+        self.is_open = False
+        self.is_closed = False
+        """Unlike `not is_open`, this is False while it connects."""
+        self._listener = listener
+        self._lock = threading.RLock()
+        self._assembler = DeliveryAssembler(virtual_host)
+        self._channel: Any = None
+        self._consumer = ""
+        self._expected = 0
+        """The assembler's count at which the consumer has all its messages."""
+        self._unacknowledged = 0
+        self._client = _Client(
+            self._assembler,
+            host=str(listener),
+            userid=endpoint.username,
+            password=endpoint.password,
+            login_method="PLAIN",
+            virtual_host=virtual_host,
+            ssl=listener.uses_tls and _tls_options(endpoint, listener),
+            connect_timeout=TIMEOUT_SECONDS,
+            heartbeat=HEARTBEAT_SECONDS,
+            client_properties={"connection_name": CONNECTION_NAME},
+            # The library's default of one second would end the connection on a slow link.
+            socket_settings=(
+                {socket.TCP_USER_TIMEOUT: 1000 * HEARTBEAT_SECONDS} if hasattr(socket, "TCP_USER_TIMEOUT") else None
+            ),
+        )
+
+    @property
+    def is_consuming(self) -> bool:
+        """Whether `take` has stopped at `BATCH_BYTES`. An acknowledgement would now ask for more messages."""
+        return bool(self._consumer)
+
+    def open(self, cluster_name: str) -> None:
+        """Connect. Raises `InputError` if the listener belongs to another broker, such as the Store itself."""
+        with self._guarded():
+            self._client.connect()
+            self._channel = self._client.channel()
+            self.is_open = True
+        found = self._client.server_properties
+        if found.get("product") == "Forebay" or found.get("cluster_name") != cluster_name:
+            self.close()
+            raise InputError(f"{self._listener} is not the RabbitMQ cluster {cluster_name!r}", WRONG_LISTENER)
+
+    def depth(self, queue: str) -> Depth:
+        """Return the state of a queue."""
+        with self._guarded():
+            _, ready, consumers = self._channel.queue_declare(queue, passive=True)
+        return Depth(ready, consumers)
+
+    def wait_for(self, queue: str, is_settled: Callable[[Depth], bool]) -> None:
+        """Give a queue time to apply acknowledgements or returns, which AMQP does not confirm."""
+        deadline = time.monotonic() + SETTLE_SECONDS
+        pause = 0.001
+        while not is_settled(self.depth(queue)) and time.monotonic() < deadline:
+            time.sleep(pause)
+            pause = min(1.5 * pause, 0.2)
+
+    def take(self, queue: SourceQueue, count: int) -> list[Delivery]:
+        """Return up to `count` messages, which must be ready. While it `is_consuming`, it continues with those."""
+        with self._guarded():
+            self._assembler.strips_counts = queue.type == "quorum"
+            # The end of a consumer would delete an auto-delete queue.
+            if queue.auto_delete:
+                self._get(queue.name, count)
+            else:
+                self._consume(queue.name, count)
+            deliveries = self._assembler.take()
+            self._unacknowledged += len(deliveries)
+            return deliveries
+
+    def _get(self, queue: str, count: int) -> None:
+        assembler = self._assembler
+        assembler.found_empty = False
+        last = assembler.received + count
+        while assembler.received < last and assembler.size_bytes < BATCH_BYTES and not assembler.found_empty:
+            before = assembler.received
+            self._channel.send_method(spec.Basic.Get, "Bsb", (0, queue, False))
+            while assembler.received == before and not assembler.found_empty:
+                self._client.blocking_read()
+
+    def _consume(self, queue: str, count: int) -> None:
+        assembler = self._assembler
+        if not self._consumer:
+            self._expected = assembler.received + count
+            self._channel.basic_qos(0, count, False)
+            # With a callback, the library does not raise an error if the queue is deleted.
+            self._consumer = self._channel.basic_consume(queue, on_cancel=lambda _: None)
+        read = self._client.blocking_read
+        with suppress(TimeoutError):
+            while assembler.received < self._expected:
+                if assembler.size_bytes >= BATCH_BYTES:
+                    return
+                read(IDLE_SECONDS)
+        self._channel.basic_cancel(self._consumer)
+        self._consumer = ""
+
+    def acknowledge(self, tags: Sequence[int]) -> None:
+        """Remove messages from their queue."""
+        with self._guarded():
+            if tags and len(tags) == self._unacknowledged:
+                self._channel.basic_ack(max(tags), multiple=True)
+            else:
+                for tag in tags:
+                    self._channel.basic_ack(tag)
+            self._unacknowledged -= len(tags)
+
+    def send_heartbeat(self) -> None:
+        """Keep the connection alive, unless another thread is using it. Its next use reports a failure."""
+        if self._lock.acquire(blocking=False):
+            with suppress(OSError, amqp.AMQPError):
+                if self.is_open:
+                    self._client.send_heartbeat()
+            self._lock.release()
+
+    def close(self) -> None:
+        """Wait until RabbitMQ has the acknowledgements, and disconnect. All other messages return to their queue."""
+        with self._lock:
+            # A consumer's remaining messages would have to be read first.
+            if self.is_open and not self._consumer:
+                with suppress(OSError, amqp.AMQPError):
+                    self._channel.close()
+                    self._client.close()
+            self.is_open = False
+            self.is_closed = True
+            with suppress(OSError):
+                self._client.collect()
+
+    @contextmanager
+    def _guarded(self) -> Iterator[None]:
+        with self._lock:
+            try:
+                yield
+            except (OSError, amqp.AMQPError) as error:
+                self.is_open &= isinstance(error, amqp.ChannelError)
+                self.close()
+                raise self._explain(error) from None
+
+    def _explain(self, error: Exception) -> CliError:
+        text = getattr(error, "reply_text", None) or getattr(error, "strerror", None) or str(error)
+        if isinstance(error, amqp.NotFound) and "no queue" not in text:
+            return QueueDownError(f"RabbitMQ reports {text}")
+        if isinstance(error, amqp.NotFound):
+            return QueueError(f"RabbitMQ reports {text}")
+        if isinstance(error, amqp.AccessRefused | amqp.NotAllowed | amqp.ResourceLocked):
+            return QueueError(f"RabbitMQ reports {text}: give the user permissions in the virtual host")
+        return UnreachableError(f"cannot read from RabbitMQ at {self._listener}: {text}", WRONG_LISTENER)
+
+
+def _tls_options(endpoint: Endpoint, listener: Listener) -> dict[str, Any]:
+    context = {"cafile": endpoint.ca_file, "check_hostname": True}
+    return {"context": context, "server_hostname": listener.host}

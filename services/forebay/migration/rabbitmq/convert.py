@@ -1,0 +1,84 @@
+"""Converts a whole export to a Store and its resources."""
+
+from forebay.api import Manifests
+from forebay.api.manifests import read_object
+from forebay.hosting.defaults import IGNORE_WARNINGS, unchosen_defaults
+from forebay.migration.rabbitmq.definitions import Definitions, read_definitions
+from forebay.migration.rabbitmq.policies import convert_policies
+from forebay.migration.rabbitmq.resources import Manifest, Resources, Subject, make_manifest
+from forebay.migration.rabbitmq.topology import TopologyConverter
+from forebay.migration.rabbitmq.users import convert_users
+from forebay.util.command_errors import InputError
+from forebay.util.qualified_names import DEFAULT_HOST
+
+HOST_LIMITS = {"max-connections": "maxConnections", "max-queues": "maxQueues"}
+QUORUM_DEFAULTS = {"quorumDeliveryLimit": 21, "quorumPriorities": True}
+"""Those of RabbitMQ 4, which allows 20 redeliveries."""
+
+
+def convert_definitions(text: str, store: str, *, protect: bool = False) -> Resources:
+    """Return the resources for an export. Raises `InputError`."""
+    definitions, resources = read_definitions(text), Resources(store)
+    if problem := resources.problem("Store", {}):
+        raise InputError(f"invalid --name {store!r}: {problem}")
+    spec = {
+        "listeners": {"amqp": {}, "management": {}},
+        "virtualHosts": _virtual_hosts(definitions, resources),
+        "queueDefaults": {"ackTimeout": "30m"} | (QUORUM_DEFAULTS if definitions.is_version_4 else {}),
+    }
+    resources.note(
+        f"store {store}", "queueDefaults.ackTimeout", "30m by default: copy any consumer_timeout of rabbitmq.conf"
+    )
+    if any("quorum" in (each.type, each.arguments.get("x-queue-type")) for each in definitions.queues):
+        resources.note(f"store {store}", "mirrors", "set it and minInSyncReplicas to 2 to replicate the quorum queues")
+    resources.manifests[Subject("store", store)] = make_manifest("Store", store, spec)
+    convert_users(definitions, resources)
+    convert_policies(definitions, resources)
+    TopologyConverter(definitions, resources, protect=protect).convert()
+    for each in (*definitions.parameters, *definitions.global_parameters):
+        if each.value:
+            resources.skip(Subject(each.component, each.name, each.vhost), "the Store has no runtime parameters")
+    for section, content in (definitions.model_extra or {}).items():
+        if content and isinstance(content, list | dict):
+            resources.skip(f"section {section}", "the Store has no equivalent")
+    for manifest in resources.manifests.values():
+        if manifest["kind"] in ("StoreQueue", "StorePolicy"):
+            _keep_defaults(manifest)
+    return resources
+
+
+def _keep_defaults(manifest: Manifest) -> None:
+    """Mark as chosen the defaults that are RabbitMQ's too. Stating them would change the precedence of policies."""
+    resource = read_object(manifest).resource
+    if resource and (risks := unchosen_defaults(Manifests((resource,)))):
+        manifest["metadata"]["annotations"] = {IGNORE_WARNINGS: ",".join(risk.violation.field for risk in risks)}
+
+
+def _virtual_hosts(definitions: Definitions, resources: Resources) -> list[Manifest]:
+    entries = (
+        *definitions.queues,
+        *definitions.exchanges,
+        *definitions.bindings,
+        *definitions.permissions,
+        *definitions.policies,
+        *definitions.operator_policies,
+    )
+    if any("vhost" not in each.model_fields_set for each in entries):
+        resources.note("file", "vhost", "objects without one are imported into /; export the whole broker to keep it")
+    settings: dict[str, Manifest] = {each.vhost: {} for each in entries}
+    for host in definitions.vhosts:
+        subject = f"virtual host {host.name}"
+        fields = settings.setdefault(host.name, {})
+        if limits := resources.limits(subject, host.limits, HOST_LIMITS):
+            fields["limits"] = limits
+        if host.queue_type == "quorum":
+            fields["defaultQueueType"] = "quorum"
+        elif host.queue_type != "classic":
+            resources.note(subject, "default_queue_type", f"dropped: the Store has no {host.queue_type} queues")
+    hosts = []
+    for name, fields in sorted(settings.items()):
+        if problem := resources.problem("Store", {"virtualHosts": [{"name": name}]}):
+            resources.skip(f"virtual host {name}", problem)
+        elif fields or name != DEFAULT_HOST:
+            hosts.append({"name": name, **fields})
+    return hosts

@@ -1,0 +1,80 @@
+"""Converts RabbitMQ's policies and operator policies to StorePolicies."""
+
+from forebay.api.queue_settings import POLICY_SETTINGS, to_fields
+from forebay.api.v1alpha1 import PolicyTarget
+from forebay.migration.rabbitmq.definitions import Definitions, Policy, whole_numbers
+from forebay.migration.rabbitmq.patterns import split_lookahead
+from forebay.migration.rabbitmq.resources import Manifest, Resources, Subject
+
+TARGETS = {
+    "all": PolicyTarget.ALL,
+    "queues": PolicyTarget.QUEUES,
+    "classic_queues": PolicyTarget.CLASSIC_QUEUES,
+    "quorum_queues": PolicyTarget.QUORUM_QUEUES,
+    "exchanges": PolicyTarget.EXCHANGES,
+}
+ALTERNATE = "alternate-exchange"
+KNOWN_KEYS = {ALTERNATE, *(each.policy_key for each in POLICY_SETTINGS)}
+STREAM_KEYS = ("max-age", "stream-", "initial-cluster-size")
+"""Like the following, these are prefixes."""
+QUORUM_KEYS = ("delivery-limit", "dead-letter-strategy", "target-group-size")
+CLASSIC_KEYS = ("ha-", "queue-mode", "queue-master-locator", "max-priority")
+
+
+def convert_policies(definitions: Definitions, resources: Resources) -> None:
+    """Add the policies. One without any known key is kept too, because it hides those of a lower priority."""
+    for operator, policies in ((False, definitions.policies), (True, definitions.operator_policies)):
+        for policy in policies:
+            subject = Subject("operator policy" if operator else "policy", policy.name, policy.vhost)
+            targets = _targets(policy, version_4=definitions.is_version_4)
+            if not targets:
+                resources.skip(subject, "it applies to no classic queue, quorum queue or exchange")
+            for number, target in enumerate(targets):
+                part = subject._replace(kind=f"exchange {subject.kind}") if number else subject
+                try:
+                    resources.add(part, "StorePolicy", _spec(policy, target) | {"operator": operator or None})
+                except ValueError as error:
+                    resources.skip(part, str(error))
+            for key in sorted(policy.definition.keys() - KNOWN_KEYS) if targets else ():
+                resources.note(subject, key, "dropped: a StorePolicy has no such setting")
+
+
+def _targets(policy: Policy, *, version_4: bool) -> list[PolicyTarget]:
+    """RabbitMQ passes over a whole policy for a queue whose type lacks one of its keys."""
+    stated = TARGETS.get(policy.apply_to)
+    if stated is None:
+        return []
+    quorum_keys = (*QUORUM_KEYS, "max-in-memory-" if version_4 else "queue-leader-locator")
+    lacking = {
+        PolicyTarget.CLASSIC_QUEUES: (*STREAM_KEYS, *quorum_keys),
+        PolicyTarget.QUORUM_QUEUES: (*STREAM_KEYS, *CLASSIC_KEYS),
+        PolicyTarget.EXCHANGES: (),
+    }
+    covered = [each for each in lacking if stated.includes(each)]
+    remaining = [each for each in covered if not any(key.startswith(lacking[each]) for key in policy.definition)]
+    return [stated] if remaining == covered else remaining
+
+
+def _spec(policy: Policy, target: PolicyTarget) -> Manifest:
+    pattern, excluded = split_lookahead(policy.pattern)
+    return {
+        "policyName": policy.name,
+        "virtualHost": policy.vhost,
+        "pattern": pattern,
+        "exclude": f"^(?:{'|'.join(excluded)})" if excluded else None,
+        "applyTo": target.value,
+        "priority": policy.priority,
+        **({} if target is PolicyTarget.EXCHANGES else _queue_fields(policy)),
+        "alternateExchange": policy.definition.get(ALTERNATE) if target.includes(PolicyTarget.EXCHANGES) else None,
+    }
+
+
+def _queue_fields(policy: Policy) -> Manifest:
+    definition = whole_numbers(policy.definition)
+    settings = {
+        each.attribute: each.value.from_argument(each.policy_key, definition[each.policy_key])
+        for each in POLICY_SETTINGS
+        if each.policy_key in definition
+    }
+    key = None if "dead_letter_exchange" in settings else settings.pop("dead_letter_key", None)
+    return to_fields(settings) | {"deadLetterKey": key, "deliveryLimit": settings.get("delivery_limit")}

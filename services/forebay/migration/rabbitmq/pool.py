@@ -1,0 +1,74 @@
+"""Lends connections to RabbitMQ, and runs their blocking calls in threads."""
+
+import asyncio
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Self, TypeVar
+
+from forebay.migration.rabbitmq.connection import HEARTBEAT_SECONDS, SourceConnection
+from forebay.migration.rabbitmq.endpoint import Endpoint, Listener
+
+T = TypeVar("T")
+
+MAX_IDLE_CONNECTIONS = 32
+THREADS = 16
+
+
+class ConnectionPool:
+    """An async context manager. It keeps all connections alive, also those whose borrowers wait for the Store."""
+
+    def __init__(self, endpoint: Endpoint, listener: Listener, cluster_name: str) -> None:
+        self._endpoint = endpoint
+        self._listener = listener
+        self._cluster_name = cluster_name
+        self._threads = ThreadPoolExecutor(THREADS, "rabbitmq")
+        self._connections: set[SourceConnection] = set()
+        self._idle: list[SourceConnection] = []
+
+    async def __aenter__(self) -> Self:
+        self._heartbeats = asyncio.create_task(self._send_heartbeats())
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self._heartbeats.cancel()
+        await self.close_all()
+        self._threads.shutdown(wait=False)
+
+    async def run(self, function: Callable[..., T], *arguments: object) -> T:
+        """Call a method of a connection."""
+        return await asyncio.get_running_loop().run_in_executor(self._threads, function, *arguments)
+
+    async def borrow(self, virtual_host: str) -> SourceConnection:
+        """Return an open connection. Raises like `SourceConnection.open`."""
+        for connection in reversed(self._idle):
+            if connection.virtual_host == virtual_host:
+                self._idle.remove(connection)
+                return connection
+        connection = SourceConnection(self._endpoint, self._listener, virtual_host)
+        self._connections.add(connection)
+        await self.run(connection.open, self._cluster_name)
+        return connection
+
+    async def give_back(self, connection: SourceConnection) -> None:
+        """Take back a connection that has no unacknowledged messages."""
+        if connection.is_open:
+            self._idle.append(connection)
+        if len(self._idle) > MAX_IDLE_CONNECTIONS:
+            await self.run(self._idle.pop(0).close)
+
+    async def close_idle(self) -> None:
+        """Close the connections that nobody has borrowed, such as after a restart of the broker."""
+        idle = self._idle
+        self._idle = []
+        await asyncio.gather(*(self.run(connection.close) for connection in idle))
+
+    async def close_all(self) -> None:
+        """Close the borrowed connections too, which returns their messages."""
+        self._idle = []
+        await asyncio.gather(*(self.run(connection.close) for connection in list(self._connections)))
+
+    async def _send_heartbeats(self) -> None:
+        while True:
+            await asyncio.sleep(HEARTBEAT_SECONDS / 6)
+            self._connections = {each for each in self._connections if not each.is_closed}
+            await asyncio.gather(*(self.run(connection.send_heartbeat) for connection in self._connections))

@@ -1,0 +1,303 @@
+"""Moves the messages of one queue in order: takes a batch, has the Store confirm it, and only then acknowledges it."""
+
+import asyncio
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from google.protobuf.message import DecodeError
+
+from forebay.migration.counts import QueueCounts
+from forebay.migration.destination import Outcome, QueueWriter
+from forebay.migration.duplicates import identify, record_duplicates
+from forebay.migration.rabbitmq import plan
+from forebay.migration.rabbitmq.connection import QueueError, SourceConnection
+from forebay.migration.rabbitmq.deliveries import Delivery
+from forebay.migration.rabbitmq.management import SourceQueue
+from forebay.migration.rabbitmq.pool import ConnectionPool
+from forebay.migration.saved_messages import SavedMessages
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime import Clock
+from forebay.runtime.errors import NotFoundError, ServiceError
+from forebay.util.command_errors import UnreachableError
+
+MAX_REJECTED = 1000
+"""Messages of a queue that the Store may refuse for good before the queue is given up."""
+RETRY_SECONDS = 0.5
+
+
+@dataclass(frozen=True)
+class Shared:
+    """What the movers of all queues have in common."""
+
+    pool: ConnectionPool
+    slots: asyncio.Semaphore
+    """Limits the batches in memory."""
+    stopping: asyncio.Event
+    clock: Clock
+    retry_seconds: float
+    duplicates: Path
+    saved: SavedMessages
+    warn: Callable[[str], None]
+    """Shows a line to the user."""
+
+    async def pause(self, seconds: float) -> None:
+        """Wait, unless the run is stopping."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                await self.stopping.wait()
+
+
+class GivenUpError(Exception):
+    """The queue cannot move in this run."""
+
+
+class QueueMover:
+    """A message that the Store refuses stays unacknowledged, since each return would use up its delivery limit.
+
+    One that is at that limit would not survive a return, so it is saved on disk until the Store has confirmed it.
+    """
+
+    def __init__(self, queue: SourceQueue, counts: QueueCounts, writer: QueueWriter, shared: Shared) -> None:
+        self.queue = queue
+        self.counts = counts
+        self.has_given_up = False
+        self.rejected = 0
+        """Number of messages that it holds because the Store will never accept them."""
+        self.rejection = ""
+        """Describes the first of those."""
+        self._writer = writer
+        self._shared = shared
+        self._connection: SourceConnection | None = None
+        self._pending: dict[int, Delivery] = {}
+        """The messages without a final outcome, by their number."""
+        self._files: dict[int, Path] = {}
+        """Where those of them that are at their delivery limit are saved."""
+        self._refused_files: set[Path] = set()
+        self._stored_tags: list[int] = []
+        self._consumers = 0
+        """Number of consumers that it has started."""
+        self._holding: set[int] = set()
+        """The numbers of those with rejected messages."""
+        self._is_checked = False
+        """Whether the Store is known to have the queue, so that messages are not taken only to be returned."""
+        self._previous_count = 0
+        self._average_bytes = 0
+
+    @property
+    def own_consumers(self) -> int:
+        """How many of the consumers that RabbitMQ reports between two batches are its own."""
+        return len(self._holding) if self.queue.type == "quorum" else 0
+
+    @property
+    def waiting_files(self) -> list[Path]:
+        """Between two moves: the saved messages that the Store may still accept."""
+        return [each for each in self._shared.saved.files.get(self.counts.queue, ()) if each not in self._refused_files]
+
+    @property
+    def saved_rejection(self) -> str:
+        """Why the Store refuses a saved message; empty if it has refused none."""
+        return self.rejection if self._refused_files else ""
+
+    async def move(self, count: int) -> None:
+        """Move about this many messages. Raises `UnreachableError` if RabbitMQ fails; it can then be repeated."""
+        self._note_problem("")
+        try:
+            if not self._is_checked:
+                async with self._shared.slots:
+                    await self._writer.check()
+                self._is_checked = True
+            for file in self.waiting_files:
+                await self._move_saved(file)
+            goal = self.counts.moved + count
+            while await self._move_batch(goal - self.counts.moved):
+                pass
+        except UnreachableError:
+            is_at_risk = self.queue.type == "quorum" and self.rejected
+            await self.disconnect()
+            if is_at_risk:
+                self._give_up(self.rejection)
+            raise
+        except (QueueError, NotFoundError) as error:
+            self._is_checked = False
+            await self.disconnect()
+            self.counts.problem = error.message
+        except (GivenUpError, ServiceError) as error:
+            await self.disconnect()
+            self._give_up(str(error))
+
+    def _give_up(self, problem: str) -> None:
+        self.has_given_up = True
+        self.counts.problem = problem
+
+    async def _move_saved(self, file: Path) -> None:
+        """Send a message that RabbitMQ has discarded. It was ahead of those that are still there."""
+        shared = self._shared
+        content = shared.saved.read(file)
+        contents = dict.fromkeys(self._writer.number(1), content)
+        deadline = shared.clock.monotonic() + shared.retry_seconds
+        while (outcome := await self._publish(contents, deadline)).problem or outcome.is_store_down:
+            self._note_problem(outcome.problem)
+            await self._wait_to_retry(deadline)
+        self._note_problem("")
+        if not outcome.stored:
+            self._refused_files.add(file)
+            self.rejection = self.rejection or _describe_rejection(content, *outcome.rejected.values())
+            return
+        record_duplicates(shared.duplicates, self.counts.queue, [_parse(content)])
+        shared.saved.remove(self.counts.queue, file)
+        self.counts.moved += 1
+        self.counts.possible_duplicates += 1
+
+    async def _move_batch(self, wanted: int) -> bool:
+        """Return whether to continue."""
+        shared = self._shared
+        async with shared.slots:
+            is_unfinished = self._connection is not None and self._connection.is_consuming
+            if not is_unfinished and (wanted <= 0 or shared.stopping.is_set()):
+                return False
+            has_taken = await self._take(wanted)
+            # While the whole Store is down, the slot keeps other queues from taking messages in vain.
+            deadline = shared.clock.monotonic() + shared.retry_seconds
+            while (await self._send(deadline)).is_store_down:
+                await self._wait_to_retry(deadline)
+        while self._pending:
+            await self._acknowledge()
+            await self._wait_to_retry(deadline)
+            if (await self._send(deadline)).stored:
+                deadline = shared.clock.monotonic() + shared.retry_seconds
+        await self._acknowledge()
+        if self.rejected >= MAX_REJECTED:
+            raise GivenUpError(self.rejection)
+        return has_taken
+
+    async def _take(self, wanted: int) -> bool:
+        """Fill `_pending`, and return whether there were messages."""
+        pool = self._shared.pool
+        self._connection = connection = self._connection or await pool.borrow(self.queue.vhost)
+        count = 0
+        if not connection.is_consuming:
+            depth = await pool.run(connection.depth, self.queue.name)
+            self.counts.left = depth.ready + self.rejected
+            if depth.consumers > self.own_consumers:
+                self.counts.problem = plan.CONSUMED
+                return False
+            if not depth.ready:
+                return False
+            self._consumers += 1
+            count = min(wanted, depth.ready, plan.batch_size(self.queue, self._previous_count, self._average_bytes))
+        deliveries = await pool.run(connection.take, self.queue, count)
+        if not deliveries:
+            return False
+        self._pending = dict(zip(self._writer.number(len(deliveries)), deliveries, strict=True))
+        self._save_last_attempts()
+        self._previous_count = len(deliveries)
+        self._average_bytes = sum(len(each.content) for each in deliveries) // len(deliveries)
+        if redelivered := [_parse(each.content) for each in deliveries if each.redelivered]:
+            record_duplicates(self._shared.duplicates, self.counts.queue, redelivered)
+        return True
+
+    def _save_last_attempts(self) -> None:
+        saved = self._shared.saved
+        limit = plan.delivery_limit(self.queue)
+        try:
+            for number, delivery in self._pending.items():
+                if delivery.failures >= limit:
+                    self._files[number] = saved.add(self.counts.queue, delivery.content)
+        except OSError as error:
+            # To stop now would return the message, which is what loses it.
+            risk = f"a message of {self.counts.queue!r} is at its delivery limit, and is lost unless the Store takes it"
+            self._shared.warn(f"Warning: cannot write to {saved.directory}: {error.strerror}; {risk}")
+
+    async def _publish(self, contents: dict[int, bytes], deadline: float) -> Outcome:
+        try:
+            # An attempt gets some time even if the deadline has passed.
+            async with asyncio.timeout(min(max(deadline - self._shared.clock.monotonic(), 30), 86_400)):
+                return await self._writer.send(contents, self._note_problem)
+        except TimeoutError:
+            return Outcome(problem=self.counts.problem, is_store_down=True)
+
+    async def _send(self, deadline: float) -> Outcome:
+        if not self._pending:
+            return Outcome()
+        contents = {number: delivery.content for number, delivery in self._pending.items()}
+        outcome = await self._publish(contents, deadline)
+        for number in self._files.keys() & outcome.stored:
+            self._shared.saved.remove(self.counts.queue, self._files.pop(number))
+        for number in self._files.keys() & outcome.rejected.keys():
+            self._refused_files.add(self._files.pop(number))
+        self._count_stored([self._pending.pop(number) for number in outcome.stored])
+        for number, reason in outcome.rejected.items():
+            self._reject(self._pending.pop(number), reason)
+        self._note_problem(outcome.problem)
+        return outcome
+
+    def _count_stored(self, deliveries: Sequence[Delivery]) -> None:
+        self._stored_tags += [each.tag for each in deliveries]
+        self.counts.moved += len(deliveries)
+        self.counts.left = max(0, self.counts.left - len(deliveries))
+        self.counts.possible_duplicates += sum(each.redelivered for each in deliveries)
+
+    def _reject(self, delivery: Delivery, reason: str) -> None:
+        if not self.rejected:
+            self.rejection = _describe_rejection(delivery.content, reason)
+        self.rejected += 1
+        self._holding.add(self._consumers)
+
+    def _note_problem(self, problem: str) -> None:
+        self.counts.problem = problem or (self.rejection if self.rejected else "")
+
+    async def _wait_to_retry(self, deadline: float) -> None:
+        if self._shared.stopping.is_set() or self._shared.clock.monotonic() >= deadline:
+            raise GivenUpError(self.counts.problem)
+        await self._shared.pause(RETRY_SECONDS)
+
+    async def _acknowledge(self) -> None:
+        connection = self._connection
+        if connection is None or connection.is_consuming:
+            return
+        if tags := self._stored_tags:
+            self._stored_tags = []
+            await self._shared.pool.run(connection.acknowledge, tags)
+            if self.queue.type == "quorum" and not self._pending:
+                own = self.own_consumers
+                await self._shared.pool.run(connection.wait_for, self.queue.name, lambda now: now.consumers <= own)
+        if not (self._pending or self.rejected):
+            self._connection = None
+            await self._shared.pool.give_back(connection)
+
+    async def disconnect(self) -> None:
+        """Return the messages that are not stored, and wait until RabbitMQ counts them again."""
+        pool = self._shared.pool
+        connection = self._connection
+        tags = self._stored_tags
+        returned = len(self._pending) + self.rejected - self._shared.saved.count(self.counts.queue)
+        self._connection = None
+        self._stored_tags = []
+        self._pending = {}
+        self._files = {}
+        self._holding = set()
+        self.rejected = 0
+        if connection is None or not connection.is_open:
+            return
+        with suppress(UnreachableError, QueueError):
+            await pool.run(connection.acknowledge, tags)
+            await pool.run(connection.close)
+            connection = await pool.borrow(self.queue.vhost)
+            await pool.run(
+                connection.wait_for, self.queue.name, lambda now: now.ready >= returned and not now.consumers
+            )
+            await pool.give_back(connection)
+
+
+def _describe_rejection(content: bytes, reason: str) -> str:
+    names = ", ".join(f"{key} {value!r}" for key, value in identify(_parse(content)).items() if value)
+    return f"the Store refuses a message ({names}): {reason}"
+
+
+def _parse(content: bytes) -> pb.Message:
+    try:
+        return pb.Message.FromString(content)
+    except DecodeError:
+        return pb.Message(address="(not UTF-8)")

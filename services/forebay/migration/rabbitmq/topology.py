@@ -1,0 +1,156 @@
+"""Converts RabbitMQ's exchanges, queues and bindings to StoreImports."""
+
+import json
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+
+from forebay.api.model import MAX_LIST_LENGTH
+from forebay.api.queue_settings import BY_ARGUMENT, from_arguments
+from forebay.api.v1alpha1 import ExchangeType
+from forebay.migration.rabbitmq import protected
+from forebay.migration.rabbitmq.definitions import Binding, Declaration, Definitions, whole_numbers
+from forebay.migration.rabbitmq.resources import Manifest, Resources, Subject
+
+BUILT_IN_EXCHANGES = ("", "amq.direct", "amq.fanout", "amq.topic", "amq.headers", "amq.match")
+MAX_SPEC_BYTES = 100_000
+"""`kubectl apply` keeps a copy of each resource in an annotation of at most 256 KiB."""
+
+
+class TopologyConverter:
+    """With `protect`, whatever a StoreQueue or StoreExchange can express becomes one."""
+
+    def __init__(self, definitions: Definitions, resources: Resources, *, protect: bool) -> None:
+        self._definitions = definitions
+        self._resources = resources
+        self._protect = protect
+        self._quorum_hosts = {each.name for each in definitions.vhosts if each.queue_type == "quorum"}
+        self._imported: set[Subject] = set()
+        self._entries: dict[tuple[str, str], list[Manifest]] = defaultdict(list)
+        """By kind and virtual host."""
+
+    def convert(self) -> None:
+        """Add the resources."""
+        for exchange in (*self._definitions.exchanges, *self._unlisted_exchanges()):
+            if exchange.name not in BUILT_IN_EXCHANGES:
+                self._add_exchange(exchange)
+        for queue in self._definitions.queues:
+            self._add_queue(queue)
+        for binding in self._definitions.bindings:
+            if binding.source:
+                self._add_binding(binding)
+        for (kind, host), entries in self._entries.items():
+            for number, part in enumerate(_parts(entries), 1):
+                subject = Subject(f"imported {kind}", f"{kind}s-{number}", host)
+                self._resources.add(subject, "StoreImport", {"virtualHost": host, f"{kind}s": part})
+
+    def _unlisted_exchanges(self) -> Iterator[Declaration]:
+        """Yield the exchanges that only bindings name: an export omits the internal ones."""
+        listed = {(each.vhost, each.name) for each in self._definitions.exchanges}
+        outgoing: dict[tuple[str, str], list[Binding]] = {}
+        for binding in self._definitions.bindings:
+            outgoing.setdefault((binding.vhost, binding.source), []).append(binding)
+            if binding.destination_type == "exchange":
+                outgoing.setdefault((binding.vhost, binding.destination), [])
+        for (host, name), bindings in outgoing.items():
+            if (host, name) not in listed and name and not name.startswith("amq."):
+                kind = _likely_type(bindings)
+                reason = f"the export omits it; its bindings suggest an internal {kind} exchange"
+                self._resources.note(Subject("exchange", name, host), "type", f"{reason}: check that before you apply")
+                yield Declaration(vhost=host, name=name, type=kind, internal=True, arguments={})
+
+    def _add_exchange(self, exchange: Declaration) -> None:
+        subject = Subject("exchange", exchange.name, exchange.vhost)
+        if exchange.name.startswith("amq."):
+            self._resources.skip(subject, "it belongs to RabbitMQ itself")
+        elif exchange.routing_type not in tuple(ExchangeType):
+            self._resources.skip(subject, f"the Store has no exchanges of the type {exchange.routing_type!r}")
+        elif self._protect and protected.add_exchange(subject, exchange, self._resources):
+            self._imported.add(subject)
+        else:
+            self._add(subject, _entry(exchange) | {"type": exchange.type, "internal": exchange.internal or None})
+
+    def _add_queue(self, queue: Declaration) -> None:
+        subject = Subject("queue", queue.name, queue.vhost)
+        queue.arguments = whole_numbers(queue.arguments)
+        stated = queue.arguments.pop("x-queue-type", "undefined")
+        default = "quorum" if queue.vhost in self._quorum_hosts and queue.is_permanent else "classic"
+        kind = queue.type or default if stated == "undefined" else stated
+        if (kind, default) != ("classic", "classic"):
+            queue.arguments["x-queue-type"] = kind
+        try:
+            from_arguments(queue.arguments)
+        except ValueError as error:
+            self._resources.skip(subject, str(error))
+            return
+        for name in sorted(queue.arguments.keys() - BY_ARGUMENT.keys()):
+            self._resources.note(subject, name, "has no effect in the Store")
+        if self._protect and protected.add_queue(subject, queue, self._resources):
+            self._imported.add(subject)
+            if kind == "quorum" and self._definitions.is_version_4:
+                self._resources.note(
+                    subject, "maxPriority", "set it before the first apply if publishers use priorities"
+                )
+        else:
+            self._add(subject, _entry(queue))
+
+    def _add_binding(self, binding: Binding) -> None:
+        destination = Subject(binding.destination_type, binding.destination, binding.vhost)
+        description = f"binding {binding.routing_key!r} from {binding.source} to {destination}"
+        for end in (Subject("exchange", binding.source, binding.vhost), destination):
+            if end not in self._imported and not (end.kind == "exchange" and end.name in BUILT_IN_EXCHANGES):
+                self._resources.skip(description, f"{end} was not imported")
+                return
+        if not protected.add_binding(destination, binding, self._resources):
+            entry = {
+                "source": binding.source,
+                "destination": binding.destination,
+                "destinationType": binding.destination_type,
+                "routingKey": binding.routing_key,
+                "arguments": _arguments(binding),
+            }
+            if problem := self._append("binding", binding.vhost, entry):
+                self._resources.skip(description, problem)
+
+    def _add(self, subject: Subject, entry: Manifest) -> None:
+        if subject in self._imported:
+            self._resources.skip(subject, "only its first entry counts")
+        elif problem := self._append(subject.kind, subject.vhost, entry):
+            self._resources.skip(subject, problem)
+        else:
+            self._imported.add(subject)
+
+    def _append(self, kind: str, host: str, entry: Manifest) -> str:
+        """Add an entry, or return why it is invalid."""
+        entry = {field: value for field, value in entry.items() if value is not None}
+        problem = self._resources.problem("StoreImport", {"virtualHost": host, f"{kind}s": [entry]})
+        if not problem:
+            self._entries[kind, host].append(entry)
+        return problem
+
+
+def _entry(declared: Declaration) -> Manifest:
+    return {
+        "name": declared.name,
+        "durable": declared.durable,
+        "autoDelete": declared.auto_delete or None,
+        "arguments": _arguments(declared),
+    }
+
+
+def _arguments(declared: Declaration | Binding) -> str | None:
+    return json.dumps(declared.arguments) if declared.arguments else None
+
+
+def _likely_type(bindings: Sequence[Binding]) -> str:
+    if any(each.arguments for each in bindings):
+        return "headers"
+    if any({"*", "#"} & set(each.routing_key.split(".")) for each in bindings):
+        return "topic"
+    return "direct" if any(each.routing_key for each in bindings) else "fanout"
+
+
+def _parts(entries: list[Manifest]) -> list[list[Manifest]]:
+    if len(entries) <= MAX_LIST_LENGTH and len(json.dumps(entries)) <= MAX_SPEC_BYTES:
+        return [entries]
+    half = len(entries) // 2
+    return _parts(entries[:half]) + _parts(entries[half:])

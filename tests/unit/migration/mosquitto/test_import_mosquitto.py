@@ -1,0 +1,141 @@
+"""`forebay import mosquitto.conf`. The integration tests compare its result with a real Mosquitto."""
+
+import json
+
+import pytest
+import yaml
+
+from forebay.cli.errors import InputError
+from forebay.cli.manifests.importers import import_files
+from forebay.cli.options import Output
+from forebay.migration.mosquitto import convert
+from support.peers.mosquitto import password_line
+
+PEM = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
+SECURED = "listener 1883\npassword_file /nonexistent/config/passwd\nacl_file C:\\mosquitto\\acl\n"
+FILES = {"passwd": password_line("a", "x") + password_line("b", "y"), "acl": "pattern write up/%u/%c\n", "pem": PEM}
+
+
+@pytest.fixture
+def run(tmp_path_factory, capsys):
+    """Return a function that imports files, and returns the specs and Secrets by name, and the notes by setting."""
+
+    def run(configuration, save=str.encode, **others):
+        directory = tmp_path_factory.mktemp("import")
+        (directory / "conf.d").mkdir()
+        for name, text in ({"mosquitto.conf": configuration} | FILES | others).items():
+            (directory / name).write_bytes(save(text))
+        import_files([directory / "mosquitto.conf"], directory / "out", "", Output.JSON)
+        printed = capsys.readouterr().out
+        assert "hunter2" not in printed
+        manifests = [
+            each for file in (directory / "out").glob("*.yaml") for each in yaml.safe_load_all(file.read_text())
+        ]
+        found = {each["metadata"]["name"]: each.get("spec") or each["stringData"] for each in manifests}
+        return found, {each["subject"]: each["reason"] for each in reversed(json.loads(printed)["notes"])}
+
+    return run
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_files_from_a_windows_editor_read_like_clean_ones(run, encoding):
+    def save(text):
+        return text.replace("listener ", " Listener\t").replace("\n", " \r\n\r\n").encode(encoding)
+
+    assert run(SECURED, save)[0] == run(SECURED)[0]
+
+
+def test_configuration_without_a_listener_stays_local(run):
+    found, _ = run("persistence true")
+    assert found["main"]["listeners"] == {"mqtt": {"port": 1883, "address": "127.0.0.1"}}
+    assert found["main-anonymous"]["loopbackOnly"]
+
+
+def test_included_limits_are_converted_and_other_settings_are_named(run):
+    limits = "port 1884\nmax_connections 50\nmax_queued_messages 0\npersistent_client_expiration 2w\ninclude_dir .\n"
+    main = "include_dir /nonexistent/conf.d\nmessage_size_limit 4096\nconnection up\nremote_password hunter2"
+    found, notes = run(main, **{"conf.d/a.conf": limits, "conf.d/README": "Not a setting."})
+    store = found["main"]
+    assert store["mqtt"] == {
+        "backlogOverflow": "TrimOffline",
+        "dropRefusedMessages": True,
+        "maxSessionExpiry": "14d",
+        "maxSessionMessages": 10_000_000,
+        "maxSessionBytes": 1 << 40,
+        "maxInflightMessages": 20,
+    }
+    assert (store["messages"], store["virtualHosts"][0]["limits"]) == ({"maxSize": 5120}, {"maxConnections": 50})
+    assert notes.keys() >= {"connection", "remote_password", "max_queued_messages", "allow_anonymous"}
+
+
+def test_users_with_alike_topics_share_a_rule(run):
+    found, _ = run(SECURED, acl="user a\ntopic read to/a\nuser b\ntopic read to/b\nuser c/d\ntopic deny my room/#")
+    assert found["main-devices"]["permissions"][0]["mqtt"] == [
+        {"usernames": ["a", "b"], "subscribe": ["to/{username}"]},
+        {"usernames": ["c/d"], "deny": ["my room/#"]},
+    ]
+
+
+@pytest.mark.parametrize(
+    ("configuration", "acl", "rule"),
+    [
+        (SECURED, "", {}),
+        ("listener 1\npassword_file passwd\nplugin acl.so", "", {}),
+        (SECURED + "use_username_as_clientid true", "pattern write %c", {"publish": ["{username}"]}),
+    ],
+)
+def test_import_gives_no_further_topics(run, configuration, acl, rule):
+    assert run(configuration, acl=acl)[0]["main-devices"]["permissions"] == [{"mqtt": [rule]}]
+
+
+def test_each_listener_keeps_its_security_or_is_skipped(run):
+    found, notes = run(
+        "per_listener_settings true\nlistener 1\nallow_anonymous true\nlistener 2\nprotocol websockets\nmount_point a\n"
+        "listener 3\ncertfile pem\nkeyfile pem\ncafile pem\nrequire_certificate true\nuse_identity_as_username true"
+    )
+    assert found["main"]["mqtt"]["anonymousListeners"] == ["mqtt"]
+    assert found["main"]["listeners"]["mqtts"]["tls"]["requireClientCertificate"]
+    assert found["main-devices-ca"] == {"ca.crt": PEM}
+    assert "port 2 is skipped" in notes["listener"]
+
+
+def test_passwords_of_a_local_listener_stay_local(run):
+    found, notes = run(
+        "per_listener_settings true\nlistener 1 127.0.0.1\npassword_file passwd\n"
+        "listener 2\nprotocol websockets\nallow_anonymous true\nacl_file acl"
+    )
+    assert found["main-devices"]["loopbackOnly"]
+    assert "passwords of other listeners also log in here" in notes["listener"]
+
+
+def test_large_password_file_is_divided_and_plain_passwords_are_left_out(run, monkeypatch):
+    monkeypatch.setattr(convert, "SECRET_BYTES", 100)
+    found, notes = run(SECURED, passwd=FILES["passwd"] + "c:hunter2")
+    sources = found["main-devices"]["devices"]["passwordsFrom"]
+    assert [found[each["secretRef"]["name"]]["passwords"] for each in sources] == FILES["passwd"].splitlines(True)
+    assert "mosquitto_passwd" in notes["(skipped)"]
+
+
+@pytest.mark.parametrize(
+    ("configuration", "acl", "problem"),
+    [
+        ("listener 70000", "", "conf:1: invalid listener '70000'"),
+        ("listener 1\nallow_anonymous yes", "", "conf:2: invalid allow_anonymous 'yes'"),
+        ("listener 1\nkeyfile pem", "", "conf:2: invalid keyfile"),
+        (SECURED + "acl_file gone", "", "conf:4: the acl_file 'gone' was not found"),
+        (SECURED, "\ntopic deny a/#/b", "acl:2: invalid topic"),
+        (SECURED, "users a", "acl:1 is invalid"),
+    ],
+)
+def test_invalid_line_is_named(run, configuration, acl, problem):
+    with pytest.raises(InputError, match=problem):
+        run(configuration, acl=acl)
+
+
+def test_implicit_limits_are_carried_over_and_stricter_ones_are_named(run):
+    found, notes = run("listener 1 127.0.0.1\nprotocol websockets\nallow_anonymous true")
+    limits = {"maxSessionMessages": 1000, "maxSessionBytes": 1 << 40, "maxInflightMessages": 20}
+    assert found["main"]["mqtt"].items() >= limits.items()
+    assert found["main"]["messages"] == {"maxSize": 64 << 20}
+    assert "spec.listeners.ws.allowedOrigins" in notes["websockets_origin"]
+    assert notes.keys() >= {"message_size_limit", "topics and filters", "retained messages", "offline sessions"}

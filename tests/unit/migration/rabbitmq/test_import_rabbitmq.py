@@ -1,0 +1,158 @@
+"""`forebay import` of RabbitMQ's definitions. The files in tests/data/rabbitmq are exports of real brokers."""
+
+import json
+import re
+from itertools import product
+
+import pytest
+import re2
+
+from forebay.api import read_files
+from forebay.cli.errors import InputError
+from forebay.cli.manifests import importers
+from forebay.cli.options import Output
+from forebay.migration.rabbitmq.convert import convert_definitions
+from forebay.migration.rabbitmq.patterns import split_lookahead, without_lookahead
+from support.common.environment import CHECKOUT
+
+EXPORTS = CHECKOUT / "tests" / "data" / "rabbitmq"
+
+
+def convert(protect=False, **definitions):
+    found = convert_definitions(json.dumps(definitions), "main", protect=protect)
+    return {str(subject): each["spec"] for subject, each in found.manifests.items()}, str(found.notes)
+
+
+def policy(definition, pattern="", **fields):
+    return {"name": "p", "pattern": pattern, "definition": definition, **fields}
+
+
+@pytest.mark.parametrize(("version", "default_limit"), [("3.10", None), ("4.2", 21)])
+def test_real_export_keeps_exact_values_and_names_what_is_skipped(tmp_path, capsys, version, default_limit):
+    importers.import_files([EXPORTS / f"definitions-{version}.json"], tmp_path, "", Output.JSON)
+    resources = read_files([tmp_path]).resources
+    queues = {queue.name: queue for each in resources if each.kind == "StoreImport" for queue in each.spec.queues}
+    assert json.loads(queues["orders"].arguments)["x-max-length-bytes"] == 1_048_577
+    (store,) = (each for each in resources if each.kind == "Store")
+    assert store.spec.queue_defaults.quorum_delivery_limit == default_limit
+    assert 500 in [each.spec.max_length for each in resources if each.kind == "StorePolicy"]
+    printed = capsys.readouterr().out
+    skipped = {each["place"] for each in json.loads(printed)["notes"] if each["subject"] == "(skipped)"}
+    assert skipped - {"exchange amq.rabbitmq.log"} == {
+        "queue log",
+        "binding '#' from events to queue log",
+    }
+    assert "c2FsdI" not in printed
+    assert [file.stat().st_mode & 0o777 for file in tmp_path.iterdir() if "c2FsdI" in file.read_text()] == [0o600]
+
+
+def test_large_output_is_divided_into_readable_files(tmp_path, monkeypatch):
+    monkeypatch.setattr(importers, "MAX_TEXT_BYTES", 700)
+    importers.import_files([EXPORTS / "definitions-4.2.json"], tmp_path, "", Output.JSON, protect=True)
+    assert max(file.stat().st_size for file in tmp_path.glob("*.yaml")) <= 700
+    expected = convert_definitions((EXPORTS / "definitions-4.2.json").read_text(), "main", protect=True)
+    assert len(read_files([tmp_path]).resources) == len(expected.manifests)
+
+
+def test_policy_skips_the_queue_types_that_lack_one_of_its_keys():
+    definition = {"ha-mode": "all", "max-length": 5, "alternate-exchange": "rest", "dead-letter-routing-key": "k"}
+    specs, notes = convert(
+        policies=[policy(definition)], operator_policies=[policy({"delivery-limit": -1}, **{"apply-to": "queues"})]
+    )
+    assert specs["policy p"].items() >= {"applyTo": "ClassicQueues", "maxLength": 5, "deadLetterKey": "k"}.items()
+    assert specs["exchange policy p"].items() >= {"applyTo": "Exchanges", "alternateExchange": "rest"}.items()
+    assert (
+        specs["operator policy p"].items() >= {"applyTo": "QuorumQueues", "deliveryLimit": 0, "operator": True}.items()
+    )
+    assert "ha-mode" in notes
+
+
+@pytest.mark.parametrize(
+    "pattern", [r"^(?!a\.).*", "^(?!ab|a[.]b|abb.*|b-)", "^(?!a)(?!bb).*$", "^(?!(a|b)[)b]$)a", "^(?!a)b|a"]
+)
+def test_pattern_without_its_lookahead_matches_the_same_names(pattern):
+    rest, excluded = split_lookahead(pattern)
+    rewritten = without_lookahead(pattern)
+    for name in ("".join(letters) for length in range(5) for letters in product("ab.-", repeat=length)):
+        expected = bool(re.search(pattern, name))
+        assert (bool(re.search(rest, name)) and not any(re.match(each, name) for each in excluded)) == expected
+        assert pattern.endswith("a") or bool(re2.search(rewritten, name)) == expected
+
+
+def test_limits_tags_and_the_default_queue_type_carry_over():
+    specs, _ = convert(
+        vhosts=[{"name": "/", "metadata": {"default_queue_type": "quorum"}}],
+        parameters=[{"component": "vhost-limits", "name": "limits", "value": {"max-queues": 0, "max-connections": -1}}],
+        users=[{"name": "u", "password": "p", "tags": "monitoring, management, other", "limits": {"max-channels": 3}}],
+        queues=[{"name": "old", "type": "classic"}],
+    )
+    assert specs["store main"]["virtualHosts"] == [
+        {"name": "/", "defaultQueueType": "quorum", "limits": {"maxQueues": 0}}
+    ]
+    assert (specs["user u"]["tags"], specs["user u"]["limits"]) == (["monitoring", "management"], {"maxChannels": 3})
+    assert (specs["user u"]["rabbitmqTags"], specs["user u"].get("permissions", [])) == (True, [])
+    assert "classic" in specs["imported queue queues-1"]["queues"][0]["arguments"]
+
+
+def test_internal_exchange_that_the_export_omits_keeps_its_bindings():
+    binding = {"source": "hidden", "destination": "q", "destination_type": "queue", "routing_key": "a.#"}
+    specs, notes = convert(queues=[{"name": "q"}], bindings=[binding])
+    assert specs["imported exchange exchanges-1"]["exchanges"] == [
+        {"name": "hidden", "durable": True, "type": "topic", "internal": True}
+    ]
+    assert len(specs["imported binding bindings-1"]["bindings"]) == 1
+    assert "the export omits it" in notes
+
+
+@pytest.mark.parametrize("arguments", [{"x-max-length-bytes": -1}, {"x-message-ttl": "5"}, {"x-overflow": {}}])
+def test_queue_with_an_inexpressible_argument_is_skipped(arguments):
+    specs, notes = convert(queues=[{"name": "q", "arguments": arguments}])
+    assert list(specs) == ["store main"]
+    assert "'queue q', '(skipped)'" in notes
+
+
+def test_invalid_topic_restriction_removes_access_to_its_virtual_host():
+    specs, notes = convert(
+        users=[{"name": "u", "password": "p"}],
+        permissions=[{"user": "u", "write": ".*"}],
+        topic_permissions=[{"user": "u", "exchange": "e", "write": "(?<!secret)$"}],
+    )
+    assert "permissions" not in specs["user u"]
+    assert "permissions of u in /" in notes
+
+
+def test_similar_and_unusual_names_become_distinct_resources(tmp_path):
+    names = ["a-b", "a_b", "A.b", "a::b", "注文", "1e3", "x" * 255]
+    file = tmp_path / "export"
+    file.write_text(json.dumps({"queues": [{"name": name, "vhost": host} for name in names for host in "/a"]}))
+    importers.import_files([file], tmp_path / "to", "", Output.JSON, protect=True)
+    assert len(read_files([tmp_path / "to"]).resources) == 1 + 2 * len(names)
+
+
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [
+        ('{"queues": [', "line 1"),
+        ('{"queues": [{}]}', "queues.0.name"),
+        ('{"a": {"queues": []}}', "top level"),
+        ('{"queues": ' + "[" * 500, "recursion"),
+    ],
+    ids=["truncated", "incomplete", "wrapped", "deep"],
+)
+def test_malformed_export_is_refused_with_its_cause(text, problem):
+    with pytest.raises(InputError, match=problem):
+        convert_definitions(text, "main")
+
+
+def test_imports_for_different_stores_share_no_resource_name():
+    imports = [convert_definitions((EXPORTS / "definitions-4.2.json").read_text(), name) for name in ("main", "a", "b")]
+    names = [
+        (each["kind"], each["metadata"]["name"]) for one in imports for each in (*one.manifests.values(), *one.secrets)
+    ]
+    assert len(set(names)) == len(names)
+
+
+@pytest.mark.parametrize(("version", "noted"), [("3.13.0", False), ("4.2.0", True)])
+def test_implicit_priorities_of_a_quorum_queue_are_noted(version, noted):
+    _, notes = convert(protect=True, rabbit_version=version, queues=[{"name": "q", "type": "quorum"}])
+    assert ("maxPriority" in notes) == noted
