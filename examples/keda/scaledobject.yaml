@@ -13,10 +13,8 @@ spec:
     - type: prometheus
       metadata:
         serverAddress: http://prometheus-operated.monitoring.svc:9090
-        # Jobs in progress count too, so that busy workers stay. With max, the copies on mirrors count once.
-        query: >-
-          max(forebay_store_messages_ready{namespace="billing", pod=~"main-store-[0-9]+", queue="invoices"}
-          + forebay_store_messages_unacked)
+        # The total includes jobs that are running or wait for a retry, so their workers stay. Mirrors do not add to it.
+        query: max(forebay_store_queue_messages{namespace="billing", pod=~"main-store-[0-9]+", queue="invoices"})
         # Messages per worker.
         threshold: "50"
         # Missing metrics must not look like an empty queue.

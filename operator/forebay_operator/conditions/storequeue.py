@@ -5,6 +5,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.util.queue_depth import total_messages
 from forebay_operator.body import Body
 from forebay_operator.conditions.common import (
     FALSE,
@@ -23,8 +24,8 @@ if TYPE_CHECKING:
     from forebay_operator.pods import PodView
 
 
-SUMMARY_FIELDS = ("ready", "unacknowledged")
-"""Fields that keep their last value while the Store is down, since the messages still exist."""
+SUMMARY_FIELDS = ("messages", "ready", "unacknowledged")
+"""Fields that keep their last value while the Store or the queue is down, since the messages still exist."""
 
 
 def storequeue_status(
@@ -34,11 +35,12 @@ def storequeue_status(
     found = find_queues(queue, views)
     summary: Body = {"consumers": sum(each.consumers for each in found)}
     if found:
+        summary["messages"] = rounded(sum(map(total_messages, found)))
         summary["ready"] = rounded(sum(each.ready for each in found))
         summary["unacknowledged"] = rounded(sum(each.unacked for each in found))
         if settings := found[0].settings:
             summary["settings"] = [{"name": each.name, "value": each.value, "source": each.source} for each in settings]
-    else:
+    if not any(each.state == pb.QUEUE_STATE_RUNNING for each in found):
         summary |= previous_fields(queue, SUMMARY_FIELDS)
     states = {"Ready": storequeue_ready(queue, found, views, issue)}
     name = configured_name(queue)

@@ -4,11 +4,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from forebay.pb.store.v1.store_pb2 import QUEUE_STATE_RUNNING, QueueStatus
+from forebay.util.queue_depth import total_messages
 
 
 @dataclass(frozen=True)
 class QueueSummary:
-    """The totals leave out the Store's internal queues."""
+    """The queues of one pod. The numbers of queues leave out the Store's internal ones."""
 
     by_name: dict[str, QueueStatus] = field(default_factory=dict)
     by_uid: dict[str, QueueStatus] = field(default_factory=dict)
@@ -16,7 +17,7 @@ class QueueSummary:
     total: int = 0
     running: int = 0
     messages: int = 0
-    """Ready and unacknowledged."""
+    """In all states, also those that wait in internal queues."""
 
     def extended(self, queues: Sequence[QueueStatus]) -> "QueueSummary":
         """Return the summary with further queues."""
@@ -26,5 +27,5 @@ class QueueSummary:
             self.by_uid | {queue.uid: queue for queue in counted if not queue.HasField("declaration")},
             self.total + len(counted),
             self.running + sum(queue.state == QUEUE_STATE_RUNNING for queue in counted),
-            self.messages + sum(queue.ready + queue.unacked for queue in counted),
+            self.messages + sum(map(total_messages, queues)),
         )

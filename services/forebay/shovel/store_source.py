@@ -31,6 +31,7 @@ from forebay.shovel.endpoints import (
     Stream,
     parse_hops,
 )
+from forebay.util.queue_depth import total_messages
 
 PREFETCH = 2 * BATCH_MESSAGES
 """Unsettled deliveries, apart from held ones. The next batch arrives while one is being delivered. Acknowledgements are
@@ -190,7 +191,7 @@ class QueueReader(Source):
     async def backlog(self) -> int:
         """See `Source`."""
         self._update(queue := await self._store.queue(self._name))
-        return queue.status.ready + queue.status.unacked + queue.status.delayed
+        return total_messages(queue.status)
 
     async def _write(self, start: pb.ConsumeStart) -> None:
         with suppress(AioRpcError, asyncio.InvalidStateError):  # `_receive` gets the error.

@@ -14,6 +14,7 @@ PREFIX = "forebay_store"
 KINDS = ("MEMORY", "DISK", "REPLICAS")
 """Alarm kinds."""
 _GAUGES = {
+    "arriving": "Messages that become ready when their commit is complete.",
     "ready": "Messages ready for delivery.",
     "unacked": "Messages delivered but not yet acknowledged.",
     "delayed": "Messages that are waiting for their redelivery delay to pass.",
@@ -61,8 +62,11 @@ def service_metrics(snapshot: StoreSnapshot, queues: Sequence[pb.QueueStatus]) -
 def _queues(queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
     series = LabelSets({"queue": queue.name} for queue in queues)
     for name, documentation in _GAUGES.items():
-        full = f"{PREFIX}_messages_{name}" if name in ("ready", "unacked", "delayed") else f"{PREFIX}_{name}"
+        full = (
+            f"{PREFIX}_messages_{name}" if name in ("arriving", "ready", "unacked", "delayed") else f"{PREFIX}_{name}"
+        )
         yield ColumnMetric(full, documentation, "gauge", series, list(map(attrgetter(name), queues)))
+    yield _totals([queue for queue in queues if queue.state == pb.QUEUE_STATE_RUNNING])
     yield _head_times([queue for queue in queues if queue.HasField("head_time")])
     yield ColumnMetric(
         f"{PREFIX}_queue_state",
@@ -78,6 +82,17 @@ def _queues(queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
     for name, documentation in (_COUNTERS | _OTHER_COUNTERS).items():
         full = f"{PREFIX}_messages_{name}" if name in _COUNTERS else f"{PREFIX}_{name}"
         yield ColumnMetric(full, documentation, "counter", series, list(map(attrgetter(name), counters)))
+
+
+def _totals(queues: Sequence[pb.QueueStatus]) -> Metric:
+    # Only a running queue knows its total. To an autoscaler, 0 would mean that there is no work.
+    return ColumnMetric(
+        f"{PREFIX}_queue_messages",
+        "Messages of a running queue in all states.",
+        "gauge",
+        LabelSets({"queue": queue.name} for queue in queues),
+        [queue.messages for queue in queues],
+    )
 
 
 def _head_times(queues: Sequence[pb.QueueStatus]) -> Metric:

@@ -321,12 +321,11 @@ def test_operator_of_another_release_does_not_hide_a_missing_one(tmp_path):
 
 def test_keda_query_counts_each_waiting_or_running_job_of_its_queue_once(tmp_path):
     [trigger] = yaml.safe_load((CHECKOUT / "examples/keda/scaledobject.yaml").read_text())["spec"]["triggers"]
-    rows = [("main-store-0", "invoices", 70, 8), ("main-store-1", "invoices", 75, 0)]
-    rows += [("main-store-0", "other", 900, 0), ("other-store-0", "invoices", 900, 0)]
+    rows = [("main-store-0", "invoices", 78), ("main-store-1", "invoices", 75)]
+    rows += [("main-store-0", "other", 900), ("other-store-0", "invoices", 900)]
     inputs = [
-        {"series": f'forebay_store_messages_{state}{{namespace="billing",pod="{pod}",queue="{queue}"}}', "values": n}
-        for pod, queue, ready, unacked in rows
-        for state, n in (("ready", ready), ("unacked", unacked))
+        {"series": f'forebay_store_queue_messages{{namespace="billing",pod="{pod}",queue="{queue}"}}', "values": count}
+        for pod, queue, count in rows
     ]
     query = {"expr": trigger["metadata"]["query"], "exp_samples": [{"labels": "{}", "value": 78}]}
     test = {"interval": "1m", "input_series": inputs, "promql_expr_test": [query]}

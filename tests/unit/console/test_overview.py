@@ -80,11 +80,11 @@ def test_a_shovel_is_drawn_from_the_subscription_of_the_pod_that_it_reads():
 
 
 def test_topology_shows_the_one_failed_queue_among_a_thousand():
-    queues = [running(STORE.sibling("StoreQueue", f"q{n:03}"), owner=STORE, readings={"ready": 1}) for n in range(1000)]
+    queues = [running(STORE.sibling("StoreQueue", f"q{n:03}"), owner=STORE, readings={"total": 1}) for n in range(1000)]
     queues[777].health = Health.FAILED
     [diagram] = diagrams(build_snapshot(KINDS, [], [running(STORE), *queues], []), KINDS)
     assert [box.node.label for box in diagram.boxes] == ["main", "q000", "q001", "q002", "q777", "996 more"]
-    assert diagram.boxes[-1].node.summary == "996 ready"
+    assert diagram.boxes[-1].node.summary == "996 total"
 
 
 def test_outfeeds_that_feed_each_other_are_drawn_without_overlap():

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:ab4b8e524fe3221d03bec43c88ea7db9a768e5ac5bbcaf7568b25a18eb8326da
+    forebay.dev/checksum: sha256:0833bfa489656b9faf22c8f5ad7adfa52e98ba2250ecc8ae8dfab4b8a042a4c3
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -35,12 +35,17 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
     - name: Messages
       type: integer
-      description: Number of messages ready for delivery
-      jsonPath: .status.ready
+      description: Number of messages in all states
+      jsonPath: .status.messages
     - name: Unacked
       type: integer
       description: Number of delivered, unacknowledged messages
       jsonPath: .status.unacknowledged
+    - name: Deliverable
+      type: integer
+      description: Number of messages ready for delivery
+      jsonPath: .status.ready
+      priority: 1
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
@@ -443,6 +448,11 @@ spec:
                 x-kubernetes-list-type: map
                 x-kubernetes-list-map-keys:
                 - type
+              messages:
+                description: Number of messages in all states, including delayed ones and waiting dead letters.
+                type: integer
+                minimum: 0
+                maximum: 9007199254740992
               ready:
                 description: Number of messages ready for delivery.
                 type: integer

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:063ba676829f5d5c2cbac79064270e61e7b8d1cfa353e19fc348b34c9ea5b935
+    forebay.dev/checksum: sha256:87533263c0f1c578ea570522ce05b55a7e87d1f7b3efdf60a74bfa35a3531aa5
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2626,7 +2626,7 @@ spec:
                 - rule: self.matches("^[0-9]+/[0-9]+$")
                   message: expected running/total, e.g. 2/3
               messages:
-                description: Number of messages in all queues, including unacknowledged ones.
+                description: Number of messages in all queues and states.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992

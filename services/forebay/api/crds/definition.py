@@ -122,8 +122,9 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
     StoreQueue: Presentation(
         StoreQueueStatus,
         (
-            status_column("Messages", "ready", "Number of messages ready for delivery"),
+            status_column("Messages", "messages", "Number of messages in all states"),
             status_column("Unacked", "unacknowledged", "Number of delivered, unacknowledged messages"),
+            wide(status_column("Deliverable", "ready", "Number of messages ready for delivery")),
         ),
     ),
     StoreExchange: Presentation(

@@ -129,7 +129,7 @@ class StoreStatus(Status):
     queues: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "running/total, e.g. 2/3", max_length=32)] | None = None
     """Running queues and total queues, e.g. 2/3."""
     messages: Count | None = None
-    """Number of messages in all queues, including unacknowledged ones."""
+    """Number of messages in all queues and states."""
     limits: Annotated[Items[LimitUsage], Field(max_length=MAX_LISTED_LIMITS)] = ()
     """Use of the first 100 limits of virtual hosts and users."""
     primary: Name | None = None
@@ -158,6 +158,8 @@ class EffectiveSetting(Model):
 class StoreQueueStatus(Status):
     """Observed state of a StoreQueue."""
 
+    messages: Count | None = None
+    """Number of messages in all states, including delayed ones and waiting dead letters."""
     ready: Count | None = None
     """Number of messages ready for delivery."""
     unacknowledged: Count | None = None

@@ -14,6 +14,7 @@ from forebay.client import QueueStatus
 from forebay.client.store.tables import USAGE_COLUMNS, features, is_resource, queue_origin, usage_rows
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.util.printable import printable_line
+from forebay.util.queue_depth import total_bytes, total_messages
 
 _STATE = pb.QueueStatus.DESCRIPTOR.fields_by_name["state"]
 _GAUGES = ("ready", "unacked", "consumers")
@@ -27,7 +28,7 @@ async def show_queues(address: str, tls: Path | None, output: Output) -> None:
     if output is Output.JSON:
         print_json([message_to_dict(queue) for queue in queues])
         return
-    columns = ("queue", "state", *(f">{name.replace('_', ' ')}" for name in (*_GAUGES, "bytes", *_COUNTS)))
+    columns = ("queue", "state", *(f">{name.replace('_', ' ')}" for name in (*_GAUGES, "total", "bytes", *_COUNTS)))
     if all(map(is_resource, queues)):
         print_table("", columns, map(queue_row, queues))
     else:
@@ -41,7 +42,7 @@ async def show_queues(address: str, tls: Path | None, output: Output) -> None:
         if queue.delivery_problem not in ("", queue.stall):
             echo_line(f"{name}: {queue.delivery_problem}")
         if queue.delayed:
-            echo_line(f"{name}: {queue.delayed} waiting for {'routing' if queue.internal else 'redelivery'}")
+            echo_line(f"{name}: {queue.delayed} waiting for redelivery")
         if queue.dead_letter_problem:
             echo_line(f"{name}: {queue.dead_letters_pending} dead letters retained: {queue.dead_letter_problem}")
         if queue.counters.lost or queue.counters.index_damage:
@@ -52,9 +53,8 @@ def queue_row(queue: QueueStatus) -> tuple[object, ...]:
     """Return a queue's table row."""
     gauges = (getattr(queue, name) for name in _GAUGES)
     counts = (getattr(queue.counters, name) for name in _COUNTS)
-    size = queue.ready_bytes + queue.unacked_bytes
     state = "stalled" if queue.stall else enum_name(_STATE, queue.state)
-    return (queue.name, state, *gauges, size, *counts)
+    return (queue.name, state, *gauges, total_messages(queue), total_bytes(queue), *counts)
 
 
 async def show_queue(name: str, address: str, tls: Path | None, output: Output) -> None:

@@ -14,8 +14,8 @@ from forebay.console.kinds import KINDS
 from forebay.console.model import Item, urgency
 from forebay.util.printable import printable_line
 
-BACKLOGS = ("ready", "unacked", "waiting", "queued", "held", "samples", "backlog")
-"""The metrics by which rows are sorted."""
+BACKLOGS = ("unacked", "waiting", "queued", "held", "samples", "backlog")
+"""The metrics by whose sum rows without a total are sorted."""
 MAX_PROBLEMS = 5
 """On a screen, which must keep room for the tables."""
 
@@ -41,7 +41,7 @@ def select_rows(samplers: Sequence[Sampler], names: Sequence[str]) -> list[Row]:
 
 def _rank(row: Row) -> tuple[int, float, float, str]:
     item = row.item
-    backlog = sum(item.readings.get(key, 0) for key in BACKLOGS)
+    backlog = item.readings.get("total") or sum(item.readings.get(key, 0) for key in BACKLOGS)
     return urgency(item), -backlog, -item.readings.get("published", 0), item.label
 
 

@@ -28,6 +28,7 @@ from forebay.console.widgets import Badge, Cell, Code, Number, Table, counter_fa
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.monitoring.status_page import Health
 from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
+from forebay.util.queue_depth import total_bytes, total_messages
 
 HEALTH = {pb.QUEUE_STATE_RUNNING: Health.OK, pb.QUEUE_STATE_CRASHED: Health.FAILED}
 STALL_SECONDS = 60.0
@@ -38,6 +39,7 @@ def queue_item(store: Ref, status: pb.QueueStatus) -> Item:
     """Convert a queue's status. Its problems arrive as degradations of the Store."""
     counters = status.counters
     values = {
+        "total": total_messages(status),
         "ready": status.ready,
         "unacked": status.unacked,
         "consumers": status.consumers,
@@ -96,7 +98,7 @@ def _stall(item: Item, track: Track) -> tuple[float, float]:
     (latest, _), (earliest, then) = samples[0], samples[-1]
     if has_timeout and now["unacked"] and now["redelivered"] == then["redelivered"] and not item.data.delivery_problem:
         return 0, 0
-    return latest - earliest, now["ready"] + now["unacked"] - then["ready"] - then["unacked"]
+    return latest - earliest, now["total"] - then["total"]
 
 
 def facts(item: Item) -> dict[str, Cell]:
@@ -113,8 +115,9 @@ def facts(item: Item) -> dict[str, Cell]:
         "Operator policy": status.operator_policy,
         "Durable": "yes" if status.durable else "no",
         "Claimed by": status.claimed_by,
-        "Size": Number(status.ready_bytes + status.unacked_bytes, "bytes"),
+        "Size": Number(total_bytes(status), "bytes"),
         "Oldest message": format_time(status.head_time.seconds),
+        "Waiting for their commit": status.arriving or "",
         "Waiting for redelivery": status.delayed or "",
         "Dead letters pending": status.dead_letters_pending or "",
         "Consumer capacity": f"{status.consumer_capacity:.0%}" if status.consumers else "",
@@ -170,6 +173,7 @@ QUEUE = Kind(
     "StoreQueue",
     "Queues",
     metrics=(
+        Metric("total", "Total", "Queued messages"),
         Metric("ready", "Ready", "Queued messages"),
         Metric("unacked", "Unacked", "Queued messages"),
         Metric("published", "Published", "Message rates", "rate"),
@@ -180,7 +184,7 @@ QUEUE = Kind(
         Metric("dead_lettered", "Dead-lettered", "Message rates", "rate", listed=False),
         Metric("consumers", "Consumers"),
     ),
-    summary=("ready",),
+    summary=("total",),
     owners=("Store",),
     diagnose=diagnose,
     facts=facts,

@@ -15,6 +15,7 @@ from forebay.migration.rabbitmq.survey import Survey
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.util.command_errors import UnreachableError
 from forebay.util.qualified_names import split
+from forebay.util.queue_depth import total_messages
 
 T = TypeVar("T")
 
@@ -107,7 +108,7 @@ class Migration:
                 problem = "; ".join(filter(None, (problem, SAVED.format(count=count, directory=saved.directory))))
             counts.problem = problem if counts.may_have_messages else ""
             if status := self._store_queues.get(name):
-                counts.in_store = status.ready + status.unacked + status.delayed
+                counts.in_store = total_messages(status)
                 counts.discarded = max(0, _discarded(status) - _discarded(self._first_status.get(name, status)))
 
     async def _wait_for_statistics(self) -> None:

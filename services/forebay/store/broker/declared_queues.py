@@ -342,7 +342,7 @@ class DeclaredQueues:
         while process.live and process.live.core.dead_lettering and not process.live.dead_letters.problem:
             await self._clock.sleep(DEAD_LETTER_POLL_SECONDS)
         core = process.live.core if process.live else None
-        messages = len(core.backing) + core.backing.unacked + core.uncommitted if core else 0
+        messages = core.messages if core else 0
         valuable = not core or core.dead_lettering or (cause == "deleted" and (messages or process.unhealthy))
         retained = spec.durable and bool(valuable)
         if core and core.backing.unacked:  # What its consumers return now must not overflow as dead letters.

@@ -236,8 +236,7 @@ class Session:
         if status.durable and self.broker.disk_full:
             problem = f"the disk is full, and deleting {subject} would retain its messages: purge it first"
             raise FailedPreconditionError(problem, reason="DISK_FULL")
-        messages = status.ready + status.unacked + status.delayed + status.dead_letters_pending
-        self.record("queue deleted", queue=name, messages=messages)
+        self.record("queue deleted", queue=name, messages=status.messages)
         await asyncio.shield(queues.delete(queues.by_name[name], "deleted"))
         return status.ready
 

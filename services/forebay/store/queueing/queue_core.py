@@ -74,6 +74,11 @@ class QueueCore:
         return int(self.clock.wall() * 1000)
 
     @property
+    def messages(self) -> int:
+        """The number of messages in all states."""
+        return self.uncommitted + len(self.backing) + self.backing.unacked
+
+    @property
     def depth(self) -> QueueDepth:
         """The counts that the length limits apply to when a message arrives."""
         backing = self.backing

@@ -27,6 +27,7 @@ from forebay.store.queueing.dead_letters.resending import Resend
 from forebay.store.queueing.delivery.consumers import Consumer, Settlement
 from forebay.store.queueing.delivery.responses import deliveries
 from forebay.store.queueing.live_queue import HubLinks, LiveQueue
+from forebay.store.queueing.message_states import count_messages
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.pending_confirm import REFUSED, PendingConfirm
@@ -565,13 +566,11 @@ class QueueProcess:
         status.counters.lost = max(self.counters.lost + damage.messages, self.missing)
         status.counters.index_damage += damage.index_parts
         if live := self.live:
-            queue_status.fill_contents(status, live.core.backing)
-            status.delayed, status.dead_letters_pending = live.dispatcher.redelivery.delayed, live.core.dead_lettering
+            count_messages(status, live.core, live.dispatcher.redelivery)
+            queue_status.fill_head_time(status, live.core.backing)
             status.dead_letter_problem = live.dead_letters.problem
             status.delivery_problem = live.dispatcher.problem
             status.stall = live.dispatcher.stall
-            status.unacked -= status.delayed + status.dead_letters_pending
-            status.unacked_bytes -= live.dispatcher.redelivery.delayed_bytes + live.core.dead_lettering_bytes
             status.claimed_by = live.claim.owner
             status.consumers = len(live.dispatcher.consumers)
             status.consumer_capacity = live.dispatcher.capacity.fraction()

@@ -40,10 +40,8 @@ class QueueCounters:
         return pb.QueueCounters(**{name: value for name in self.__slots__ if (value := getattr(self, name))})
 
 
-def fill_contents(status: pb.QueueStatus, backing: BackingQueue) -> None:
-    """Set the message counts, sizes and head time in a status."""
-    status.ready, status.unacked = len(backing), backing.unacked
-    status.ready_bytes, status.unacked_bytes = backing.octets, backing.unacked_octets
+def fill_head_time(status: pb.QueueStatus, backing: BackingQueue) -> None:
+    """Set the time of the first message in a status, if that is in memory."""
     head = backing.head()
     if head and head.contents:
         status.head_time.FromMilliseconds(pb.Message.FromString(head.contents[0]).taken_ms)

@@ -10,7 +10,7 @@ def status(**more):
 
 def test_queue_row_shows_state_depth_and_counters():
     row = queue_row(status(consumers=2, ready_bytes=100, unacked_bytes=20))
-    assert row == ("orders", "running", 5, 1, 2, 120, 10, 5, 4, 0)
+    assert row == ("orders", "running", 5, 1, 2, 6, 120, 10, 5, 4, 0)
 
 
 def test_queue_status_rows_omit_zero_counters():

@@ -248,11 +248,17 @@ def test_the_queues_of_an_outdated_replica_are_not_ready():
     assert status_and_reason(storequeue_status(ORDERS, [answer], NOW)) == ("False", "ServiceNotReady")
 
 
-def test_store_counts_declared_queues_but_not_internal_ones():
+def test_store_counts_the_messages_of_internal_queues_but_not_those_queues():
     declared = pb.QueueStatus(name="celery", state=pb.QUEUE_STATE_RUNNING, ready=2, declaration={})
     internal = pb.QueueStatus(name="amq.delayed", state=pb.QUEUE_STATE_RUNNING, ready=5, internal=True)
     status = store_status(SHOP, workload(pod()), [applied_view(queue(ORDERS, ready=1), declared, internal)], 7, NOW)
-    assert (status["queues"], status["messages"]) == ("2/2", 3)
+    assert (status["queues"], status["messages"]) == ("2/2", 8)
+
+
+def test_crashed_queue_keeps_its_last_counts():
+    counted = ORDERS | {"status": storequeue_status(ORDERS, [ANSWER], NOW)}
+    status = storequeue_status(counted, [applied_view(queue(ORDERS, pb.QUEUE_STATE_CRASHED))], NOW)
+    assert (status["messages"], status["ready"], status["unacknowledged"]) == (1300, 1200, 56)
 
 
 def test_storequeue_reports_its_own_queue_under_any_name_and_no_declared_one():

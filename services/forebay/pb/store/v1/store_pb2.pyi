@@ -659,7 +659,7 @@ class GetQueueResponse(_message.Message):
     def __init__(self, status: _Optional[_Union[QueueStatus, _Mapping]] = ..., insides: _Optional[_Iterable[_Union[QueueInsides, _Mapping]]] = ..., consumers: _Optional[_Iterable[_Union[ConsumerStatus, _Mapping]]] = ..., ttl_ms: _Optional[int] = ..., now_ms: _Optional[int] = ...) -> None: ...
 
 class QueueStatus(_message.Message):
-    __slots__ = ("name", "uid", "state", "reason", "ready", "unacked", "ready_bytes", "unacked_bytes", "consumers", "consumer_capacity", "head_time", "counters", "durable", "delayed", "dead_letters_pending", "dead_letter_problem", "claimed_by", "delivery_problem", "resource", "declaration", "internal", "always_persistent", "policy", "operator_policy", "settings", "stall")
+    __slots__ = ("name", "uid", "state", "reason", "ready", "unacked", "ready_bytes", "unacked_bytes", "consumers", "consumer_capacity", "head_time", "counters", "durable", "delayed", "dead_letters_pending", "dead_letter_problem", "claimed_by", "delivery_problem", "resource", "declaration", "internal", "always_persistent", "policy", "operator_policy", "settings", "stall", "arriving", "messages", "message_bytes")
     NAME_FIELD_NUMBER: _ClassVar[int]
     UID_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
@@ -686,6 +686,9 @@ class QueueStatus(_message.Message):
     OPERATOR_POLICY_FIELD_NUMBER: _ClassVar[int]
     SETTINGS_FIELD_NUMBER: _ClassVar[int]
     STALL_FIELD_NUMBER: _ClassVar[int]
+    ARRIVING_FIELD_NUMBER: _ClassVar[int]
+    MESSAGES_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_BYTES_FIELD_NUMBER: _ClassVar[int]
     name: str
     uid: str
     state: QueueState
@@ -712,7 +715,10 @@ class QueueStatus(_message.Message):
     operator_policy: str
     settings: _containers.RepeatedCompositeFieldContainer[EffectiveSetting]
     stall: str
-    def __init__(self, name: _Optional[str] = ..., uid: _Optional[str] = ..., state: _Optional[_Union[QueueState, str]] = ..., reason: _Optional[str] = ..., ready: _Optional[int] = ..., unacked: _Optional[int] = ..., ready_bytes: _Optional[int] = ..., unacked_bytes: _Optional[int] = ..., consumers: _Optional[int] = ..., consumer_capacity: _Optional[float] = ..., head_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., counters: _Optional[_Union[QueueCounters, _Mapping]] = ..., durable: _Optional[bool] = ..., delayed: _Optional[int] = ..., dead_letters_pending: _Optional[int] = ..., dead_letter_problem: _Optional[str] = ..., claimed_by: _Optional[str] = ..., delivery_problem: _Optional[str] = ..., resource: _Optional[str] = ..., declaration: _Optional[_Union[QueueDeclaration, _Mapping]] = ..., internal: _Optional[bool] = ..., always_persistent: _Optional[bool] = ..., policy: _Optional[str] = ..., operator_policy: _Optional[str] = ..., settings: _Optional[_Iterable[_Union[EffectiveSetting, _Mapping]]] = ..., stall: _Optional[str] = ...) -> None: ...
+    arriving: int
+    messages: int
+    message_bytes: int
+    def __init__(self, name: _Optional[str] = ..., uid: _Optional[str] = ..., state: _Optional[_Union[QueueState, str]] = ..., reason: _Optional[str] = ..., ready: _Optional[int] = ..., unacked: _Optional[int] = ..., ready_bytes: _Optional[int] = ..., unacked_bytes: _Optional[int] = ..., consumers: _Optional[int] = ..., consumer_capacity: _Optional[float] = ..., head_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., counters: _Optional[_Union[QueueCounters, _Mapping]] = ..., durable: _Optional[bool] = ..., delayed: _Optional[int] = ..., dead_letters_pending: _Optional[int] = ..., dead_letter_problem: _Optional[str] = ..., claimed_by: _Optional[str] = ..., delivery_problem: _Optional[str] = ..., resource: _Optional[str] = ..., declaration: _Optional[_Union[QueueDeclaration, _Mapping]] = ..., internal: _Optional[bool] = ..., always_persistent: _Optional[bool] = ..., policy: _Optional[str] = ..., operator_policy: _Optional[str] = ..., settings: _Optional[_Iterable[_Union[EffectiveSetting, _Mapping]]] = ..., stall: _Optional[str] = ..., arriving: _Optional[int] = ..., messages: _Optional[int] = ..., message_bytes: _Optional[int] = ...) -> None: ...
 
 class EffectiveSetting(_message.Message):
     __slots__ = ("name", "value", "source")
