@@ -117,7 +117,7 @@ class QueueBackend(LifecycleBackend):
         assert self._serving  # noqa: S101 - `serve` is called first
         await self.prepare()
         self.import_reports = await self._serving.imports.apply(self._imports)
-        self._hub.router.loading = False
+        self._hub.letters.loading = False
 
     async def stored(self) -> Mapping[str, Settings]:
         """See `LifecycleBackend`."""

@@ -143,7 +143,7 @@ class BrokerHarness(HubHarness):
         hub.router.rules.append(self.mqtt.admission)
         await self.broker.load(self.tasks)
         await self.mqtt.load()
-        hub.router.loading = False
+        hub.letters.loading = False
         self.mqtt.start(self.tasks)
         return hub
 

@@ -108,7 +108,7 @@ class Broker:
         )
         hub.listeners.unused.append(self.queues.on_unused)
         self.set_aside = SetAsideQueues(hub, self.table, clock)
-        hub.router.prepare_set_aside = self.set_aside.prepare
+        hub.letters.prepare_set_aside = self.set_aside.prepare
         self._lifecycle = lifecycle
         self._clock = clock
         self._delays: dict[str, RequeueDelays] = {}
@@ -116,7 +116,7 @@ class Broker:
 
     async def load(self, tasks: Supervisor) -> None:
         """Recover what clients have declared, once the hub has opened the StoreQueues."""
-        self._hub.router.loading = True
+        self._hub.letters.loading = True
         configured = list(self._hub.router.queues.values())
         await self.table.load()
         self._delays = RequeueDelays.load(self.table)

@@ -32,7 +32,7 @@ from forebay.store.budgets.intake import Intake
 from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.queueing.accounting.memory_control import MemoryControl
 from forebay.store.queueing.commit.group_committer import FsyncPolicy, GroupCommitter
-from forebay.store.queueing.dead_letters.publisher import Accepted, Forwarded, LetterKind
+from forebay.store.queueing.dead_letters.forwarder import LetterForwarder
 from forebay.store.queueing.live_queue import HubLinks, LiveQueue, MemoryHooks, QueueListeners
 from forebay.store.queueing.loop_pass import LoopPass
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
@@ -102,9 +102,10 @@ class QueueHub:
         self._followers = followers
         self._temporary_committer: GroupCommitter | None = None
         self.router = MessageRouter(self._committer_of)
+        self.letters = LetterForwarder(self.router, lambda: self._now_ms)
         memory = self.memory
         hooks = MemoryHooks(memory.queues.changed, memory.grew, memory.deliveries, memory.process.expect)
-        self._links = HubLinks(self._forward, self.moves, self.router.topology, hooks, self.listeners)
+        self._links = HubLinks(self.letters.forward, self.moves, self.router.topology, hooks, self.listeners)
         self.unmanaged: set[str] = set()
         """UIDs of the queues from `add`, which `apply` leaves alone unless it lists them."""
         self._bindings: list[Binding] = []
@@ -253,18 +254,9 @@ class QueueHub:
     def _now_ms(self) -> int:
         return int(self._clock.wall() * 1000)
 
-    def _forward(
-        self, source: QueueSpec, letters: Sequence[pb.Message], done: Callable[[Forwarded], None], kind: LetterKind
-    ) -> Accepted:
-        if source.delays:
-            done = self.router.delayed_bytes.releasing(letters, done)
-        return self.router.forward(source, letters, self._now_ms, done, kind)
-
     async def resend(self, queue: QueueProcess, source: str, count: int) -> pb.ResendResponse:
         """Resend leading letters that were set aside: those of the queue `source` or, if that is empty, all."""
-        return await queue.resend(
-            count, lambda letters, done: self.router.resend(queue.spec, source, letters, self._now_ms, done)
-        )
+        return await queue.resend(count, partial(self.letters.resend, queue.spec, source))
 
     # Inspection
     @property
@@ -340,7 +332,7 @@ class QueueHub:
             wanted = {queue.uid: queue for queue in queues}
             self.unmanaged -= wanted.keys()
             removed = [self._queues.pop(uid) for uid in self._configured() if self._must_close(uid, wanted.get(uid))]
-            self.router.reconfiguring = True
+            self.letters.reconfiguring = True
             if removed:
                 self._bind()
                 await asyncio.gather(*(process.detach() for process in removed))
@@ -481,7 +473,7 @@ class QueueHub:
         for process in self._configured().values():
             await process.ready.wait()
         self._bind()
-        self.router.reconfiguring = False
+        self.letters.reconfiguring = False
         self.retry_dead_letters()
 
     def retry_dead_letters(self) -> None:
@@ -561,7 +553,7 @@ class QueueHub:
     async def close(self) -> None:
         """Flush and close all queues. All sessions must have been closed."""
         await self.flush()
-        self.router.reconfiguring = True  # Further dead letters wait for the next start.
+        self.letters.reconfiguring = True  # Further dead letters wait for the next start.
         await self.flush()  # The last moves,
         await self.flush()  # and the release of the bodies that their sources had.
         self.memory.stop()

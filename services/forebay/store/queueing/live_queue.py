@@ -28,7 +28,8 @@ from forebay.store.queueing.commit.group_committer import GroupCommitter
 from forebay.store.queueing.commit.moves import Moves
 from forebay.store.queueing.commit.waiters import CommitWaiter, FutureWaiter, RemovalFuture
 from forebay.store.queueing.dead_letters import deaths, resending
-from forebay.store.queueing.dead_letters.publisher import DeadLetterPublisher, Forward
+from forebay.store.queueing.dead_letters.forwarded import Forward
+from forebay.store.queueing.dead_letters.publisher import DeadLetterPublisher
 from forebay.store.queueing.delivery.dispatcher import DeliveryDispatcher
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
 from forebay.store.queueing.length_limiter import LengthLimiter

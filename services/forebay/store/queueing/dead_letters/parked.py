@@ -38,16 +38,28 @@ class Cause:
     remaining: int
     rejection: Rejection | None
 
+    def defer(self) -> None:
+        """Tell a consumer that waits for its rejection not to."""
+        if self.rejection:
+            self.rejection.defer()
+
 
 class LetterBatch(NamedTuple):
     """Held messages that await dead-lettering. It has no bodies, so the queue can page them out meanwhile."""
 
     span: Span
     cause: Cause
+    evicted: bool = False
+    """Whether they have no target, and a length limit needs their room."""
+
+    @property
+    def seqs(self) -> range:
+        """Their sequence numbers."""
+        return range(self.span.first, self.span.first + self.span.count)
 
     def select(self, seqs: Sequence[int]) -> list["LetterBatch"]:
         """Return batches that cover these ascending sequence numbers."""
-        return [LetterBatch(Span(self.span.level, part.start, len(part)), self.cause) for part in ranges(seqs)]
+        return [self._replace(span=Span(self.span.level, part.start, len(part))) for part in ranges(seqs)]
 
 
 class _Record(NamedTuple):
@@ -84,7 +96,7 @@ class ParkedLetters:
     def extend(self, batches: Iterable[LetterBatch]) -> None:
         """Park held messages at the end."""
         core = self._core
-        for span, cause in batches:
+        for span, cause, _ in batches:
             size = sum(run.size_bytes for run in core.backing.held([span]))
             if (level := self._level(span.level)) is not None:
                 level.park(span._replace(level=0))
@@ -92,15 +104,14 @@ class ParkedLetters:
                 core.request_lazy_commit()
             if cause.rejection and len(self._causes) < MAX_REJECTIONS:
                 self._causes[span.level, span.first] = cause
-            elif cause.rejection:
-                cause.rejection.defer()
+            else:
+                cause.defer()
             self._append(_Record(span.level, cause.reason, span.count, size, span.first))
 
     def defer_rejections(self) -> None:
         """Tell the consumers that wait for these messages not to."""
         for cause in self._causes.values():
-            if cause.rejection:
-                cause.rejection.defer()
+            cause.defer()
 
     def prepend(self, other: "ParkedLetters") -> None:
         """Move all messages of another list to the front."""
@@ -169,8 +180,7 @@ class ParkedLetters:
         if damaged := record.messages - total(runs):  # The index reports them.
             core.dead_lettering -= damaged
             core.dead_lettering_bytes -= record.size_bytes - sum(run.size_bytes for run in runs)
-            if cause.rejection:
-                cause.rejection.defer()
+            cause.defer()
 
     def _level(self, number: int) -> VariableQueue | None:
         levels = get_levels(self._core.backing)

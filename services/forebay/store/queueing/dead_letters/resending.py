@@ -7,12 +7,13 @@ from forebay.msgstore.queue_index.records import ranges
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import UnavailableError
 from forebay.store.backing.run import Span
+from forebay.store.queueing.dead_letters.decision import STAYING, Outcome
+from forebay.store.queueing.dead_letters.forwarded import Forwarded
 from forebay.store.queueing.dead_letters.parked import BATCH_BYTES
-from forebay.store.queueing.dead_letters.publisher import Accepted, Forwarded
 from forebay.store.queueing.queue_core import QueueCore
 from forebay.store.queueing.queue_moves import QueueMoves
 
-Resend = Callable[[Sequence[pb.Message], Callable[[Forwarded], None]], Accepted]
+Resend = Callable[[Sequence[pb.Message]], Forwarded]
 """Like `Forward`."""
 
 
@@ -27,24 +28,24 @@ async def resend(
     letters = [pb.Message.FromString(content) for run in runs for content in run.contents or ()]
     if not letters:
         return pb.ResendResponse()
-    held = set(range(len(letters)))
-    finished: asyncio.Future[Forwarded] = asyncio.get_running_loop().create_future()
 
     def spans(positions: Iterable[int]) -> list[Span]:
-        return [Span(0, part.start, len(part)) for part in ranges([seqs[at] for at in sorted(positions)])]
-
-    def finish(outcome: Forwarded) -> None:
-        guarded(lambda: core.ack(spans(held - outcome.parked)))
-        guarded(lambda: core.backing.requeue(spans(held & outcome.parked)))
-        finished.set_result(outcome)
+        return [Span(0, part.start, len(part)) for part in ranges([seqs[at] for at in positions])]
 
     with moves.all.open() as move:
-        accepted = send(letters, finish)
-        if move.targets and move.atomic:
-            moves.remove(move, spans(held - accepted.refused))
-            held &= accepted.refused
-    if not accepted.letters:
-        core.backing.requeue(spans(held))
+        forwarded = send(letters)
+        if forwarded.join(move):
+            moves.remove(move, spans(forwarded.leaving()))
+    finished = asyncio.Event()
+
+    def finish() -> None:
+        if not forwarded.is_moved:
+            guarded(lambda: core.ack(spans(forwarded.leaving())))
+        guarded(lambda: core.backing.requeue(spans(forwarded.positions(*STAYING))))
+        finished.set()
+
+    forwarded.when_final(finish)
+    await finished.wait()
+    if Outcome.WAIT_IN_LINE in forwarded.outcomes:
         raise UnavailableError("the Store is applying its configuration: try again", retry_after=1.0)
-    outcome = await asyncio.shield(finished)
-    return pb.ResendResponse(examined=len(letters), resent=len(letters) - outcome.set_aside - len(outcome.parked))
+    return pb.ResendResponse(examined=len(letters), resent=forwarded.outcomes.count(Outcome.DELIVER))

@@ -1,10 +1,10 @@
 """Attributes the delayed messages, which wait in one queue, to their virtual hosts. No I/O."""
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.queueing.dead_letters.publisher import Forwarded
+from forebay.store.queueing.dead_letters.forwarded import Forwarded
 from forebay.util.qualified_names import split
 
 
@@ -19,17 +19,16 @@ class DelayedBytes:
         for host, size in map(_charge, map(pb.Message.FromString, contents)):
             self.by_host[host] += size
 
-    def releasing(self, due: Sequence[pb.Message], done: Callable[[Forwarded], None]) -> Callable[[Forwarded], None]:
-        """Return a replacement for `done` that also stops counting the messages that leave."""
+    def release_with(self, due: Sequence[pb.Message], forwarded: Forwarded) -> None:
+        """Stop counting the messages that leave, once their outcomes are final."""
         charges = list(map(_charge, due))
 
-        def release(outcome: Forwarded) -> None:
-            for at in set(range(outcome.letters)).difference(outcome.failed, outcome.parked, outcome.unrouted):
+        def release() -> None:
+            for at in forwarded.leaving():
                 host, size = charges[at]
                 self.by_host[host] = max(0, self.by_host[host] - size)
-            done(outcome)
 
-        return release
+        forwarded.listeners.append(release)
 
     def measure(self, queue_bytes: int) -> Counter[str]:
         """Return the bytes by virtual host. After a purge or a crash, they are cut down to what the queue holds."""

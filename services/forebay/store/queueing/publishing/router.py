@@ -13,17 +13,15 @@ from forebay.msgstore.queue_index.records import embeds
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.protocols.copy_keys import copies_of
 from forebay.store.queueing.commit.group_committer import GroupCommitter
-from forebay.store.queueing.dead_letters import deaths, set_aside
-from forebay.store.queueing.dead_letters.publisher import Accepted, Forwarded, LetterKind
 from forebay.store.queueing.publishing import delayed_routes
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.delayed_bytes import DelayedBytes
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.messages import Messages
-from forebay.store.queueing.publishing.pending_confirm import REFUSED, TOO_LARGE, UNROUTED, PendingConfirm
+from forebay.store.queueing.publishing.pending_confirm import REFUSED, TOO_LARGE, PendingConfirm
 from forebay.store.queueing.publishing.resends import withdraw_refused
 from forebay.store.queueing.publishing.topology import DELAYED as DELAYED
-from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Topology
+from forebay.store.queueing.publishing.topology import Topology
 from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
 
@@ -31,7 +29,6 @@ _ID = Struct(">8sQ")
 """Message ID: a random prefix chosen at startup, and a counter."""
 
 Shares = list[tuple[QueueProcess, Sequence[int]]]
-Done = Callable[[Forwarded], None]
 Admitted = Sequence[tuple[QueueProcess, Admission]]
 
 
@@ -54,15 +51,9 @@ class MessageRouter:
         self.internal: dict[str, QueueProcess] = {}
         """The Store's own queues, to which no exchange routes."""
         self.topology = Topology(self.queues)
-        self.loading = False
-        """Like `reconfiguring`, while the clients' declarations are being read."""
-        self.reconfiguring = True
-        """Routes and queues are incomplete, so dead letters wait: they could miss one of their targets."""
         self.delayed_bytes = DelayedBytes()
         self.rules: list[AdmissionRule] = []
         """Applied in order, after the limits of each queue. They do not apply to dead letters."""
-        self.prepare_set_aside: Callable[[str], bool] = lambda _: False
-        """Begins to create a queue in which letters are set aside, and returns whether it is worth waiting for."""
         self._committer = committer
         self._start = os.urandom(8)
         self._ids = 0
@@ -71,8 +62,7 @@ class MessageRouter:
 
     def publish(self, incoming: IncomingBatch, confirm: PendingConfirm) -> None:
         """Route a batch and record its outcomes in `confirm`."""
-        incoming.ids = self._new_ids(len(incoming.contents))
-        shares = self._shares(incoming)
+        shares = self.shares(incoming)
         if incoming.oversized or incoming.messages.faults:
             shares = _without_refused(shares, incoming.oversized, TOO_LARGE, confirm)
             shares = _without_refused(shares, incoming.messages.faults, REFUSED, confirm)
@@ -90,11 +80,11 @@ class MessageRouter:
         targets = fanouts(shares, len(incoming.contents))
         if incoming.numbers or incoming.runs:
             self._record_numbers(incoming, admitted, _takers(targets, admitted, passing))
-        is_move = incoming.messages.forwarding
-        if passing and is_move:
-            _withhold_unmoved(admitted, targets)
-        self._enter(incoming, confirm, admitted, targets)
-        if passing and not is_move:
+        stays_if_untaken = incoming.messages.forwarding
+        if passing and stays_if_untaken:
+            _withhold_untaken(admitted, targets)
+        self.enter(incoming, confirm, admitted, targets)
+        if passing and not stays_if_untaken:
             forwarded = {at for _, admission in admitted for at in admission.forwarded}
             confirm.note_unrouted((at for at in passing if targets[at] == 1), forwarded)
         confirm.close()
@@ -126,186 +116,11 @@ class MessageRouter:
                 del self._origins[next(iter(self._origins))]
         return first
 
-    def forward(
-        self, source: QueueSpec, letters: Sequence[pb.Message], taken_ms: int, done: Done, kind: LetterKind = "held"
-    ) -> Accepted:
-        """Publish dead letters, according to the strategy of their queue; see `Forward`."""
-        if self.reconfiguring or self.loading:
-            return Accepted(0, "")
-        if kind != "evicted" and source.retains_dead_letters:
-            return self._forward_to_all(source, letters, taken_ms, done)
-        targets = [() if kind == "evicted" else self.route(letter, watched=True) for letter in letters]
-        return self._forward_independently(None if kind == "refused" else source, letters, targets, taken_ms, done)
-
-    def resend(
-        self, queue: QueueSpec, source: str, letters: Sequence[pb.Message], taken_ms: int, done: Done
-    ) -> Accepted:
-        """Like `forward`, for letters that were set aside in `queue`. Unless it is empty, `source` selects some."""
-        if self.reconfiguring or self.loading:
-            return Accepted(0, "")
-        targets = [self._route_again(each) if source in ("", each.deaths[0].queue) else () for each in letters]
-        return self._forward_independently(queue, letters, targets, taken_ms, done)
-
-    def _route_again(self, letter: pb.Message) -> tuple[str, ...]:
-        death = letter.deaths[0]
-        if death.refused_by:  # A queue that is missing may only be detached.
-            return tuple(death.refused_by) if all(map(self._find, death.refused_by)) else ()
-        if (source := self.queues.get(death.queue)) and source.spec.has_dead_letter_target:
-            set_aside.readdress(letter, source.spec)
-        return tuple(name for name in self.route(letter) if name in self.queues or name == DELAYED)
-
-    def _find(self, name: str) -> QueueProcess | None:
+    def find(self, name: str) -> QueueProcess | None:
+        """Return the queue with this name, which may be one of the Store's own."""
         return self.queues.get(name) or self.internal.get(name)
 
-    def _forward_independently(
-        self,
-        source: QueueSpec | None,
-        letters: Sequence[pb.Message],
-        targets: list[tuple[str, ...]],
-        taken_ms: int,
-        done: Done,
-    ) -> Accepted:
-        """Give each target the letters that it accepts, and set aside what is missed.
-
-        Without a `source`, their sender still has them, so those that no target takes are only reported.
-        """
-        messages = Messages.of(letters)
-        messages.targets = targets
-        incoming = IncomingBatch(messages, taken_ms, letters=True)
-        routed = self._shares(incoming)
-        shares = [(queue, _without_cycles(queue, incoming, positions)) for queue, positions in routed]
-        before, after = fanouts(routed, len(letters)), fanouts(shares, len(letters))
-        is_resend = source is not None and source.sets_aside  # It drops nothing: a letter that would cycle stays.
-        cycling = {at for at in incoming.positions if before[at] and not after[at] and not is_resend}
-        admitted = [(queue, queue.admit(incoming, positions)) for queue, positions in shares if positions]
-        answers = [set_aside.Answer(queue.spec, admission) for queue, admission in admitted]
-        refusal = next((admission.reason for _, admission in admitted if admission.refused), "")
-        keeper = None
-        waiting: set[int] = set()
-        at_risk = set_aside.missed_by(letters, answers, cycling, failed=incoming.positions)
-        problem = refusal or (_no_route(letters[min(at_risk)]) if at_risk else "")
-        if source and at_risk:
-            name = set_aside.queue_for(source, refused=bool(refusal))
-            keeper = self.internal.get(name)
-            if not (keeper and keeper.live):
-                if self.prepare_set_aside(name):
-                    return Accepted(0, "")
-                # No target gets them yet, or each retry would give it another copy.
-                waiting = set(at_risk)
-                shares = [(queue, [at for at in positions if at not in waiting]) for queue, positions in shares]
-                admitted = [(queue, queue.admit(incoming, positions)) for queue, positions in shares if positions]
-                at_risk = {}
-        missed: dict[int, list[str]] = {}
-
-        def finish(confirm: PendingConfirm) -> None:
-            kept = len(missed.keys() - confirm.broken) if source else 0
-            done(Forwarded(len(letters), frozenset(), len(cycling), problem, confirm.broken | waiting, set_aside=kept))
-
-        incoming.ids = self._new_ids(len(letters))
-        confirm = PendingConfirm(0, len(letters), 0, finish)
-        self._enter(incoming, confirm, admitted, fanouts(shares, len(letters)))
-        if at_risk:
-            missed = set_aside.missed_by(letters, answers, cycling, confirm.broken)
-        confirm.broken.difference_update(at for _, admission in admitted for at in admission.refused)
-        if keeper and missed:
-            self._set_aside(keeper, letters, missed, taken_ms, confirm)
-        else:
-            confirm.broken.update(at for at, queues in missed.items() if not queues)
-        refused = confirm.broken | waiting
-        confirm.close()
-        return Accepted(len(letters), "", refused=refused)
-
-    def _set_aside(
-        self,
-        keeper: QueueProcess,
-        letters: Sequence[pb.Message],
-        missed: Mapping[int, Sequence[str]],
-        taken_ms: int,
-        whole: PendingConfirm,
-    ) -> None:
-        """Store the `missed` letters of a batch, and add the outcome to that of the `whole` batch."""
-        positions = list(missed)
-
-        def note_broken() -> None:
-            whole.broken.update(positions[at] for at in confirm.broken)
-
-        def finish(_: PendingConfirm) -> None:
-            note_broken()
-            whole.close()
-
-        copies = [set_aside.with_refusals(letters[at], queues) for at, queues in missed.items()]
-        incoming = IncomingBatch(Messages.of(copies), taken_ms, letters=True)
-        incoming.ids = self._new_ids(len(copies))
-        whole.wait()
-        confirm = PendingConfirm(0, len(copies), 0, finish)
-        self._enter(incoming, confirm, [(keeper, keeper.admit(incoming, incoming.positions))], [1] * len(copies))
-        note_broken()
-        confirm.close()
-
-    def _forward_to_all(self, source: QueueSpec, letters: Sequence[pb.Message], taken_ms: int, done: Done) -> Accepted:
-        """Publish the leading dead letters that all queues at their address accept."""
-        is_uniform = source.has_dead_letter_address and self.topology.fixed_route(TOPIC_EXCHANGE, letters[0].address)
-        names = self.route(letters[0]) if is_uniform else ()
-        if not names:
-            return self._forward_each(source, letters, taken_ms, done)
-        targets = [self.queues.get(name) or self.internal[name] for name in names]
-        incoming = IncomingBatch(Messages.of(letters), taken_ms, letters=True)
-        allowed = ((queue, _without_cycles(queue, incoming, incoming.positions)) for queue in targets)
-        shares = [(queue, positions) for queue, positions in allowed if positions]
-        admitted = [(queue, queue.admit(incoming, positions)) for queue, positions in shares]
-        if refusal := _first_refusal(admitted):
-            if not refusal.letters:
-                return refusal
-            return refusal._replace(refused=self.forward(source, letters[: refusal.letters], taken_ms, done).refused)
-        incoming.ids = self._new_ids(len(letters))
-        confirm = PendingConfirm(0, len(letters), 0, lambda confirm: done(_forwarded(confirm)))
-        self._enter(incoming, confirm, admitted, fanouts(shares, len(incoming.contents)))
-        confirm.close()
-        return Accepted(len(letters), "", refused=frozenset(confirm.broken))
-
-    def _forward_each(self, source: QueueSpec, letters: Sequence[pb.Message], taken_ms: int, done: Done) -> Accepted:
-        """Publish the letters whose own targets all accept them, and report the others."""
-        targets = list(map(self._route_due if source.delays else self.route, letters))
-        messages = Messages.of(letters)
-        messages.targets = targets
-        incoming = IncomingBatch(messages, taken_ms, letters=True)
-        shares = self._shares(incoming)
-        missing = {at for at, count in enumerate(fanouts(shares, len(letters))) if not count}
-        unwanted = {at for at in missing if source.delays and letters[at].held.disposable}
-        unrouted = missing - unwanted
-        parked: set[int] = set()
-        problem = ""
-        shares = [(queue, _without_cycles(queue, incoming, positions)) for queue, positions in shares]
-        while True:
-            shares = [(queue, [at for at in positions if at not in parked]) for queue, positions in shares]
-            admitted = [(queue, queue.admit(incoming, positions)) for queue, positions in shares if positions]
-            if not (refusal := _first_refusal(admitted)):
-                break
-            parked.update(*(admission.refused for _, admission in admitted))
-            problem = refusal.problem
-
-        def finish(confirm: PendingConfirm) -> None:
-            outcome = _forwarded(confirm)
-            cycled = outcome.cycled - len(parked) - len(missing)
-            refused = outcome.failed | parked
-            done(
-                Forwarded(
-                    outcome.letters, frozenset(), cycled, outcome.problem or problem, refused, unrouted, len(unwanted)
-                )
-            )
-
-        incoming.ids = self._new_ids(len(incoming.contents))
-        confirm = PendingConfirm(0, len(incoming.contents), 0, finish)
-        self._enter(incoming, confirm, admitted, fanouts(shares, len(incoming.contents)))
-        confirm.close()
-        no_route = _no_route(letters[min(unrouted)]) if unrouted else ""
-        return Accepted(len(letters), no_route, unrouted, parked | confirm.broken)
-
-    def _route_due(self, message: pb.Message) -> tuple[str, ...]:
-        targets = delayed_routes.release(self.topology, message)
-        return self.route(message) if targets is None else targets
-
-    def _shares(self, incoming: IncomingBatch) -> Shares:
+    def shares(self, incoming: IncomingBatch) -> Shares:
         """Return each target queue with the positions of its messages, in order."""
         messages = incoming.messages
         if routed := messages.targets or messages.routes:
@@ -346,13 +161,14 @@ class MessageRouter:
                 return ()  # A dead letter waits for a queue, whoever is watching its topic.
         return (DELAYED,) if targets and message.delay_ms else targets
 
-    def _enter(
+    def enter(
         self, incoming: IncomingBatch, confirm: PendingConfirm, admitted: Admitted, queues: Sequence[int]
     ) -> None:
         """Put non-embedded contents in the message stores, then enqueue each queue's messages.
 
         `queues` gives the number of target queues of each message.
         """
+        incoming.ids = self._new_ids(len(incoming.contents))
         if DELAYED in self.internal:
             admitted = self._enter_delayed(incoming, confirm, admitted)
         if embeds(incoming.largest, max(queues)):
@@ -386,7 +202,7 @@ class MessageRouter:
     def _enter_together(
         self, incoming: IncomingBatch, confirm: PendingConfirm, admitted: Admitted, embedded: Sequence[bool]
     ) -> None:
-        """Like `_enter`, for queues that share their commits. `embedded` may be empty if all messages are."""
+        """Like `enter`, for queues that share their commits. `embedded` may be empty if all messages are."""
         if False in embedded:
             self._put(incoming, admitted, embedded)
         for queue, admission in admitted:
@@ -458,8 +274,8 @@ def _without_refused(shares: Shares, reasons: Mapping[int, str], outcome: int, c
     return [(queue, [at for at in positions if at not in reasons]) for queue, positions in shares]
 
 
-def _withhold_unmoved(admitted: Admitted, targets: Sequence[int]) -> None:
-    """Pass on nothing that stays in the source of a move, or subscribers would get it again with each retry."""
+def _withhold_untaken(admitted: Admitted, targets: Sequence[int]) -> None:
+    """Pass on nothing that its publisher will send again, or subscribers would get it again with each retry."""
     refused = {at for _, admission in admitted for at in admission.refused}
     for _, admission in admitted:
         unaddressed = admission.passing - admission.forwarded
@@ -481,33 +297,3 @@ def _takers(targets: list[int], admitted: Admitted, passing: Iterable[int]) -> l
         for position in admission.refused:
             takers[position] -= 1
     return takers
-
-
-def _without_cycles(queue: QueueProcess, incoming: IncomingBatch, positions: Sequence[int]) -> Sequence[int]:
-    """Return the positions of the dead letters that would not cycle back to this queue."""
-    letters = incoming.messages.read
-    return [at for at in positions if not deaths.would_cycle(letters[at].deaths, queue.spec.name)]
-
-
-def _no_route(letter: pb.Message) -> str:
-    if letter.deaths and not letter.HasField("exchange"):
-        return f"no queue is bound to the dead-letter address {letter.address}: create or reattach one"
-    exchange = letter.exchange if letter.HasField("exchange") else TOPIC_EXCHANGE
-    return (
-        f"exchange {exchange!r} is missing or has no queue for the routing key {letter.address!r}: bind one, or purge"
-    )
-
-
-def _first_refusal(admitted: Admitted) -> Accepted | None:
-    """Find the first dead letter that has to wait. No target gets it, or each retry would give them another copy."""
-    if len(admitted) == 1:
-        queue, admission = admitted[0]
-        if queue.spec.overflow == "reject-publish-dead-letter" and not admission.broken:
-            return None  # It forwards what it refuses.
-    return min((Accepted(each.refused[0], each.reason) for _, each in admitted if each.refused), default=None)
-
-
-def _forwarded(confirm: PendingConfirm) -> Forwarded:
-    runs = list(confirm.outcomes())
-    cycled = sum(run.count for run in runs if run.outcome == UNROUTED)
-    return Forwarded(confirm.count, confirm.broken, cycled, next((run.reason for run in runs if run.reason), ""))

@@ -1,0 +1,193 @@
+"""Routes dead letters, asks their targets, and carries out the decision for each letter."""
+
+from collections.abc import Callable, Container, Sequence
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.queueing.dead_letters import deaths, set_aside
+from forebay.store.queueing.dead_letters.decision import (
+    WAITING,
+    Answers,
+    LetterKind,
+    Outcome,
+    Strategy,
+    collect_answers,
+    decide,
+)
+from forebay.store.queueing.dead_letters.forwarded import Forwarded
+from forebay.store.queueing.publishing import delayed_routes
+from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
+from forebay.store.queueing.publishing.messages import Messages
+from forebay.store.queueing.publishing.router import Admitted, MessageRouter, Shares, fanouts
+from forebay.store.queueing.publishing.topology import DELAYED, TOPIC_EXCHANGE
+from forebay.store.queueing.queue_process import QueueProcess
+from forebay.store.queueing.spec import QueueSpec
+
+Targets = list[tuple[str, ...]]
+"""The names of the queues of each letter."""
+
+
+class _Offer:
+    """A batch of letters, the answers of its targets, and the outcomes that follow from them."""
+
+    def __init__(
+        self, source: QueueSpec, kind: LetterKind, strategy: Strategy, incoming: IncomingBatch, routed: Shares
+    ) -> None:
+        self.source = source
+        self.strategy = strategy
+        self.incoming = incoming
+        self.letters = letters = incoming.messages.read
+        self.shares: Shares = [
+            (queue, [at for at in positions if not deaths.would_cycle(letters[at].deaths, queue.spec.name)])
+            for queue, positions in routed
+        ]
+        self.outcomes = [Outcome.DELIVER] * len(letters)
+        self.admitted: Admitted = ()
+        self.answers: list[Answers] = []
+        self.refusal = ""
+        """The reason of the first target that has refused a letter."""
+        self._kind = kind
+        self._routed = fanouts(routed, len(letters))
+        self._disposable = {at for at, each in enumerate(letters) if each.held.disposable} if source.delays else ()
+
+    def ask(self) -> None:
+        """Ask the targets and decide. Letters that wait are withdrawn, and the rest is offered again."""
+        while True:
+            self.shares = [
+                (queue, offered)
+                for queue, positions in self.shares
+                if (offered := [at for at in positions if self.outcomes[at] not in WAITING])
+            ]
+            self.admitted = [(queue, queue.admit(self.incoming, positions)) for queue, positions in self.shares]
+            self.refusal = self.refusal or next((each.reason for _, each in self.admitted if each.refused), "")
+            self.decide()
+            if self.strategy.wait not in (self.outcomes[at] for _, each in self.admitted for at in each.refused):
+                return
+
+    def decide(self, passed_on: Container[int] = ()) -> None:
+        """Decide for each letter that does not wait already."""
+        targets = fanouts(self.shares, len(self.letters))
+        admissions = [(queue.spec, admission) for queue, admission in self.admitted]
+        self.answers = collect_answers(
+            self._routed, targets, admissions, disposable=self._disposable, passed_on=passed_on
+        )
+        is_behind = False
+        for at, answers in enumerate(self.answers):
+            if self.outcomes[at] not in WAITING:
+                self.outcomes[at] = decide(self._kind, self.strategy, answers, is_behind=is_behind)
+            is_behind = self.outcomes[at] is Outcome.WAIT_IN_LINE
+
+    def problem(self) -> str:
+        """Return the reason why letters wait or are set aside, if any do."""
+        for outcome in (Outcome.WAIT_FOR_ROUTE, Outcome.SET_ASIDE):
+            if not self.refusal and outcome in self.outcomes:
+                return _no_route(self.source, self.letters[self.outcomes.index(outcome)])
+        return self.refusal
+
+
+class LetterForwarder:
+    """Publishes the dead letters of all queues of a Store. Methods never await, so each call is atomic."""
+
+    def __init__(self, router: MessageRouter, now_ms: Callable[[], int]) -> None:
+        self.reconfiguring = True
+        """Routes and queues are incomplete, so dead letters wait: they could miss one of their targets."""
+        self.loading = False
+        """Like `reconfiguring`, while the clients' declarations are being read."""
+        self.prepare_set_aside: Callable[[str], bool] = lambda _: False
+        """Begins to create a queue in which letters are set aside, and returns whether it is worth waiting for."""
+        self._router = router
+        self._now_ms = now_ms
+
+    def forward(self, source: QueueSpec, letters: Sequence[pb.Message], kind: LetterKind) -> Forwarded:
+        """Send the letters of a queue, according to its strategy."""
+        router = self._router
+        targets: Targets
+        if kind in ("evicted", "abandoned"):
+            strategy, targets = Strategy.ANY_TARGET, [()] * len(letters)
+        elif source.delays:
+            strategy, targets = Strategy.ALL_TARGETS, list(map(self._route_due, letters))
+        elif not source.retains_dead_letters:
+            strategy, targets = Strategy.ANY_TARGET, [router.route(letter, watched=True) for letter in letters]
+        elif source.has_dead_letter_address and router.topology.fixed_route(TOPIC_EXCHANGE, letters[0].address):
+            strategy, targets = Strategy.ALL_IN_ORDER, [router.route(letters[0])] * len(letters)
+        else:
+            strategy, targets = Strategy.ALL_TARGETS, list(map(router.route, letters))
+        return self._carry_out(source, kind, strategy, letters, targets)
+
+    def resend(self, queue: QueueSpec, source: str, letters: Sequence[pb.Message]) -> Forwarded:
+        """Send letters that were set aside in `queue`. Unless it is empty, `source` selects those of one queue."""
+        targets = [self._route_again(each) if source in ("", each.deaths[0].queue) else () for each in letters]
+        return self._carry_out(queue, "resent", Strategy.ANY_TARGET, letters, targets)
+
+    def _carry_out(
+        self, source: QueueSpec, kind: LetterKind, strategy: Strategy, letters: Sequence[pb.Message], targets: Targets
+    ) -> Forwarded:
+        """Decide the outcome of each letter, and put it into the queues that it is to reach now."""
+        if self.reconfiguring or self.loading:
+            return Forwarded([Outcome.WAIT_IN_LINE] * len(letters))
+        messages = Messages.of(letters)
+        messages.targets = targets
+        incoming = IncomingBatch(messages, self._now_ms(), letters=True)
+        offer = _Offer(source, kind, strategy, incoming, self._router.shares(incoming))
+        offer.ask()
+        forwarded = Forwarded(offer.outcomes, offer.problem(), strategy.wait)
+
+        keeper = None
+        while Outcome.SET_ASIDE in offer.outcomes:
+            name = set_aside.queue_for(source, refused=bool(offer.refusal))
+            if (keeper := self._router.internal.get(name)) and keeper.live:
+                break
+            if self.prepare_set_aside(name):
+                return Forwarded([Outcome.WAIT_IN_LINE] * len(letters))
+            for at in forwarded.positions(Outcome.SET_ASIDE):
+                offer.outcomes[at] = Outcome.WAIT_FOR_ROOM
+            offer.ask()
+
+        confirm = forwarded.confirm
+        self._router.enter(incoming, confirm, offer.admitted, fanouts(offer.shares, len(letters)))
+        if strategy is Strategy.ANY_TARGET and offer.refusal:
+            # Only now is it known which letters the full targets have passed on. The other refusals are final.
+            refused = {at for _, admission in offer.admitted for at in admission.refused}
+            offer.decide(passed_on=refused - confirm.broken)
+            confirm.broken -= refused
+        if keeper and Outcome.SET_ASIDE in offer.outcomes:
+            self._set_aside(keeper, offer, forwarded)
+        forwarded.note_losses()
+        if source.delays:
+            self._router.delayed_bytes.release_with(letters, forwarded)
+        return forwarded
+
+    def _set_aside(self, keeper: QueueProcess, offer: _Offer, forwarded: Forwarded) -> None:
+        """Store the letters that are set aside, with the only queues that may still get each, if others have it."""
+        positions = forwarded.positions(Outcome.SET_ASIDE)
+        copies = [pb.Message()] * len(offer.letters)  # Empty messages keep the positions of the batch.
+        for at in positions:
+            letter, answers = offer.letters[at], offer.answers[at]
+            has_arrived = answers.taken or letter.deaths[0].refused_by
+            copies[at] = set_aside.with_refusals(letter, answers.missed_by if has_arrived else ())
+        incoming = IncomingBatch(Messages.of(copies), offer.incoming.taken_ms, letters=True)
+        admitted = [(keeper, keeper.admit(incoming, positions))]
+        self._router.enter(incoming, forwarded.confirm, admitted, [1] * len(copies))
+
+    def _route_due(self, message: pb.Message) -> tuple[str, ...]:
+        targets = delayed_routes.release(self._router.topology, message)
+        return self._router.route(message) if targets is None else targets
+
+    def _route_again(self, letter: pb.Message) -> tuple[str, ...]:
+        router = self._router
+        death = letter.deaths[0]
+        if death.refused_by:  # A queue that is missing may only be detached.
+            return tuple(death.refused_by) if all(map(router.find, death.refused_by)) else ()
+        if (source := router.queues.get(death.queue)) and source.spec.has_dead_letter_target:
+            set_aside.readdress(letter, source.spec)
+        return tuple(name for name in router.route(letter) if name in router.queues or name == DELAYED)
+
+
+def _no_route(source: QueueSpec, letter: pb.Message) -> str:
+    if not source.has_dead_letter_target:
+        return "the queue has no dead-letter target any more: give it one, or purge"
+    if letter.deaths and not letter.HasField("exchange"):
+        return f"no queue is bound to the dead-letter address {letter.address}: create or reattach one"
+    exchange = letter.exchange if letter.HasField("exchange") else TOPIC_EXCHANGE
+    return (
+        f"exchange {exchange!r} is missing or has no queue for the routing key {letter.address!r}: bind one, or purge"
+    )
