@@ -34,6 +34,10 @@ class Level(Protocol):
         """See `BackingQueue`."""
         ...
 
+    async def hold(self, wanted: Sequence[range]) -> list[Run]:
+        """Hold and return ready messages of these ascending ranges. Call it again until it returns none."""
+        ...
+
     def requeue(self, spans: Sequence[Span]) -> None:
         """See `BackingQueue`."""
         ...

@@ -14,7 +14,7 @@ from forebay.store.backing.index_pager import IndexPager
 from forebay.store.backing.loader import MessageLoader
 from forebay.store.backing.rates import QueueRates
 from forebay.store.backing.run import Run, total
-from forebay.store.backing.run_queue import count_fitting
+from forebay.store.backing.run_queue import count_fitting, divided
 from forebay.store.backing.stages import QueueStages
 
 LOAD_MESSAGES = 2048
@@ -100,6 +100,18 @@ class QueueReader:
             self._stages.move_up()
             self._pager.refresh_soonest(self._stages.delta.seqs)
         return taken
+
+    async def extract(self, wanted: Sequence[range]) -> list[Run]:
+        """Remove and return the messages of some ascending ranges from all stages; see `QueueStages.take_each`."""
+        delta = self._stages.delta
+        async with self._lock:
+            on_disk = range(max(wanted[0].start, delta.start), min(wanted[-1].stop, delta.stop))
+            runs = await self._loader.read_range(on_disk) if on_disk else []
+            taken = [part for run in _within(_within(runs, [delta.seqs]), wanted) for part in self._ready(run)]
+            self._forget(taken)
+            taken += self._stages.take_each(lambda queue: queue.take_within(wanted))
+            self._stages.move_up()
+        return sorted(taken, key=lambda run: run.first)
 
     async def purge(self, upto: int, done: Callable[[Run], None]) -> int:
         """Remove delta's messages before `upto`, passing each run to `done`. Return their number."""
@@ -258,12 +270,8 @@ def split_by_size(runs: Sequence[Run], max_bytes: int, *, at_least_one: bool = F
 
 
 def _within(runs: Iterable[Run], ranges: Sequence[range]) -> Iterator[Run]:
-    """Yield the parts of the runs that lie in the ranges."""
-    for run in runs:
-        for seqs in ranges:
-            start, stop = max(seqs.start, run.first), min(seqs.stop, run.last + 1)
-            if start < stop:
-                yield run.part(start - run.first, stop - run.first)
+    """Yield the parts of the runs that lie in the ascending ranges."""
+    return (part for run in runs for part, is_inside in divided(run, ranges) if is_inside)
 
 
 def _covering(runs: Sequence[Run], seq: int) -> Run | None:
@@ -285,14 +293,7 @@ class ExpiryScanner:
         stages = self._stages
         if not 0 < stages.soonest <= now_ms:
             return []
-        first, middle = stages.q4.take_expired(now_ms), stages.q3.take_expired(now_ms)
-        if stages.delta.count and middle and not stages.q3.count:
-            # q3 must not be empty while delta has messages. This one expires after the next refill.
-            last = middle.pop()
-            stages.q3.append(last.part(len(last) - 1, len(last)))
-            if len(last) > 1:
-                middle.append(last.part(0, len(last) - 1))
-        expired = [*first, *middle, *stages.q2.take_expired(now_ms), *stages.q1.take_expired(now_ms)]
+        expired = stages.take_each(lambda queue: queue.take_expired(now_ms))
         stages.refresh_soonest()
         return expired
 

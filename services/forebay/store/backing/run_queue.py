@@ -1,8 +1,8 @@
 """A deque of message batches (runs), ordered by sequence number."""
 
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from forebay.store.backing.run import Run
 
@@ -134,6 +134,17 @@ class RunQueue:
             taken.append(run)
         return taken
 
+    def take_within(self, wanted: Sequence[range]) -> list[Run]:
+        """Remove and return the messages of some ascending ranges."""
+        taken: list[Run] = []
+        remaining: list[Run] = []
+        for run in self.take_until(wanted[-1].stop):
+            for part, is_inside in divided(run, wanted):
+                (taken if is_inside else remaining).append(part)
+        for run in reversed(remaining):
+            self.prepend(run)
+        return taken
+
     def take_expired(self, now: int) -> list[Run]:
         """Remove and return all expired messages."""
         if not any(0 < run.soonest <= now for run in self._runs):
@@ -166,6 +177,22 @@ def count_fitting(run: Run, count: int, max_bytes: int) -> int:
             break
         found += 1
     return found
+
+
+def divided(run: Run, ranges: Sequence[range]) -> Iterator[tuple[Run, bool]]:
+    """Yield the parts of a run, each with whether it lies in one of some ascending ranges."""
+    done = 0
+    for at in range(bisect_right(ranges, run.first, key=lambda seqs: seqs.stop), len(ranges)):
+        start = max(done, ranges[at].start - run.first)
+        if start >= len(run):
+            break
+        if done < start:
+            yield run.part(done, start), False
+        done = min(len(run), ranges[at].stop - run.first)
+        if start < done:
+            yield run.part(start, done), True
+    if done < len(run):
+        yield run.part(done, len(run)), False
 
 
 def _split_expired(run: Run, now: int, taken: list[Run], remaining: list[Run]) -> None:

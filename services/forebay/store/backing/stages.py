@@ -6,6 +6,7 @@ metadata is in the index too. Delta is only on disk. Sequence numbers increase f
 toward q4 as they can, so a short queue uses only q4.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol
 
@@ -130,6 +131,19 @@ class QueueStages:
             self.delta.start = max(self.delta.start, run.last + 1)
         else:
             self._place_last(run, self.q3)
+
+    def take_each(self, take: Callable[[RunQueue], list[Run]]) -> list[Run]:
+        """Return what a function removes from each stage but delta.
+
+        q3 must not be empty while delta has messages, so its last one may stay until the next refill.
+        """
+        first, middle = take(self.q4), take(self.q3)
+        if self.delta.count and middle and not self.q3.count:
+            last = middle.pop()
+            self.q3.append(last.part(len(last) - 1, len(last)))
+            if len(last) > 1:
+                middle.append(last.part(0, len(last) - 1))
+        return [*first, *middle, *take(self.q2), *take(self.q1)]
 
     def to_delta(self, run: Run) -> None:
         """Move messages out of memory entirely."""

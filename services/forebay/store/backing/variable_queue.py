@@ -272,6 +272,11 @@ class VariableQueue:
         await self._reader.refill()
         self._after_operation()
 
+    async def hold(self, wanted: Sequence[range]) -> list[Run]:
+        """See `Level`."""
+        await self._reader.refill()
+        return self._hold(await self._reader.extract(wanted))
+
     def expire(self, now_ms: int) -> list[Run]:
         """See `BackingQueue`."""
         expired = self._expiry.take(now_ms)

@@ -114,6 +114,17 @@ class VariableQueueMachine(RuleBasedStateMachine):
         assert seqs(runs) == expected
         self.model.deliver(expected, counted=False)
 
+    @precondition(lambda self: self.model.messages)
+    @rule(data=st.data())
+    def hold(self, data):
+        wanted = data.draw(st.sets(st.sampled_from(sorted(self.model.messages)), min_size=1))
+        expected = [seq for seq in self.model.ready if seq in wanted]
+        runs = []
+        while found := self.run(self.queue.hold(list(ranges(sorted(wanted))))):
+            runs += found
+        assert sorted(seqs(runs)) == expected
+        self.model.deliver(expected, counted=False)
+
     @rule(ms=st.sampled_from([1, 10, 200]))
     def expire(self, ms):
         self.stores.clock.advance(ms / 1000)
