@@ -121,6 +121,11 @@ class Queue(Protocol):
         ...
 
     @property
+    def total_messages(self) -> int:
+        """The number of messages in all states; 0 unless the queue runs."""
+        ...
+
+    @property
     def ready_messages(self) -> int:
         """The number of messages that are ready for delivery; 0 unless the queue runs."""
         ...

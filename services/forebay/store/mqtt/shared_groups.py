@@ -89,11 +89,7 @@ class SharedGroups:
         self._release(host, shared)
 
     def _backlog(self, name: str) -> int:
-        queue = self._queues.by_name.get(name)
-        if not (queue and queue.process.live):
-            return 0
-        depth = queue.process.live.core.depth
-        return depth.ready + depth.unacked
+        return self._broker.queue(name).total_messages if name in self._queues.by_name else 0
 
     def _release(self, host: str, shared: Filter) -> None:
         """Undo `join`, and erase the queue if nothing else holds it."""

@@ -522,6 +522,11 @@ class QueueProcess:
         return pb.QUEUE_STATE_CRASHED if self.reason else pb.QUEUE_STATE_RECOVERING
 
     @property
+    def total_messages(self) -> int:
+        """The number of messages in all states; 0 unless the queue runs."""
+        return self.live.core.messages if self.live else 0
+
+    @property
     def ready_messages(self) -> int:
         """The number of messages that are ready for delivery; 0 unless the queue runs."""
         return len(self.live.core.backing) if self.live else 0
