@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.store.broker.imports import ENTRY
+from forebay.store.broker.records import IMPORT_ENTRY
 from forebay.store.service import IMPORT_SECONDS
 from support.common.eventually import eventually
 from support.store.socketless import SocketlessStore
@@ -43,7 +43,7 @@ async def test_deleted_object_returns_with_its_bindings_for_a_corrected_entry(st
     async with store.running():
         table = store.session().broker.table
         if order == "earlier release":
-            for key in [each for each in table.values if each.startswith(ENTRY)]:
+            for key in [each for each in table.values if each.startswith(IMPORT_ENTRY.prefix)]:
                 table.delete(key)
         objects(store, "x-consistent-hash")
         if order != "delete first":

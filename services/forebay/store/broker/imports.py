@@ -1,9 +1,7 @@
 """Declares the objects of StoreImports, each once, and finds the entries that differ from their running objects."""
 
 import asyncio
-import json
 from collections.abc import Callable, Iterator, Mapping
-from hashlib import sha256
 from typing import Any, NamedTuple
 
 from forebay.api.v1alpha1.storeimport import (
@@ -18,18 +16,12 @@ from forebay.runtime.errors import FailedPreconditionError, FieldViolation, Serv
 from forebay.store.access.principal import UNRESTRICTED
 from forebay.store.broker import arguments
 from forebay.store.broker.broker import Broker
+from forebay.store.broker.records import DIFFERS, IMPORT_ENTRY, IMPORTED, RENEWING, import_digest
 from forebay.store.broker.session import Session
 from forebay.store.queueing.publishing.topology import Binding
 from forebay.util.qualified_names import qualify
 from forebay.util.turns import in_turns
 
-PREFIX = "imported/"
-"""Of the table's keys. A value has the concatenated digests of objects that have been imported."""
-ENTRY = "import-entry/"
-"""A key continues with the digest of a queue or exchange. Its value is the digest of the entry that took effect."""
-DIFFERS, RENEWING = b"differs", b"renewing"
-"""Instead of that digest: no entry has taken effect yet, or one has, but its bindings are still to do."""
-DIGEST_BYTES = 16
 BATCH_OBJECTS = 100
 MAX_REPORTED = 10
 """Problems of one resource."""
@@ -73,7 +65,7 @@ class _Object(NamedTuple):
     @property
     def settings(self) -> bytes:
         """A digest that does not depend on the layout of the arguments."""
-        return _digest(self.fields | {"arguments": arguments.dump(arguments.parse(self.entry.arguments))})
+        return import_digest(self.fields | {"arguments": arguments.dump(arguments.parse(self.entry.arguments))})
 
 
 class Imports:
@@ -91,18 +83,17 @@ class Imports:
         """The resources that need no further look, for as long as they have these running objects."""
         self._differing: dict[tuple[DestinationType, str], object] = {}
         """The running objects that were reported."""
-        self._renewing: dict[str, bytes] = {}
+        self._renewing: dict[bytes, bytes] = {}
         """The records to store when the bindings of objects that were redeclared have returned."""
 
     def load(self) -> None:
         """Read the records from the table."""
-        for key, value in self._table.values.items():
-            if key.startswith(PREFIX):
-                self._done.update(value[at : at + DIGEST_BYTES] for at in range(0, len(value), DIGEST_BYTES))
+        for _, digests in IMPORTED.items(self._table):
+            self._done.update(digests)
 
     def has_declared(self, binding: Binding) -> bool:
         """Return whether a binding has ever been imported."""
-        return _digest(*binding) in self._done
+        return import_digest(*binding) in self._done
 
     @property
     def is_outdated(self) -> bool:
@@ -121,8 +112,8 @@ class Imports:
                 remaining[name] |= await self._import_section(spec, section)
         for name, spec in (resources if self._renewing else pending).items():
             remaining[name] |= await self._import_section(spec, BINDINGS)
-        for key, settings in self._renewing.items():
-            self._table.put(key, settings)
+        for digest, settings in self._renewing.items():
+            IMPORT_ENTRY.put(self._table, digest, settings)
         known = self._finished | {name: (resources[name], objects) for name, objects in seen.items()}
         self._finished = {name: known[name] for name in resources if not remaining[name]}
         if RENEWING in self._renewing.values():  # A binding has failed, and its next attempt needs all entries.
@@ -177,7 +168,7 @@ class Imports:
             }
             if digests := sorted({each for each in results if isinstance(each, bytes)} - self._done):
                 self._done.update(digests)
-                self._table.put(PREFIX + digests[0].hex(), b"".join(digests))
+                IMPORTED.put(self._table, digests[0], digests)
                 await self._table.flush()
         return remaining
 
@@ -191,25 +182,24 @@ class Imports:
             return _Pending(error.message)
 
     async def _import_object(self, wanted: _Object) -> bytes | _Pending:
-        digest = _digest(wanted.kind, wanted.name)
-        key = _entry_key(wanted.kind, wanted.name)
-        applied = self._table.values.get(key)
+        digest = import_digest(wanted.kind, wanted.name)
+        applied = IMPORT_ENTRY.get(self._table, digest)
         if difference := self._difference(wanted):
             self._differing[wanted.kind, wanted.name] = self._running(wanted.kind, wanted.name)
-            self._table.put(key, applied or DIFFERS)
+            IMPORT_ENTRY.put(self._table, digest, applied or DIFFERS)
             return difference
         if not self._exists(wanted.kind, wanted.name):
             if applied not in (None, wanted.settings):
                 applied = RENEWING
-                self._table.put(key, applied)  # It is stored no later than the object.
+                IMPORT_ENTRY.put(self._table, digest, applied)  # It is stored no later than the object.
             if applied == RENEWING or digest not in self._done:
                 await self._declare(wanted)
         elif self._running(wanted.kind, wanted.name) is None:
             return digest if digest in self._done else _Pending()  # It follows when the resource is removed.
         if applied == RENEWING:
-            self._renewing[key] = wanted.settings
+            self._renewing[digest] = wanted.settings
         else:
-            self._table.put(key, wanted.settings)
+            IMPORT_ENTRY.put(self._table, digest, wanted.settings)
         return digest
 
     async def _declare(self, wanted: _Object) -> None:
@@ -234,7 +224,7 @@ class Imports:
             deletion = "pause its publishers and delete the exchange with `forebay store delete-exchange`"
         if not problem:
             return None
-        if self._table.values.get(_entry_key(wanted.kind, wanted.name)) == wanted.settings:
+        if IMPORT_ENTRY.get(self._table, import_digest(wanted.kind, wanted.name)) == wanted.settings:
             return _Pending(f"{problem}. A client has redeclared it: update or remove the entry", was_applied=True)
         return _Pending(f"{problem}. Correct the entry, or {deletion}: it then returns with its imported bindings")
 
@@ -246,9 +236,9 @@ class Imports:
             routing_key=entry.routing_key,
             arguments=entry.arguments,
         )
-        digest = _digest(*arguments.binding_of(request))
+        digest = import_digest(*arguments.binding_of(request))
         ends = (DestinationType.EXCHANGE, request.exchange), (entry.destination_type, request.destination)
-        renewed = [key for end in ends if self._renewing and (key := _entry_key(*end)) in self._renewing]
+        renewed = [key for end in ends if self._renewing and (key := import_digest(*end)) in self._renewing]
         if (renewed or digest not in self._done) and not any(self._was_deleted(*end) for end in ends):
             try:
                 await self._session.bind(request)
@@ -258,7 +248,7 @@ class Imports:
         return digest
 
     def _was_deleted(self, kind: DestinationType, name: str) -> bool:
-        return not self._exists(kind, name) and _digest(kind, name) in self._done
+        return not self._exists(kind, name) and import_digest(kind, name) in self._done
 
 
 def _objects(spec: StoreImportSpec) -> Iterator[tuple[str, _Object]]:
@@ -290,11 +280,3 @@ def _reports(remaining: Mapping[str, Mapping[str, _Pending]]) -> dict[str, Repor
 def _first(problems: list[FieldViolation]) -> list[FieldViolation]:
     rest = len(problems) - MAX_REPORTED
     return [*problems[:MAX_REPORTED], FieldViolation("spec", f"{rest} more entries")] if rest > 0 else problems
-
-
-def _entry_key(kind: DestinationType, name: str) -> str:
-    return ENTRY + _digest(kind, name).hex()
-
-
-def _digest(*identity: object) -> bytes:
-    return sha256(json.dumps(identity).encode()).digest()[:DIGEST_BYTES]

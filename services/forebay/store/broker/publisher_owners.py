@@ -5,10 +5,9 @@ from dataclasses import dataclass, field
 from itertools import count
 
 from forebay.runtime.errors import AbortedError, FailedPreconditionError, ServiceError
+from forebay.store.broker.records import PUBLISHER
 from forebay.store.broker.table import Table
 
-PREFIX = "publisher/"
-"""A key continues with the publisher's name. Its value is the last owner, or empty for a stream without one."""
 MAX_RECORDS = 1024
 """Names whose last owner is stored. Beyond it, the user with the most loses its oldest."""
 RETRY_SECONDS = 0.2
@@ -44,29 +43,27 @@ class PublisherOwners:
     def __init__(self, table: Table) -> None:
         self._table = table
         self._holders: dict[str, NameHolder] = {}
-        self._keys: dict[str, dict[str, None]] = {}
-        """The keys of the records by user, least recently used first."""
+        self._names: dict[str, dict[str, None]] = {}
+        """The recorded names by user, least recently used first."""
 
     def load(self) -> None:
         """Find the records in the table."""
-        self._keys = {}
-        for key in self._table.values:
-            if key.startswith(PREFIX):
-                self._keys.setdefault(_user_of(key), {})[key] = None
+        self._names = {}
+        for name in PUBLISHER.keys(self._table):
+            self._names.setdefault(_user_of(name), {})[name] = None
 
     async def hold(self, stream: NameHolder, *, acquire: bool) -> None:
         """Reserve a name until `release`. Raises `FailedPreconditionError` or `AbortedError` if it is another's."""
-        key = PREFIX + stream.name
-        owner = stream.owner.encode()
-        if owner and not acquire and self._table.values.get(key, owner) != owner:
+        last_owner = PUBLISHER.get(self._table, stream.name)
+        if stream.owner and not acquire and last_owner not in (None, stream.owner):
             raise _replaced(stream.name)
         if holder := self._holders.get(stream.name):
             if not stream.continues(holder):
                 raise _in_use(stream.name)
             holder.end(_replaced(stream.name))
         self._holders[stream.name] = stream
-        if owner or key in self._table.values:
-            self._record(key, owner)
+        if stream.owner or last_owner is not None:
+            self._record(stream.name, stream.owner)
             await self._table.flush()
 
     def check_unused(self, name: str) -> None:
@@ -79,23 +76,23 @@ class PublisherOwners:
         if self._holders.get(stream.name) is stream:
             del self._holders[stream.name]
 
-    def _record(self, key: str, owner: bytes) -> None:
-        self._table.put(key, owner)
-        own = self._keys.setdefault(_user_of(key), {})
-        own.pop(key, None)
-        own[key] = None
-        if sum(map(len, self._keys.values())) > MAX_RECORDS:
-            most = max(self._keys.values(), key=len)
+    def _record(self, name: str, owner: str) -> None:
+        PUBLISHER.put(self._table, name, owner)
+        own = self._names.setdefault(_user_of(name), {})
+        own.pop(name, None)
+        own[name] = None
+        if sum(map(len, self._names.values())) > MAX_RECORDS:
+            most = max(self._names.values(), key=len)
             oldest = next(iter(most))
             del most[oldest]
-            self._table.delete(oldest)
+            PUBLISHER.delete(self._table, oldest)
             if not most:
-                del self._keys[_user_of(oldest)]
+                del self._names[_user_of(oldest)]
 
 
-def _user_of(key: str) -> str:
+def _user_of(name: str) -> str:
     """Return the prefix that `Session.publisher_name` gives to the names of a user; empty if there is none."""
-    user, separator, _ = key.removeprefix(PREFIX).partition("/")
+    user, separator, _ = name.partition("/")
     return user if separator else ""
 
 

@@ -7,14 +7,12 @@ from dataclasses import replace
 
 import structlog
 
+from forebay.store.broker import records
 from forebay.store.broker.queue import Queue
 from forebay.store.broker.table import Table
 from forebay.store.queueing.spec import QueueSpec
 
 log = structlog.stdlib.get_logger(__name__)
-
-PREFIX = "quorum/"
-"""A key continues with the ID of the queue's data. Its value is empty."""
 
 
 class QuorumQueues:
@@ -35,7 +33,7 @@ class QuorumQueues:
 
     def remember(self, uid: str) -> None:
         """Make a queue's data that of a quorum queue, from the next configuration on."""
-        self._table.put(PREFIX + uid, b"")
+        records.QUORUM.put(self._table, uid, b"")
 
     @asynccontextmanager
     async def configuring(self, specs: Sequence[QueueSpec]) -> AsyncIterator[list[QueueSpec]]:
@@ -45,9 +43,9 @@ class QuorumQueues:
 
     def sweep(self, exists: Callable[[str], bool]) -> None:
         """Forget the queues whose data is gone."""
-        for key in list(self._table.values):
-            if key.startswith(PREFIX) and not exists(key.removeprefix(PREFIX)):
-                self._table.delete(key)
+        for uid in records.QUORUM.keys(self._table):
+            if not exists(uid):
+                records.QUORUM.delete(self._table, uid)
 
     def _adjusted(self, spec: QueueSpec) -> QueueSpec:
-        return replace(spec, always_persistent=True) if PREFIX + spec.uid in self._table.values else spec
+        return replace(spec, always_persistent=True) if records.QUORUM.has(self._table, spec.uid) else spec

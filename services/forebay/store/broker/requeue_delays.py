@@ -3,10 +3,8 @@
 from collections.abc import Callable, Iterator, Sequence
 
 from forebay.store.backing.run import Span
+from forebay.store.broker.records import REQUEUE, RequeuedMessage
 from forebay.store.broker.table import Table
-
-PREFIX = "requeue/"
-"""A key continues with the queue's ID, the level and the sequence number. Its value is the time in milliseconds."""
 
 
 class RequeueDelays:
@@ -23,30 +21,28 @@ class RequeueDelays:
     def load(cls, table: Table) -> dict[str, "RequeueDelays"]:
         """Return the delays in a table, by queue ID."""
         queues: dict[str, RequeueDelays] = {}
-        for key, value in table.values.items():
-            if key.startswith(PREFIX):
-                _, uid, level, seq = key.split("/")
-                queues.setdefault(uid, cls(table, uid)).due[int(level), int(seq)] = int(value)
+        for (uid, level, seq), due_ms in REQUEUE.items(table):
+            queues.setdefault(uid, cls(table, uid)).due[level, seq] = due_ms
         return queues
 
     def save(self, spans: Sequence[Span], due_ms: int, done: Callable[[], None]) -> None:
         """See `StoredDelays`."""
         for message, key in self._keys(spans):
             self.due[message] = due_ms
-            self._table.put(key, b"%d" % due_ms)
+            REQUEUE.put(self._table, key, due_ms)
         self._table.when_durable(done)
 
     def forget(self, spans: Sequence[Span]) -> None:
         """See `StoredDelays`."""
         for message, key in self._keys(spans):
             self.due.pop(message, None)
-            self._table.delete(key)
+            REQUEUE.delete(self._table, key)
 
     def forget_until(self, time_ms: float) -> None:
         """Remove the records of the delays that end by a time."""
         self.forget([Span(*message, 1) for message, due_ms in self.due.items() if due_ms <= time_ms])
 
-    def _keys(self, spans: Sequence[Span]) -> Iterator[tuple[tuple[int, int], str]]:
+    def _keys(self, spans: Sequence[Span]) -> Iterator[tuple[tuple[int, int], RequeuedMessage]]:
         for level, first, count in spans:
             for seq in range(first, first + count):
-                yield (level, seq), f"{PREFIX}{self._uid}/{level}/{seq}"
+                yield (level, seq), RequeuedMessage(self._uid, level, seq)

@@ -9,12 +9,11 @@ from forebay.api.v1alpha1 import MqttSettings
 from forebay.runtime.errors import UnavailableError
 from forebay.store.broker.declared_queues import DeclaredQueues
 from forebay.store.broker.queue import Queue
+from forebay.store.broker.records import SHARE, Allowance
 from forebay.store.broker.table import Table
 from forebay.store.queueing.live_queue import LiveQueue, QueueListeners
 from forebay.store.queueing.queue_process import QueueProcess
 
-PREFIX = "share/"
-"""A key continues with the name of the queue. Its value is the number and size of the messages in the allowance."""
 BURST_FACTOR = 10
 """A connected group may exceed a low limit by this factor, since a burst is queued before any member has its turn."""
 MAX_BURST = 100_000
@@ -73,7 +72,7 @@ class SharedLimits:
     def forget(self, name: str) -> None:
         """Handle the removal of a queue."""
         self._groups.pop(name, None)
-        self._table.delete(PREFIX + name)
+        SHARE.delete(self._table, name)
 
     def members_change(self, queue: Queue, difference: int) -> None:
         """Call it before a member joins (1) or leaves (-1), because the messages that it returns need room."""
@@ -104,7 +103,7 @@ class SharedLimits:
             self._measure(spec.name, queue.live)
             group.is_measured = True
         settings = self._owner.settings
-        count, size = self._allowance(spec.name)
+        count, size = SHARE.read(self._table, spec.name)
         is_connected = len(queue.live.dispatcher.consumers) + joining > 0
         max_length = max(count + settings.max_session_messages, self._burst if is_connected else 0)
         spec = replace(spec, max_length=max_length, max_bytes=size + settings.max_session_bytes)
@@ -119,14 +118,10 @@ class SharedLimits:
         depth = live.core.depth
         count = depth.ready + depth.unacked
         size = depth.ready_bytes + depth.unacked_bytes
-        if PREFIX + name in self._table.values:
-            last_count, last_size = self._allowance(name)
-            count = min(count, max(last_count, self._burst + depth.unacked))
-            size = min(size, max(last_size, self._owner.settings.max_session_bytes + depth.unacked_bytes))
-        self._table.put(PREFIX + name, b"%d %d" % (count, size))
-
-    def _allowance(self, name: str) -> list[int]:
-        return [int(each) for each in self._table.values[PREFIX + name].split()]
+        if last := SHARE.get(self._table, name):
+            count = min(count, max(last.messages, self._burst + depth.unacked))
+            size = min(size, max(last.size_bytes, self._owner.settings.max_session_bytes + depth.unacked_bytes))
+        SHARE.put(self._table, name, Allowance(count, size))
 
     def admits_qos_0(self, name: str) -> bool:
         """Return whether a member is connected and the queue is less than half full. Otherwise count a drop."""

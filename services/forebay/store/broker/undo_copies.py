@@ -5,58 +5,26 @@ the table instead, and gets a catalog entry only when an administrator reattache
 """
 
 import asyncio
-import json
 from collections import Counter, OrderedDict
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import asdict, dataclass
 
 import structlog
 
-from forebay.lifecycle.catalog import UNDO_COPY, CatalogEntry, DataState, Settings
+from forebay.lifecycle.catalog import UNDO_COPY, CatalogEntry, DataState
 from forebay.lifecycle.manager import SAVE_SECONDS, STORAGE_ERRORS, TICK_SECONDS
 from forebay.lifecycle.report import DetachedData, DetachedDataReport
 from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import finished
+from forebay.store.broker import records
+from forebay.store.broker.records import UndoCopy
 from forebay.store.broker.table import Table
 from forebay.store.queueing.hub import QueueHub
-from forebay.util.qualified_names import split
 
 log = structlog.stdlib.get_logger(__name__)
 
 MAX_LEVELS = 1000
 """Copies that a Store keeps, counting each priority level as one, because each has files and an open index."""
-PREFIX = "undo/"
-"""A key of the table continues with the ID of the data. Its value is an `UndoCopy` in JSON."""
-UPTIME_KEY = "undo-uptime"
-"""Its value is the time that `UndoCopy.deleted_at` is compared with."""
-
-
-@dataclass(slots=True)
-class UndoCopy:
-    """A deleted queue. It includes what the queue holds, so that a start need not open it."""
-
-    id: str
-    name: str
-    immutable: Settings
-    spec: Settings
-    deleted_at: float = 0.0
-    """Seconds of uptime."""
-    messages: int = 0
-    size_bytes: int = 0
-    claimed: bool = False
-    error: str = ""
-    """Reason that the messages could not be counted."""
-
-    @property
-    def host(self) -> str:
-        """Its virtual host."""
-        return split(self.name)[0]
-
-    @property
-    def levels(self) -> int:
-        """Its number of priority levels."""
-        return int(self.immutable.get("maxPriority", 0)) + 1
 
 
 class UndoCopies:
@@ -80,16 +48,15 @@ class UndoCopies:
 
     def load(self, has_owner: Callable[[str], bool]) -> None:
         """Read the records. One is outdated if its data was erased or got an owner just before a crash."""
-        values = self._table.values
-        copies = [UndoCopy(**json.loads(value)) for key, value in values.items() if key.startswith(PREFIX)]
+        copies = [copy for _, copy in records.UNDO_COPY.items(self._table)]
         copies.sort(key=lambda copy: copy.deleted_at)
-        uptime = max(float(values.get(UPTIME_KEY, 0)), copies[-1].deleted_at if copies else 0)
+        uptime = max(records.UNDO_UPTIME.get(self._table, records.SINGLE) or 0, copies[-1].deleted_at if copies else 0)
         self._uptime_start = self._clock.monotonic() - uptime
         for copy in copies:
             if self._hub.is_stored(copy.id) and not has_owner(copy.id):
                 self._add(copy)
             else:
-                self._table.delete(PREFIX + copy.id)
+                records.UNDO_COPY.delete(self._table, copy.id)
 
     @property
     def _uptime(self) -> float:
@@ -120,7 +87,7 @@ class UndoCopies:
         copy.deleted_at = self._uptime
         if self.describe(copy).empty and not even_if_empty:
             return False
-        self._table.put(PREFIX + copy.id, json.dumps(asdict(copy)).encode())
+        records.UNDO_COPY.put(self._table, copy.id, copy)
         self._add(copy)
         return True
 
@@ -145,7 +112,7 @@ class UndoCopies:
             return False
         finally:
             self._erasing.remove(data_id)
-        self._table.delete(PREFIX + data_id)
+        records.UNDO_COPY.delete(self._table, data_id)
         self._report.purged(self.describe(copy), reason)
         return True
 
@@ -154,7 +121,7 @@ class UndoCopies:
         """See `LifecycleBackend.releasing_undo_copy`."""
         self._remove(data_id)
         yield
-        self._table.delete(PREFIX + data_id)
+        records.UNDO_COPY.delete(self._table, data_id)
 
     async def run(self) -> None:
         """Erase copies when their retention ends, until cancelled."""
@@ -180,7 +147,7 @@ class UndoCopies:
     def save(self) -> None:
         """Store the age of all copies."""
         if self.by_id:
-            self._table.put(UPTIME_KEY, str(self._uptime).encode())
+            records.UNDO_UPTIME.put(self._table, records.SINGLE, self._uptime)
 
     def _add(self, copy: UndoCopy) -> None:
         self.by_id[copy.id] = copy

@@ -2,20 +2,17 @@
 
 from forebay.store.access.principal import Principal
 from forebay.store.broker.table import Table
+from forebay.store.mqtt import records
 from forebay.util.qualified_names import DEFAULT_HOST
-
-PREFIX = "host/"
-"""A key continues with a login name. `/` needs no record, because it takes precedence in any case."""
 
 
 def default_host(table: Table, user: Principal) -> str:
     """Return the virtual host that a user's clients have had so far, for as long as its permissions include it."""
-    key = PREFIX + user.name
-    if (known := table.values.get(key)) and user.may_enter(known.decode()):
-        return known.decode()
+    if (known := records.DEFAULT_HOST.get(table, user.name)) and user.may_enter(known):
+        return known
     host = user.default_host
     if host != DEFAULT_HOST:
-        table.put(key, host.encode())
+        records.DEFAULT_HOST.put(table, user.name, host)
     elif user.may_enter(host):
-        table.delete(key)
+        records.DEFAULT_HOST.delete(table, user.name)
     return host

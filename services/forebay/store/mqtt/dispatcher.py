@@ -13,7 +13,7 @@ from forebay.store.mqtt.feed_records import FeedRecords
 from forebay.store.mqtt.feeds import Feeds
 from forebay.store.mqtt.message_log import Entry, MessageLog
 from forebay.store.mqtt.messages import Publication, sender_of
-from forebay.store.mqtt.outbox import Progress
+from forebay.store.mqtt.records import PROGRESS, Progress
 from forebay.store.mqtt.recovery import Recovery
 from forebay.store.mqtt.retained import RetainedMessages
 from forebay.store.mqtt.retained_lists import RetainedLists, Selection
@@ -22,8 +22,6 @@ from forebay.store.mqtt.snapshot import Snapshot
 from forebay.store.mqtt.topics import swap_separators
 from forebay.store.mqtt.trimmer import SESSIONS_PER_TURN, Trimmer
 
-PROGRESS = "progress/"
-"""A key continues with the session's ID. Its value is a `Progress` as a JSON array."""
 DELIVERIES_PER_TURN, MESSAGE_WORK = 20_000, 20
 """Work after which the event loop gets a turn, and the number of deliveries that a message itself counts for."""
 UNSTORED_BYTES = 150
@@ -74,7 +72,7 @@ class Dispatcher:
         """Rebuild the outboxes and the retained messages."""
         table = self._context.table
         await table.flush()
-        stored = {each: Progress.parse(table.values.get(PROGRESS + each.id)) for each in self._sessions}
+        stored = {each: PROGRESS.get(table, each.id) or Progress() for each in self._sessions}
         await Recovery(self.log, self._feeds, self._records, self.retained).run(stored)
         for session, progress in stored.items():
             for name, first, last in progress.snapshots:
@@ -204,7 +202,7 @@ class Dispatcher:
         if session in self.unsaved:
             self.unsaved.remove(session)
             if session.id:
-                self._context.table.put_later(PROGRESS + session.id, session.outbox.record)
+                PROGRESS.put_later(self._context.table, session.id, session.outbox.progress)
 
     def commit(self, session: ClientSession, done: Callable[[], None]) -> None:
         """Call `done`, possibly at once, when the state of a session is durable."""

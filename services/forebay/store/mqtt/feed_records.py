@@ -5,24 +5,17 @@ when their progress was last stored. That stays true whatever happens later, als
 A recovery reads and matches every message that is not listed, so a record can be deleted at any time.
 """
 
-import json
-import zlib
-from collections.abc import Iterable, Iterator, Sequence
-from itertools import chain, groupby, starmap
+from collections.abc import Iterable, Sequence
+from itertools import chain, groupby
 from operator import itemgetter
-from struct import Struct
-from typing import NamedTuple
 
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.feed import FeedKey, is_retained
 from forebay.store.mqtt.feeds import BYTES_PER_READ, Unrecorded
 from forebay.store.mqtt.message_log import MessageLog
 from forebay.store.mqtt.messages import ClientKey
+from forebay.store.mqtt.records import FEEDS, FeedRecord, Row
 
-PREFIX = "feeds/"
-"""A key continues with `START-STOP`. Its value is compressed: a JSON array of labels, a line feed, and the rows."""
-_ROW = Struct(">QIIQ")
-"""The position, the number of a label, the size, and the details as in a `Feed`."""
 RECORD_EFFORT = 2048
 """New messages after which a record is due. This and the next count large messages several times."""
 MIN_EFFORT = 128
@@ -31,9 +24,6 @@ MAX_ROWS = 16_384
 CHECKS_PER_SAVE = 4
 RECORD_BYTES = 600
 """Estimated memory of a record, without its value."""
-
-Row = tuple[int, str, int, int]
-"""Like `_ROW`, with the label itself. That of a sender has no size and no details."""
 
 
 def scope_label(key: FeedKey) -> str:
@@ -49,35 +39,7 @@ def sender_label(sender: ClientKey) -> str:
 
 def recorded_spans(context: Context) -> list[range]:
     """Return the positions that each record covers, in ascending order."""
-    bounds = sorted(tuple(map(int, key.split("-"))) for key, _ in context.records(PREFIX))
-    return list(starmap(range, bounds))
-
-
-class FeedRecord(NamedTuple):
-    """The content of a record."""
-
-    labels: list[str]
-    packed_rows: bytes
-
-    @classmethod
-    def parse(cls, value: bytes) -> "FeedRecord":
-        """Undo `serialize`."""
-        labels, _, rows = zlib.decompress(value).partition(b"\n")
-        return cls(json.loads(labels), rows)
-
-    def rows(self) -> Iterator[tuple[int, int, int, int]]:
-        """Return the fields of each `_ROW`, by position."""
-        return _ROW.iter_unpack(self.packed_rows)
-
-
-def serialize(rows: Iterable[Row]) -> bytes:
-    """Return the value of a record."""
-    numbers: dict[str, int] = {}
-    packed = [
-        _ROW.pack(position, numbers.setdefault(label, len(numbers)), size, details)
-        for position, label, size, details in rows
-    ]
-    return zlib.compress(b"".join([json.dumps(list(numbers)).encode(), b"\n", *packed]), 1)
+    return sorted(FEEDS.keys(context.table), key=lambda span: (span.start, span.stop))
 
 
 class FeedRecords:
@@ -101,7 +63,7 @@ class FeedRecords:
 
     def read(self, span: range) -> FeedRecord:
         """Return a record."""
-        return FeedRecord.parse(self._table.values[_key(span)])
+        return FEEDS.read(self._table, span)
 
     def save(self, unrecorded: Unrecorded) -> None:
         """Record new messages, and shrink old records. The table must have the present progress of all sessions."""
@@ -161,29 +123,25 @@ class FeedRecords:
         if not _is_worth_a_record(rows):
             self.delete(span)
             return
-        if 2 * len(rows) * _ROW.size <= len(record.packed_rows):
+        if 2 * len(rows) <= record.row_count:
             self._put(span, rows)
         self._spans[span] = count - (len({row[0] for row in rows}) + 1) // 2
 
     def delete(self, span: range) -> None:
         """Remove a record."""
         self._log.record_bytes -= self._memory(span)
-        self._table.delete(_key(span))
+        FEEDS.delete(self._table, span)
         del self._spans[span]
 
     def _put(self, span: range, rows: Sequence[Row]) -> None:
         if span in self._spans:
             self._log.record_bytes -= self._memory(span)
-        self._table.put(_key(span), serialize(rows))
+        FEEDS.put(self._table, span, FeedRecord.of(rows))
         self._log.record_bytes += self._memory(span)
         self._spans[span] = None
 
     def _memory(self, span: range) -> int:
-        return RECORD_BYTES + len(self._table.values[_key(span)])
-
-
-def _key(span: range) -> str:
-    return f"{PREFIX}{span.start}-{span.stop}"
+        return RECORD_BYTES + FEEDS.size(self._table, span)
 
 
 def _is_worth_a_record(rows: Iterable[Row]) -> bool:

@@ -1,35 +1,18 @@
 """The messages of one session that are unsent or unacknowledged, and the record from which they are restored."""
 
-import json
 from collections import deque
 from collections.abc import Container
 from math import inf
-from typing import NamedTuple
 
 from forebay.store.mqtt.backlog import Backlog
 from forebay.store.mqtt.feed import Delivery
 from forebay.store.mqtt.message_log import CACHED_BYTES, MessageLog
+from forebay.store.mqtt.records import Progress
 from forebay.store.mqtt.snapshot import Snapshot
 
 MAX_PACKET_ID = 65_535
 _NO_MESSAGES: deque[Delivery] = deque(maxlen=0)
 """Shared by the outboxes that need no queue, since even an empty one is larger than the rest of an outbox."""
-
-
-class Progress(NamedTuple):
-    """The stored form of an outbox. Its unsent messages are those from `cursor` on that its subscriptions match."""
-
-    cursor: int
-    last_id: int
-    in_flight: list[tuple[int, int, int, bool, tuple[int, ...]]]
-    """The packet identifier, the position or -1 after PUBREC, and the rest of the `Delivery`."""
-    snapshots: list[tuple[str, int, int]]
-    """Each filter with the first and last position of its unsent retained messages."""
-
-    @classmethod
-    def parse(cls, record: bytes | None) -> "Progress":
-        """Undo `Outbox.record`."""
-        return cls(*json.loads(record)) if record else cls(0, 0, [], [])
 
 
 class Outbox:
@@ -219,11 +202,11 @@ class Outbox:
         self._snapshots.clear()
         return len(held) + retained + self.shed(inf) + self.backlog.clear()
 
-    def record(self) -> bytes:
-        """Serialize the `Progress`."""
+    def progress(self) -> Progress:
+        """Return its stored form."""
         in_flight = [
             (number, each.entry.position, *each[1:]) if each else (number, -1, 2, False, ())
             for number, each in self.in_flight.items()
         ]
         snapshots = [(name, each.first, each.last) for name, each in self._snapshots.items()]
-        return json.dumps(Progress(self.backlog.cursor, self.last_id, in_flight, snapshots)).encode()
+        return Progress(self.backlog.cursor, self.last_id, in_flight, snapshots)

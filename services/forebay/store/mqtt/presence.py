@@ -14,9 +14,8 @@ from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.fields import P
 from forebay.store.mqtt.messages import ClientKey, stored_message
 from forebay.store.mqtt.packets import Publish
+from forebay.store.mqtt.records import PRESENCE
 
-PREFIX = "presence/"
-"""A key continues with the ID of a connection. Its value is the last message about it, until its end is published."""
 TOPIC = "$presence"
 RECORD_BYTES = 1000
 """Estimated memory of a record."""
@@ -35,31 +34,30 @@ class Presence:
         self._table = context.table
         self._publisher = publisher
         self._connections: dict[ClientKey, str] = {}
-        """The key of each record."""
+        """The ID of each announced connection."""
         self._unconfirmed = 0
 
     def resume(self) -> None:
         """Announce the end of the connections that the previous primary had."""
-        for _, value in self._context.records(PREFIX):
-            event = json.loads(value)
+        for _, event in PRESENCE.items(self._table):
             if event["event"] == "connected":
-                event |= self._ending("STORE_RESTARTED", "the Store has restarted or failed over")
+                event.update(self._ending("STORE_RESTARTED", "the Store has restarted or failed over"))
             self._announce(event)
 
     def connected(self, client: ClientKey, details: dict[str, Any]) -> None:
         """Announce a connection, if that is enabled."""
         if self._context.settings.publish_presence:
             connection = secrets.token_hex(8)
-            self._connections[client] = PREFIX + connection
+            self._connections[client] = connection
             self._context.charge(client, RECORD_BYTES)
             event = {"event": "connected", "time": self._now(), "connection": connection}
             self._announce(event | dict(zip(_IDENTITY, client, strict=True)) | details | {"reason": "", "detail": ""})
 
     def disconnected(self, client: ClientKey, reason: str, detail: str) -> None:
         """Announce the end of a connection that was announced."""
-        if key := self._connections.pop(client, None):
+        if connection := self._connections.pop(client, None):
             self._context.charge(client, -RECORD_BYTES)
-            self._announce(json.loads(self._table.values[key]) | self._ending(reason, detail))
+            self._announce(PRESENCE.read(self._table, connection) | self._ending(reason, detail))
 
     def _ending(self, reason: str, detail: str) -> dict[str, str]:
         return {"event": "disconnected", "time": self._now(), "reason": reason, "detail": detail[:MAX_DETAIL_LENGTH]}
@@ -68,17 +66,18 @@ class Presence:
         return datetime.fromtimestamp(self._context.clock.wall(), UTC).isoformat(timespec="milliseconds")
 
     def _announce(self, event: dict[str, Any]) -> None:
-        key = PREFIX + event["connection"]
+        connection = event["connection"]
         client = ClientKey(*(event[name] for name in _IDENTITY))
         body = json.dumps(event).encode()
-        self._table.put(key, body)
-        self._table.when_durable(partial(self._publish, client, body, key if event["reason"] else ""))
+        PRESENCE.put(self._table, connection, event)
+        self._table.when_durable(partial(self._publish, client, body, connection if event["reason"] else ""))
 
-    def _publish(self, client: ClientKey, body: bytes, finished_key: str) -> None:
+    def _publish(self, client: ClientKey, body: bytes, ended_connection: str) -> None:
         def confirm(refusal: str | None) -> None:
             self._unconfirmed -= 1
             self._context.count_drops(client, "refused", refusal is not None)
-            self._table.delete(finished_key)
+            if ended_connection:
+                PRESENCE.delete(self._table, ended_connection)
 
         self._unconfirmed += 1
         if self._unconfirmed > MAX_UNCONFIRMED and self._publisher.congested:

@@ -9,18 +9,14 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
 from itertools import count
-from struct import Struct
 from zlib import crc32
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.broker.shared_publisher import OnConfirm, Origin, SharedPublisher
 from forebay.store.mqtt.context import Context
+from forebay.store.mqtt.records import RECEIPT, StoredReceipt
 from forebay.store.mqtt.session import ClientSession
 
-PREFIX = "receipt/"
-"""A key continues with the session's ID and the packet identifier."""
-_RECORD = Struct(">8sQI?")
-"""Run, number, checksum and whether it was refused. The message follows until its outcome is known."""
 RECEIVE_MAXIMUM = 1024
 RECEIPT_BYTES, ALWAYS_ALLOWED = 1200, 20
 """Estimated memory of a receipt, and the number that a session gets even if others have used up the memory."""
@@ -45,9 +41,9 @@ class Receipt:
     refusal: str | None = None
 
     @property
-    def key(self) -> str:
+    def key(self) -> tuple[str, int]:
         """The key of its record."""
-        return f"{PREFIX}{self.session.id}/{self.packet_id}"
+        return self.session.id, self.packet_id
 
 
 class Receipts:
@@ -63,16 +59,15 @@ class Receipts:
 
     def load(self, sessions: Mapping[str, ClientSession]) -> None:
         """Restore the receipts of these sessions, given by ID."""
-        for key, value in self._context.records(PREFIX):
-            session_id, _, packet_id = key.partition("/")
+        for (session_id, packet_id), record in RECEIPT.items(self._context.table):
             if session := sessions.get(session_id):
-                run, number, checksum, refused = _RECORD.unpack_from(value)
-                receipt = Receipt(session, int(packet_id), run, number, checksum, _REFUSED_BEFORE if refused else None)
+                run, number, checksum, refused, content = record
+                receipt = Receipt(session, packet_id, run, number, checksum, _REFUSED_BEFORE if refused else None)
                 self._add(receipt)
-                if content := value[_RECORD.size :]:
+                if content:
                     self._interrupted.append((receipt, content))
             else:
-                self._context.table.delete(PREFIX + key)
+                RECEIPT.delete(self._context.table, (session_id, packet_id))
 
     def resume(self) -> None:
         """Publish the messages whose outcome was not recorded."""
@@ -110,8 +105,8 @@ class Receipts:
         """Record a message that is about to be published, or else its outcome."""
         receipt.refusal = refusal
         if receipt.session.id and self.is_current(receipt):
-            record = _RECORD.pack(receipt.run, receipt.number, receipt.checksum, refusal is not None)
-            self._context.table.put(receipt.key, record + content)
+            record = StoredReceipt(receipt.run, receipt.number, receipt.checksum, refusal is not None, content)
+            RECEIPT.put(self._context.table, receipt.key, record)
 
     def is_current(self, receipt: Receipt) -> bool:
         """Return whether a receipt has been neither removed nor replaced."""
@@ -141,7 +136,7 @@ class Receipts:
         receipts = self._by_session.get(session, {})
         if receipt := receipts.pop(packet_id, None):
             self._context.charge(session.key, -RECEIPT_BYTES)
-            self._context.table.delete(receipt.key)
+            RECEIPT.delete(self._context.table, receipt.key)
             if not receipts:
                 del self._by_session[session]
         return receipt is not None

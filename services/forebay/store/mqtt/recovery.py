@@ -11,11 +11,12 @@ from itertools import accumulate, chain
 from forebay.store.access.topic_access import is_in_scope
 from forebay.store.mqtt.addressed import pass_to_recipients
 from forebay.store.mqtt.feed import Delivery, Feed, FeedKey, Reader, expiry_of, pack_details
-from forebay.store.mqtt.feed_records import MAX_ROWS, RECORD_EFFORT, FeedRecords, Row, scope_label, sender_label
+from forebay.store.mqtt.feed_records import MAX_ROWS, RECORD_EFFORT, FeedRecords, scope_label, sender_label
 from forebay.store.mqtt.feeds import Feeds, feed_key
 from forebay.store.mqtt.message_log import Entry, MessageLog
 from forebay.store.mqtt.messages import ClientKey, Publication
-from forebay.store.mqtt.outbox import Outbox, Progress
+from forebay.store.mqtt.outbox import Outbox
+from forebay.store.mqtt.records import Progress, Row
 from forebay.store.mqtt.retained import RetainedMessages
 from forebay.store.mqtt.session import ClientSession
 from forebay.store.mqtt.topics import TopicTree

@@ -3,10 +3,10 @@
 from itertools import count
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
-from forebay.store.access.scope import Scope
 from forebay.store.mqtt.errors import MqttError
 from forebay.store.mqtt.messages import ClientKey
 from forebay.store.mqtt.packets import Options
+from forebay.store.mqtt.records import Grant
 from forebay.store.mqtt.topics import Filter
 
 if TYPE_CHECKING:
@@ -16,15 +16,6 @@ if TYPE_CHECKING:
     from forebay.store.mqtt.outbox import Outbox
 
 _serials = count()
-
-
-class Grant(NamedTuple):
-    """A part of a filter that its client may read, between two positions of the message log."""
-
-    scope: Scope
-    since: int
-    until: int | None = None
-    """None while the permission lasts."""
 
 
 class TopicSubscription(NamedTuple):

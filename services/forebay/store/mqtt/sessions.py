@@ -1,27 +1,27 @@
 """Creates, stores, resumes and expires the sessions of MQTT clients."""
 
 import asyncio
-import json
 import secrets
 from functools import partial
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.store.mqtt.context import Context
-from forebay.store.mqtt.dispatcher import PROGRESS, Dispatcher
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.feed_records import recorded_spans
 from forebay.store.mqtt.feeds import set_offline, set_online
 from forebay.store.mqtt.messages import ClientKey
-from forebay.store.mqtt.outbox import Outbox, Progress
+from forebay.store.mqtt.outbox import Outbox
 from forebay.store.mqtt.presence import Presence
 from forebay.store.mqtt.quotas import session_bytes
 from forebay.store.mqtt.receipts import Receipts
+from forebay.store.mqtt.records import PROGRESS, SESSION, StoredSession
 from forebay.store.mqtt.session import ClientSession, SessionConnection
 from forebay.store.mqtt.subscriptions import Subscriptions
 from forebay.store.mqtt.wills import Wills
 
-PREFIX = "session/"
-"""A key continues with the `ClientKey` as a JSON array. Its value is an array of the ID, `expiry` and `ends_ms`."""
+if TYPE_CHECKING:
+    from forebay.store.mqtt.dispatcher import Dispatcher
+
 INTERRUPTIONS = ("RELAY_LOST", "USER_CHANGED", "QUEUE_CRASHED")
 """The reasons for which the Store ends the connection of a healthy client, and expects it back."""
 
@@ -60,12 +60,9 @@ class Sessions:
         context = self._context
         by_id = dict[str, ClientSession]()
         names = dict[str, str]()  # The sessions of a login share its strings.
-        for key, value in context.records(PREFIX):
-            session = self._add(
-                ClientSession(
-                    ClientKey(*(names.setdefault(each, each) for each in json.loads(key))), *json.loads(value)
-                )
-            )
+        for key, stored in SESSION.items(context.table):
+            client = ClientKey(*(names.setdefault(each, each) for each in key))
+            session = self._add(ClientSession(client, *stored))
             by_id[session.id] = session
         self._expect_recent()
         self.subscriptions.load(by_id)
@@ -73,11 +70,10 @@ class Sessions:
         subscriptions = [each for session in by_id.values() for each in session.subscriptions.values()]
         positions = [each.since for each in subscriptions]
         positions += (grant.until or grant.since for each in subscriptions for grant in each.grants)
-        for session_id, value in context.records(PROGRESS):
-            progress = Progress.parse(value)
+        for session_id, progress in PROGRESS.items(context.table):
             positions += progress.cursor, *(position + 1 for _, position, *_ in progress.in_flight)
             if session_id not in by_id:
-                context.table.delete(PROGRESS + session_id)
+                PROGRESS.delete(context.table, session_id)
         positions += (span.stop for span in recorded_spans(context))
         return max(positions, default=0)
 
@@ -218,8 +214,8 @@ class Sessions:
         if session.timer:
             session.timer.cancel()
         context.charge(session.key, -session_bytes(session.key), sessions=-1)
-        context.table.delete(PREFIX + json.dumps(session.key))
-        context.table.delete(PROGRESS + session.id)
+        SESSION.delete(context.table, session.key)
+        PROGRESS.delete(context.table, session.id)
         context.count_drops(session.key, "session-ended", session.outbox.clear())
         self.dispatcher.unsaved.discard(session)
         self.receipts.clear(session)
@@ -237,8 +233,7 @@ class Sessions:
     def _store(self, session: ClientSession, ends_ms: int) -> None:
         session.ends_ms = ends_ms
         if session.id:
-            record = json.dumps([session.id, session.expiry, ends_ms])
-            self._context.table.put(PREFIX + json.dumps(session.key), record.encode())
+            SESSION.put(self._context.table, session.key, StoredSession(session.id, session.expiry, ends_ms))
 
     def _expire_in(self, session: ClientSession, seconds: float) -> None:
         is_near = seconds <= TIMER_SECONDS

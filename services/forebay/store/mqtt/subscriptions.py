@@ -1,6 +1,5 @@
 """The subscriptions of all sessions, with their feeds, and the records of those of persistent sessions."""
 
-import json
 from collections.abc import Callable, Mapping
 
 from forebay.runtime.errors import ServiceError
@@ -11,19 +10,11 @@ from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.feeds import Feeds
 from forebay.store.mqtt.messages import ClientKey
-from forebay.store.mqtt.packets import shared_options
 from forebay.store.mqtt.quotas import FILTER_BYTES, LEVEL_BYTES, SUBSCRIPTION_BYTES, text_bytes
-from forebay.store.mqtt.session import ClientSession, Grant, TopicSubscription
+from forebay.store.mqtt.records import GRANTS, SUBSCRIPTION, Grant, StoredSubscription
+from forebay.store.mqtt.session import ClientSession, TopicSubscription
 from forebay.store.mqtt.shared_groups import SharedGroups
 from forebay.store.mqtt.topics import Filter, is_topic, swap_separators
-
-PREFIX = "filter/"
-"""A key continues with the session's ID and the filter. Its value is a JSON array of `since` and the options."""
-GRANTS = "grants/"
-"""The same keys, for a JSON array of `Grant`s, so that a recovery does not depend on the permissions of its moment.
-
-There is no record if the client has always been allowed the whole filter.
-"""
 
 
 class Subscriptions:
@@ -43,19 +34,19 @@ class Subscriptions:
         """Restore the subscriptions of these sessions, given by ID."""
         table = self._context.table
         self.groups.hold()
-        for key, value in self._context.records(PREFIX):
-            session_id, _, name = key.partition("/")
+        for key, stored in SUBSCRIPTION.items(table):
+            session_id, name = key
             if session := sessions.get(session_id):
-                since, *options = json.loads(value)
-                subscription = TopicSubscription(Filter.parse(name), shared_options(*options), since)
-                record = table.values.get(GRANTS + key)
-                grants = _parse_grants(record) if record else _whole_filter(subscription)
+                subscription = TopicSubscription(Filter.parse(name), stored.options, stored.since)
+                grants = GRANTS.get(table, key)
+                if grants is None:
+                    grants = _whole_filter(subscription)
                 self._set(session, name, subscription._replace(grants=grants))
             else:
-                table.delete(PREFIX + key)
-        for key, _ in self._context.records(GRANTS):
-            if PREFIX + key not in table.values:
-                table.delete(GRANTS + key)
+                SUBSCRIPTION.delete(table, key)
+        for key in GRANTS.keys(table):
+            if not SUBSCRIPTION.has(table, key):
+                GRANTS.delete(table, key)
 
     def targets(self, host: str, address: str) -> list[str]:
         """Return the queues that take a message for MQTT subscribers."""
@@ -80,8 +71,8 @@ class Subscriptions:
             self._context.check_memory(session.key, _size(name, subscription) + _unshared_size(name))
         self._open(session, name, subscription._replace(grants=self._present_grants(session, subscription)))
         if session.id:
-            record = json.dumps([subscription.since, *subscription.options])
-            self._context.table.put(f"{PREFIX}{session.id}/{name}", record.encode())
+            record = StoredSubscription(subscription.since, subscription.options)
+            SUBSCRIPTION.put(self._context.table, (session.id, name), record)
 
     def review(self, session: ClientSession) -> None:
         """Adapt the feeds of a session to its present permissions."""
@@ -112,9 +103,9 @@ class Subscriptions:
             if session not in reader.feed.readers:
                 reader.feed.open(reader, online=session.connection is not None)
         if subscription.grants == _whole_filter(subscription):
-            self._context.table.delete(f"{GRANTS}{session.id}/{name}")
+            GRANTS.delete(self._context.table, (session.id, name))
         elif session.id:
-            self._context.table.put(f"{GRANTS}{session.id}/{name}", json.dumps(subscription.grants).encode())
+            GRANTS.put(self._context.table, (session.id, name), subscription.grants)
 
     def _set(self, session: ClientSession, name: str, subscription: TopicSubscription) -> None:
         scopes = [each.scope for each in subscription.grants if each.until is None]
@@ -142,8 +133,8 @@ class Subscriptions:
         self._context.charge(session.key, -_size(name, subscription))
         for reader in subscription.readers:
             self.feeds.leave(reader)
-        self._context.table.delete(f"{PREFIX}{session.id}/{name}")
-        self._context.table.delete(f"{GRANTS}{session.id}/{name}")
+        SUBSCRIPTION.delete(self._context.table, (session.id, name))
+        GRANTS.delete(self._context.table, (session.id, name))
         if subscription.filter.group:
             self.groups.leave(session.key.host, subscription.filter)
         return True
@@ -151,13 +142,6 @@ class Subscriptions:
 
 def _whole_filter(subscription: TopicSubscription) -> tuple[Grant, ...]:
     return () if subscription.filter.group else (Grant(Scope(subscription.filter.pattern), subscription.since),)
-
-
-def _parse_grants(record: bytes) -> tuple[Grant, ...]:
-    return tuple(
-        Grant(Scope(pattern, tuple(denied), tuple(expression)), since, until)
-        for (pattern, denied, expression), since, until in json.loads(record)
-    )
 
 
 def _size(name: str, subscription: TopicSubscription) -> int:

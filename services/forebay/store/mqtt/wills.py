@@ -5,7 +5,6 @@ import secrets
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
-from struct import Struct
 
 from forebay.api.v1alpha1 import MqttSettings
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -14,15 +13,8 @@ from forebay.store.broker.shared_publisher import OnConfirm, SharedPublisher
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.errors import MqttError
 from forebay.store.mqtt.messages import ClientKey, sender_of
+from forebay.store.mqtt.records import WILL, WILL_INTERRUPTED, WILL_KEEP_ALIVE, StoredWill
 
-PREFIX = "will/"
-"""A key continues with a random ID."""
-_RECORD = Struct(">IQ")
-"""The delay in seconds, and the time at which it is due or 0 while connected. The message follows."""
-INTERRUPTED = "interrupted/"
-"""A key continues with that of a will. Its value is the position of the log from which messages are newer."""
-KEEP_ALIVE = "keep-alive/"
-"""The same keys, for the keep-alive of a client that may sleep for longer than the default grace period."""
 DEFAULT_GRACE_SECONDS = MqttSettings().reconnect_grace_period.total_seconds()
 WILL_BYTES = 1500
 """Estimated memory, without the message."""
@@ -56,51 +48,51 @@ class Wills:
 
     def last_position(self) -> int:
         """Return the highest position of the log that a stored will refers to."""
-        return max((int(value) for _, value in self._context.records(INTERRUPTED)), default=0)
+        return max((position for _, position in WILL_INTERRUPTED.items(self._table)), default=0)
 
     def resume(self, position: int) -> None:
         """Restore the stored wills. Clients that were connected, or could still have returned, get the grace period."""
         context = self._context
-        for key, value in context.records(PREFIX):
-            client, will = sender_of(_message(value)), _Will(PREFIX + key, *_RECORD.unpack_from(value))
-            context.charge(client, _size(value))
+        for key, stored in WILL.items(self._table):
+            client, will = sender_of(stored.message), _Will(key, stored.delay, stored.due_ms)
+            context.charge(client, _size(stored))
             self._publish(client)  # That of an earlier connection, which was being published.
             self._wills[client] = will
             if will.due_ms and not will.delay:
                 self._publish(client)
             else:
                 self.connection_interrupted(client, position)
-        for prefix in INTERRUPTED, KEEP_ALIVE:
-            for key, _ in context.records(prefix):
-                if key not in self._table.values:
-                    self._table.delete(prefix + key)
+        for kind in WILL_INTERRUPTED, WILL_KEEP_ALIVE:
+            for key in kind.keys(self._table):
+                if not WILL.has(self._table, key):
+                    kind.delete(self._table, key)
 
     def connection_interrupted(self, client: ClientKey, position: int) -> None:
         """Publish a will after the grace period, unless it would replace a retained message from this position on."""
         context = self._context
         if will := self._wills.get(client):
-            if INTERRUPTED + will.key not in self._table.values and _message(self._table.values[will.key]).mqtt.retain:
-                self._table.put(INTERRUPTED + will.key, b"%d" % position)
+            if not WILL_INTERRUPTED.has(self._table, will.key) and WILL.read(self._table, will.key).message.mqtt.retain:
+                WILL_INTERRUPTED.put(self._table, will.key, position)
             left = (will.due_ms - context.now_ms) / 1000 if will.due_ms else will.delay
             if not will.due_ms and context.grace_seconds >= DEFAULT_GRACE_SECONDS:
                 # A sleeping client notices only when it wakes. A shortened grace period asks for quick wills instead.
-                left = max(left, 1.5 * int(self._table.values.get(KEEP_ALIVE + will.key, 0)))
+                left = max(left, 1.5 * (WILL_KEEP_ALIVE.get(self._table, will.key) or 0))
             will.timer = asyncio.get_running_loop().call_later(max(left, context.grace_seconds), self._publish, client)
 
     def replace(self, client: ClientKey, message: pb.Message | None, delay: int, keep_alive: int) -> None:
         """Set the will of a new connection, and cancel a delayed one. Raises `MqttError` at the memory limit."""
-        value = _RECORD.pack(delay, 0) + message.SerializeToString() if message else b""
-        previous = self._table.values[self._wills[client].key] if client in self._wills else b""
-        if len(value) > len(previous):
+        value = StoredWill(delay, 0, message.SerializeToString()) if message else None
+        previous = WILL.read(self._table, self._wills[client].key) if client in self._wills else None
+        if value and (not previous or _size(value) > _size(previous)):
             self._context.check_memory(client, _size(value))
-        key = self._wills[client].key if previous else PREFIX + secrets.token_hex(8)
+        key = self._wills[client].key if previous else secrets.token_hex(8)
         self.cancel(client)
         if value:
             self._wills[client] = _Will(key, delay)
             self._context.charge(client, _size(value))
-            self._table.put(key, value)
+            WILL.put(self._table, key, value)
             if 1.5 * keep_alive > DEFAULT_GRACE_SECONDS:
-                self._table.put(KEEP_ALIVE + key, b"%d" % keep_alive)
+                WILL_KEEP_ALIVE.put(self._table, key, keep_alive)
 
     def cancel(self, client: ClientKey) -> None:
         """Discard a will."""
@@ -123,7 +115,7 @@ class Wills:
 
     def _set_due(self, will: _Will, delay: int) -> None:
         will.due_ms = self._context.now_ms + delay * 1000
-        self._table.put(will.key, _RECORD.pack(delay, will.due_ms) + self._table.values[will.key][_RECORD.size :])
+        WILL.put(self._table, will.key, StoredWill(delay, will.due_ms, WILL.read(self._table, will.key).content))
 
     def _take(self, client: ClientKey) -> _Will | None:
         if (will := self._wills.pop(client, None)) and will.timer:
@@ -138,9 +130,9 @@ class Wills:
 
     def _send(self, client: ClientKey, will: _Will) -> None:
         context = self._context
-        message = _message(self._table.values[will.key])
-        position = self._table.values.get(INTERRUPTED + will.key)
-        if position and self._changed_since(message, int(position)):
+        message = WILL.read(self._table, will.key).message
+        position = WILL_INTERRUPTED.get(self._table, will.key)
+        if position is not None and self._changed_since(message, position):
             context.count_drops(client, "superseded")
             self._delete(client, will)
             return
@@ -156,15 +148,11 @@ class Wills:
 
     def _delete(self, client: ClientKey, will: _Will, refusal: str | None = None) -> None:
         self._context.count_drops(client, "refused", refusal is not None)
-        self._context.charge(client, -_size(self._table.values[will.key]))
-        self._table.delete(will.key)
-        self._table.delete(INTERRUPTED + will.key)
-        self._table.delete(KEEP_ALIVE + will.key)
+        self._context.charge(client, -_size(WILL.read(self._table, will.key)))
+        WILL.delete(self._table, will.key)
+        WILL_INTERRUPTED.delete(self._table, will.key)
+        WILL_KEEP_ALIVE.delete(self._table, will.key)
 
 
-def _message(record: bytes) -> pb.Message:
-    return pb.Message.FromString(record[_RECORD.size :])
-
-
-def _size(record: bytes) -> int:
-    return WILL_BYTES + 2 * len(record)
+def _size(will: StoredWill) -> int:
+    return WILL_BYTES + 2 * len(will.content)

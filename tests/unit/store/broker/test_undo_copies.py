@@ -112,7 +112,7 @@ async def test_record_that_outlives_a_reattachment_does_not_erase_the_data(store
         await store.publish(pb.Message(exchange="", address="occupied"))
         await store.fill_and_delete("mistake")
         table = store.service._serving.broker.table
-        records = {key: value for key, value in table.values.items() if key.startswith(undo_copies.PREFIX)}
+        records = {key: value for key, value in table.values.items() if key.startswith("undo/")}
         with suppress(FailedPreconditionError):
             await store.lifecycle.reattach("mistake", target, swap=False)
         table.put(*records.popitem())

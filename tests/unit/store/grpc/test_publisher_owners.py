@@ -5,6 +5,7 @@ import pytest
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import AbortedError, FailedPreconditionError, InvalidArgumentError
 from forebay.store.broker import publisher_owners
+from forebay.store.broker.records import PUBLISHER
 from forebay.store.queueing.publishing import fingerprints
 from forebay.store.queueing.publishing.messages import read_batch
 from support.store.calls import once
@@ -111,7 +112,7 @@ async def test_only_the_latest_owners_are_stored(store, monkeypatch):
     monkeypatch.setattr(publisher_owners, "MAX_RECORDS", 2)
     for name in "xyxz":
         await acquire(store, "a", name)
-    keys = {key for key in store.session().broker.table.values if key.startswith(publisher_owners.PREFIX)}
+    keys = {key for key in store.session().broker.table.values if key.startswith(PUBLISHER.prefix)}
     assert keys == {"publisher/x", "publisher/z"}
 
 
@@ -119,7 +120,7 @@ async def test_user_with_many_names_displaces_only_its_own_owners(store, monkeyp
     monkeypatch.setattr(publisher_owners, "MAX_RECORDS", 2)
     for name in ("quiet/x", "busy/x", "busy/y", "busy/z"):
         await acquire(store, "a", name)
-    keys = {key for key in store.session().broker.table.values if key.startswith(publisher_owners.PREFIX)}
+    keys = {key for key in store.session().broker.table.values if key.startswith(PUBLISHER.prefix)}
     assert keys == {"publisher/quiet/x", "publisher/busy/z"}
 
 

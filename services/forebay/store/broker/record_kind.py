@@ -1,0 +1,94 @@
+"""A kind of record in a `Table`: the prefix of its keys, and the encodings of their rest and of its values."""
+
+import json
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Any, Generic, TypeVar
+
+from forebay.store.broker.table import Table
+
+K = TypeVar("K")
+V = TypeVar("V")
+Stored = TypeVar("Stored", str, bytes)
+
+
+@dataclass(frozen=True)
+class Codec(Generic[V, Stored]):
+    """Converts a key or a value to its stored form, and back."""
+
+    encode: Callable[[V], Stored]
+    decode: Callable[[Stored], V]
+
+
+def dump_json(value: object) -> bytes:
+    """Return a value as JSON, in which a tuple is an array."""
+    return json.dumps(value).encode()
+
+
+def json_fields(record: Any) -> Codec[Any, bytes]:
+    """Return the codec that stores a named tuple as a JSON array. It ignores fields beyond those of the tuple."""
+    return Codec(dump_json, lambda value: record(*json.loads(value)[: len(record._fields)]))
+
+
+NAME: Codec[str, str] = Codec(str, str)
+TEXT: Codec[str, bytes] = Codec(str.encode, bytes.decode)
+BYTES: Codec[bytes, bytes] = Codec(bytes, bytes)
+NUMBER: Codec[int, bytes] = Codec(lambda number: b"%d" % number, lambda value: int(value.split()[0]))
+"""A decimal number. It ignores further words."""
+
+
+@dataclass(frozen=True)
+class RecordKind(Generic[K, V]):
+    """The records with one prefix. All changes to a table go through a kind, so that each record has a definition."""
+
+    prefix: str
+    key: Codec[K, str]
+    value: Codec[V, bytes]
+
+    def put(self, table: Table, key: K, value: V) -> None:
+        """Set a record."""
+        table.put(self._stored_key(key), self.value.encode(value))
+
+    def put_later(self, table: Table, key: K, value: Callable[[], V]) -> None:
+        """Like `put`, for a value that is computed when the next write starts."""
+        table.put_later(self._stored_key(key), lambda: self.value.encode(value()))
+
+    def delete(self, table: Table, key: K) -> None:
+        """Remove a record, if it exists."""
+        table.delete(self._stored_key(key))
+
+    def has(self, table: Table, key: K) -> bool:
+        """Return whether a record exists."""
+        return self._stored_key(key) in table.values
+
+    def read(self, table: Table, key: K) -> V:
+        """Return the value of a record that exists."""
+        return self.value.decode(table.values[self._stored_key(key)])
+
+    def get(self, table: Table, key: K) -> V | None:
+        """Return the value of a record, or None."""
+        stored = table.values.get(self._stored_key(key))
+        return None if stored is None else self.value.decode(stored)
+
+    def size(self, table: Table, key: K) -> int:
+        """Return the stored size of a value, or 0 if there is no record."""
+        return len(table.values.get(self._stored_key(key), b""))
+
+    def keys(self, table: Table) -> Iterator[K]:
+        """Yield the keys that exist now. The caller may change the table meanwhile."""
+        return map(self._decode_key, self._stored_keys(table))
+
+    def items(self, table: Table) -> Iterator[tuple[K, V]]:
+        """Like `keys`, with the values. The caller must not delete a record that is still to come."""
+        for stored in self._stored_keys(table):
+            yield self._decode_key(stored), self.value.decode(table.values[stored])
+
+    def _stored_keys(self, table: Table) -> list[str]:
+        prefix = self.prefix
+        return [stored for stored in table.values if stored.startswith(prefix)]
+
+    def _stored_key(self, key: K) -> str:
+        return self.prefix + self.key.encode(key)
+
+    def _decode_key(self, stored: str) -> K:
+        return self.key.decode(stored.removeprefix(self.prefix))
