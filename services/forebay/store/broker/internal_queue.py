@@ -77,8 +77,7 @@ class RunningQueue:
 
     def append(self, records: Sequence[pb.Message]) -> None:
         """Publish messages. Like dead letters, they are synced in every fsync mode and may use the disk reserve."""
-        messages = Messages.of(records)
-        messages.targets = [(self._core.spec.name,)] * len(records)
+        messages = Messages.of_store(records, [(self._core.spec.name,)] * len(records))
         batch = IncomingBatch(messages, self._core.now_ms, letters=True)
         self._router.publish(batch, PendingConfirm(0, len(records), 0, lambda _: None))
 

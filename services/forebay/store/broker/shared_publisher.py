@@ -19,6 +19,7 @@ from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.loop_pass import INPUT, LoopPass
 from forebay.store.queueing.publishing.messages import Messages, malformed_messages
 from forebay.store.queueing.publishing.pending_confirm import PendingConfirm
+from forebay.store.queueing.publishing.publishers import ADAPTER
 from forebay.store.queueing.publishing.session import HubPublisher
 
 MAX_BATCH_BYTES = 1 << 20
@@ -248,7 +249,7 @@ class SharedPublisher:
             attributes.append(message)
             contents.append(content)
             targets.append(names)
-        messages = Messages.routed(contents, attributes, targets)
+        messages = Messages.routed(contents, attributes, targets, ADAPTER)
         if self._origins:
             names, numbers, ordered = zip(*self._origins, strict=True)
             messages.origin = pb.Origin(publisher=names[0], numbers=numbers, ordered=all(ordered))

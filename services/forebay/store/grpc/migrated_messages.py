@@ -18,6 +18,7 @@ from forebay.store.amqp_codec.stored_fields import translate
 from forebay.store.broker.arguments import invalid, short_text
 from forebay.store.queueing.publishing.messages import Messages, malformed_messages
 from forebay.store.queueing.publishing.pending_confirm import Fault
+from forebay.store.queueing.publishing.publishers import MIGRATION
 from forebay.util.qualified_names import qualify, split
 
 _NO_PROPERTIES = Properties().encode()
@@ -45,9 +46,8 @@ def prepare_migrated(messages: Iterable[bytes], queue: str, target_of: DeadLette
             faults[position].code = error.code.value[0]
         contents.append(prepared)
         attributes.append(fields)
-    batch = Messages.routed(contents, attributes, [(queue,)] * len(contents))
+    batch = Messages.routed(contents, attributes, [(queue,)] * len(contents), MIGRATION)
     batch.faults = faults
-    batch.stays_at_source = True
     return batch
 
 

@@ -236,7 +236,7 @@ class LiveQueue:
         if known and incoming.messages.verified:
             known, reused = self.sequences.verify(incoming, known)
         spec = core.spec
-        if spec.max_bytes is not None and spec.declared:
+        if spec.max_bytes is not None and spec.rules.counts_bodies_only:
             self._limiter.measure([incoming.contents[position] for position in positions])
         needs_consumer = spec.ttl_ms == 0 or (incoming.ttls is not None and 0 in incoming.ttls)
         if not (known or reused or needs_consumer or spec.overflow != "drop-head"):
@@ -287,7 +287,7 @@ class LiveQueue:
         for position in admitted.oversized:
             confirm.note([position], TOO_LARGE, limits.oversize_reason(core.spec, incoming.sizes[position]))
         confirm.note(admitted.refused, REFUSED, admitted.reason)
-        is_final = not (admitted.host_full or incoming.messages.stays_at_source)
+        is_final = not (admitted.host_full or incoming.messages.publisher.keeps_refused)
         if core.spec.overflow == "reject-publish-dead-letter" and is_final:
             self._dead_letter_refused(incoming, admitted.refused, confirm)
 

@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from forebay.store.backing.level_order import LevelOrder
+from forebay.store.queueing.kinds import QueueRules, choose_rules
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Binding
 
 Overflow = Literal["drop-head", "reject-publish", "reject-publish-dead-letter"]
@@ -67,7 +68,7 @@ class QueueSpec:
     declared: bool = False
     """Whether a client has created it."""
     keeps_former_rules: bool = False
-    """Whether it was declared before release 0.5.0. An upgrade must not change which messages its limits keep."""
+    """Whether it was declared before release 0.5.0."""
     delete_after_ms: int | None = None
     """Idle time after which a declared queue is deleted; None for never."""
     policy: str = ""
@@ -78,15 +79,19 @@ class QueueSpec:
     """The attributes that differ while it is claimed, because a policy's value would remove messages."""
     high_priority: int = 0
     """If not 0, the queue has two levels, and this is the lowest message priority of the upper one."""
+    rules: QueueRules = field(init=False, repr=False, compare=False)
+    """The behavior of its kind, which follows from `declared`, `always_persistent` and `keeps_former_rules`."""
+
+    def __post_init__(self) -> None:
+        rules = choose_rules(declared=self.declared, quorum=self.always_persistent, former=self.keeps_former_rules)
+        object.__setattr__(self, "rules", rules)
 
     @property
     def level_order(self) -> LevelOrder:
         """The order of its priority levels."""
-        if self.keeps_former_rules:
+        if self.rules.drops_lowest_priority:
             return LevelOrder.DROP_LOWEST
-        if self.high_priority:
-            return LevelOrder.QUORUM
-        return LevelOrder.CLASSIC if self.declared else LevelOrder.DROP_LOWEST
+        return LevelOrder.QUORUM if self.high_priority else LevelOrder.CLASSIC
 
     @property
     def dead_letter_target(self) -> tuple[str | None, str | None]:
@@ -96,7 +101,8 @@ class QueueSpec:
     @property
     def retains_dead_letters(self) -> bool:
         """Whether its dead letters wait until all targets take them. If not, each target gets them independently."""
-        return self.dead_letter_strategy == "at-least-once" if self.dead_letter_strategy else not self.declared
+        strategy = self.dead_letter_strategy
+        return strategy == "at-least-once" if strategy else self.rules.retains_dead_letters
 
     @property
     def has_own_dead_letter_target(self) -> bool:

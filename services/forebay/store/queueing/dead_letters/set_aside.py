@@ -29,7 +29,8 @@ def queue_for(source: QueueSpec, *, refused: bool) -> str:
     """Return the queue in which letters are set aside. `refused` says whether a target has refused any."""
     if source.sets_aside:
         return source.name
-    were_promised = source.retains_dead_letters or source.keeps_former_rules or not source.has_dead_letter_target
+    was_to_wait = source.retains_dead_letters or source.rules.keeps_set_aside_letters
+    were_promised = was_to_wait or not source.has_dead_letter_target
     may_drop = source.temporary or (source.overflow == "drop-head" and has_limit(source))
     is_kept = were_promised and (refused or not may_drop)
     return qualify(split(source.name)[0], KEPT if is_kept else SET_ASIDE)

@@ -111,8 +111,8 @@ class DeliveryDispatcher:
         """When to dispatch and trim again, since messages wait for a consumer that may never ask for them."""
         self.limited = False
         """Whether the queue holds more messages than its share of memory allows."""
-        is_quorum = core.spec.declared and core.spec.always_persistent
-        self.consumers = ConsumerSet(single=core.spec.single_active_consumer, preempts=is_quorum)
+        preempts = core.spec.rules.preempts_active_consumer
+        self.consumers = ConsumerSet(single=core.spec.single_active_consumer, preempts=preempts)
         self.redelivery = Redelivery(core, dead_letters, returned, lambda: bool(self.consumers) and not self.limited)
         self.holders: dict[Consumer, None] = {}
         """Consumers that get no more batches, but may still settle what they have."""
@@ -332,10 +332,10 @@ class DeliveryDispatcher:
         """
         following = self.consumers.next()
         if following and fits(message.size_bytes, following.receive_limit):
-            self.redelivery.too_large(message, set_aside=False)
+            self.redelivery.too_large(message, hold_back=False)
             self.redelivery.offer_oversized(following.receive_limit)
         else:
-            self.redelivery.too_large(message, set_aside=not (in_order or self._core.spec.single_active_consumer))
+            self.redelivery.too_large(message, hold_back=not (in_order or self._core.spec.single_active_consumer))
 
     def _assign(self, consumer: Consumer, runs: Sequence[Run]) -> None:
         core = self._core

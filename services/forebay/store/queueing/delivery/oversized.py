@@ -1,4 +1,4 @@
-"""Schedules the messages that are set aside because they exceed a consumer's receive limit. No I/O."""
+"""Schedules the messages that are held back because they exceed a consumer's receive limit. No I/O."""
 
 from math import inf
 
@@ -30,7 +30,7 @@ class OversizedMessages:
         """The monotonic time at which they are offered again."""
 
     def add(self, message: Run, now: float) -> None:
-        """Set a message aside, and restart the delay of all."""
+        """Hold a message back, and restart the delay of all."""
         is_repeated = now < self.due + MAX_DELAY
         self._delay = min(2 * self._delay, MAX_DELAY) if is_repeated else FIRST_DELAY
         self.due = now + self._delay
@@ -45,11 +45,11 @@ class OversizedMessages:
 
     @property
     def problem(self) -> str:
-        """What is set aside, with the remedy; empty if nothing is."""
+        """What is held back, with the remedy; empty if nothing is."""
         if not self.sizes:
             return ""
         needed = max(self.sizes.values()) + ENVELOPE_BYTES
         return (
-            f"{len(self.sizes)} messages exceed a consumer's receive limit, and are set aside: "
+            f"{len(self.sizes)} messages exceed a consumer's receive limit, and are held back: "
             f"raise the limit of its gRPC channel and its max_response_bytes to at least {needed}"
         )

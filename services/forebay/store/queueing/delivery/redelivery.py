@@ -151,18 +151,18 @@ class Redelivery:
         self._count_uncertain(self._core.backing.held(spans), on_disk_only=False)
         self._requeue(spans)
 
-    def too_large(self, message: Run, *, set_aside: bool) -> None:
+    def too_large(self, message: Run, *, hold_back: bool) -> None:
         """Take back a message that exceeds a client's receive limit. It never counts toward the delivery limit."""
         self.failures += 1
         self._count_uncertain([message], on_disk_only=False)
-        if not set_aside:
+        if not hold_back:
             self._requeue([message.span])
             return
         self.oversized.add(message, self._core.clock.monotonic())
         self._count_delayed(message)
 
     def offer_oversized(self, receive_limit: int) -> None:
-        """Make the messages ready that were set aside, and that a client with this limit can receive."""
+        """Make the messages ready that were held back, and that a client with this limit can receive."""
         if self.oversized.sizes:
             self._requeue(self._take_oversized(receive_limit))
 
@@ -195,8 +195,7 @@ class Redelivery:
         self._loosest_limit = max(self._loosest_limit, limit)
         allowed = []
         for run, before in _by_count(runs):
-            # As in RabbitMQ, a message gets one more delivery after a policy has lowered the limit.
-            if before < (self._loosest_limit if spec.declared else limit):
+            if before < (self._loosest_limit if spec.rules.delivers_past_lowered_limit else limit):
                 allowed.append(run)
             else:
                 self._dead_letter(run)

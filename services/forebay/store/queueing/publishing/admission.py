@@ -62,7 +62,7 @@ def admit(
         admission.duplicates = [position for position in positions if position in known]
         admission.kept = [position for position in positions if position not in known]
     zero_ttl = with_zero_ttl(spec.ttl_ms, incoming.ttls, admission.kept)
-    overflows_first = spec.max_length == 0 and spec.declared  # RabbitMQ gives that as the reason.
+    overflows_first = spec.max_length == 0 and spec.rules.overflows_before_expiry
     if zero_ttl and not (spec.internal or overflows_first):
         late = zero_ttl[max(0, demand - depth.ready) :]
         if spec.has_dead_letter_target:
@@ -70,8 +70,7 @@ def admit(
         else:
             _expire(admission, late)
     if spec.overflow != "drop-head" and limits.has_limit(spec):
-        # A classic queue of RabbitMQ checks its limit before it tries its consumers, which matters only at 0.
-        is_closed = spec.max_length == 0 and spec.declared and not (spec.always_persistent or spec.keeps_former_rules)
+        is_closed = spec.max_length == 0 and spec.rules.refuses_before_delivery
         _refuse(admission, spec, incoming, depth, 0 if spec.count_unacked or is_closed else demand)
     return admission
 

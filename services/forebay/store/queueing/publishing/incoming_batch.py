@@ -43,7 +43,7 @@ class IncomingBatch:
         address = None if messages.targets or messages.routes else messages.plain_address
         contents = messages.contents
         if address is None:
-            contents = contents if letters or messages.targets else _without_server_fields(messages)
+            contents = contents if letters or messages.publisher.is_trusted else _without_server_fields(messages)
         origin = messages.origin
         self.numbers = list(origin.numbers) if origin else None
         """The number of each message, if the batch has an origin."""

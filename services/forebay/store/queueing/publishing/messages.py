@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.octets_pb2 import MigrationOctets, PublishOctets
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError
+from forebay.store.queueing.publishing.publishers import GRPC_CLIENT, STORE, PublisherRules
 
 if TYPE_CHECKING:
     from forebay.store.queueing.publishing.numbering import NumberedRun
@@ -27,6 +28,7 @@ class Messages:
         self.origin = origin
         self.contents = contents
         self._read = read
+        self.publisher = GRPC_CLIENT
         self.targets: list[tuple[str, ...]] | None = None
         """The queues of each message, if it has been routed already. `read` may then omit the bodies."""
         self.routes: list[tuple[str, ...]] | None = None
@@ -35,8 +37,6 @@ class Messages:
         """The messages of named streams, in order. No name has two runs."""
         self.verified = False
         """Whether a message is a duplicate only if its content is the same too. With `runs`: whether any asks so."""
-        self.stays_at_source = False
-        """Whether a refused message remains in another broker, which sends it again. It is then no dead letter."""
         self.forwarding = False
         """As in `PublishRequest`."""
         self.faults: dict[int, Fault] = {}
@@ -48,11 +48,23 @@ class Messages:
         return cls([message.SerializeToString() for message in messages], lambda: messages)
 
     @classmethod
-    def routed(cls, contents: list[bytes], attributes: list[pb.Message], targets: list[tuple[str, ...]]) -> "Messages":
+    def of_store(cls, messages: Sequence[pb.Message], targets: list[tuple[str, ...]]) -> "Messages":
+        """Create a batch that the Store itself publishes to these queues."""
+        return cls.routed([message.SerializeToString() for message in messages], list(messages), targets, STORE)
+
+    @classmethod
+    def routed(
+        cls,
+        contents: list[bytes],
+        attributes: list[pb.Message],
+        targets: list[tuple[str, ...]],
+        publisher: PublisherRules,
+    ) -> "Messages":
         """Create a batch whose queues are known. `attributes` need only the fields that those look at."""
         messages = cls(contents, attributes.copy)
         messages.read = attributes
         messages.targets = targets
+        messages.publisher = publisher
         return messages
 
     def __len__(self) -> int:
