@@ -1,25 +1,17 @@
 """The exchanges and bindings that clients declare and that StoreExchanges define."""
 
-import json
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FieldViolation, NotFoundError, Resource, ResourceExhaustedError
 from forebay.store.broker import arguments
+from forebay.store.broker.records import BINDING, EXCHANGE, FORWARDING, HASH_EXCHANGE, Forwarding, exchange_kind
 from forebay.store.broker.table import Table
 from forebay.store.budgets.quotas import Quota
 from forebay.store.queueing.hub import QueueHub
-from forebay.store.queueing.publishing.exchange_types import CONSISTENT_HASH
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
 from forebay.util.qualified_names import split
 
-EXCHANGE, BINDING = "exchange/", "binding/"
-"""Prefixes of the table's keys. An exchange's value is its `Exchange`, and a binding's has its owners."""
-FORWARDING = "forwarding/"
-"""Prefix of the keys of `Forwarding` routes. A value has the owners."""
-HASH_EXCHANGE = "hash-exchange/"
-"""Takes the place of `EXCHANGE` for a type with which release 0.3.0 would not start."""
 RECORD_BYTES, WORD_BYTES = 2000, 400
 """Estimated memory of an exchange or binding, and of each further word of a pattern."""
 
@@ -29,16 +21,6 @@ class ConfiguredExchange(NamedTuple):
 
     spec: ExchangeSpec
     bindings: tuple[Binding, ...]
-
-
-class Forwarding(NamedTuple):
-    """The route from a declared queue to its dead-letter exchange, or from a declared exchange to its alternate."""
-
-    source: str
-    from_exchange: bool
-    exchange: str
-    key: str | None = None
-    """None if each message keeps its own."""
 
 
 class Exchanges:
@@ -57,14 +39,13 @@ class Exchanges:
 
     def load(self) -> None:
         """Restore the durable declarations from the table."""
-        for key, value in self._table.values.items():
-            if key.startswith((EXCHANGE, HASH_EXCHANGE)):
-                self._add_exchange(arguments.exchange_spec(pb.Exchange.FromString(value)))
-            elif key.startswith(BINDING):
-                self._add_binding(Binding(*json.loads(key.removeprefix(BINDING))), value)
-            elif key.startswith(FORWARDING):
-                route = Forwarding(*json.loads(key.removeprefix(FORWARDING)))
-                self.forwardings[route.source, route.from_exchange] = route, value
+        for kind in EXCHANGE, HASH_EXCHANGE:
+            for _, exchange in kind.items(self._table):
+                self._add_exchange(arguments.exchange_spec(exchange))
+        for binding, owners in BINDING.items(self._table):
+            self._add_binding(binding, owners)
+        for route, owners in FORWARDING.items(self._table):
+            self.forwardings[route.source, route.from_exchange] = route, owners
 
     def configure(self, resources: Mapping[str, ConfiguredExchange]) -> dict[str, FieldViolation]:
         """Apply the StoreExchanges, and return the violations. Both are by resource name."""
@@ -104,7 +85,7 @@ class Exchanges:
             self._store(spec)
 
     def _store(self, spec: ExchangeSpec) -> None:
-        self._table.put(_exchange_key(spec), arguments.exchange_message(spec).SerializeToString())
+        exchange_kind(spec.type).put(self._table, spec.name, arguments.exchange_message(spec))
         if forwarding := self.forwardings.get((spec.name, True)):
             self.set_forwarding(*forwarding, durable=True)
 
@@ -124,24 +105,24 @@ class Exchanges:
             for name in (binding.source, binding.destination) if binding.to_exchange else (binding.source,):
                 if (spec := self.declared.get(name)) and not spec.durable:
                     self._store(spec)
-            self._table.put(_key(binding), self.bindings[binding])
+            BINDING.put(self._table, binding, self.bindings[binding])
 
     def set_owners(self, binding: Binding, record: bytes) -> None:
         """Change the record of a declared binding's owners."""
         self.bindings[binding] = record
-        if _key(binding) in self._table.values:
-            self._table.put(_key(binding), record)
+        if BINDING.has(self._table, binding):
+            BINDING.put(self._table, binding, record)
 
     def set_forwarding(self, route: Forwarding, record: bytes, *, durable: bool = False) -> None:
         """Set the record of a route's owners. One that is stored stays so."""
         self.forwardings[route.source, route.from_exchange] = route, record
-        if durable or _forwarding_key(route) in self._table.values:
-            self._table.put(_forwarding_key(route), record)
+        if durable or FORWARDING.has(self._table, route):
+            FORWARDING.put(self._table, route, record)
 
     def forget_forwarding(self, source: str, *, from_exchange: bool) -> None:
         """Remove the owners of the route from a queue or exchange, which thereby resumes."""
         if found := self.forwardings.pop((source, from_exchange), None):
-            self._table.delete(_forwarding_key(found[0]))
+            FORWARDING.delete(self._table, found[0])
             self._topology.suspend_forwarding(source, from_exchange=from_exchange, suspended=False)
 
     def unbind(self, bindings: Iterable[Binding]) -> None:
@@ -154,7 +135,7 @@ class Exchanges:
             self._topology.suspend(binding, False)
             self._quota.add(split(binding.source)[0], -1, -_size(binding))
             self._topology.unbind(binding)
-            self._table.delete(_key(binding))
+            BINDING.delete(self._table, binding)
             source = self.declared.get(binding.source)
             if source and source.auto_delete and not self._topology.bindings_from(source.name):
                 pending += self._remove_exchange(source.name)
@@ -169,7 +150,7 @@ class Exchanges:
         self.forget_forwarding(name, from_exchange=True)
         self._quota.add(split(name)[0], -1, -RECORD_BYTES)
         self._topology.remove_exchange(name)
-        self._table.delete(_exchange_key(spec))
+        exchange_kind(spec.type).delete(self._table, name)
         return [*self._topology.bindings_from(name), *self._topology.bindings_to(name, exchange=True)]
 
     def _add_binding(self, binding: Binding, owners: bytes = b"") -> None:
@@ -184,18 +165,6 @@ class Exchanges:
             problem = f"{len(self.declared)} exchanges and {len(self.bindings)} bindings use their share of the memory"
             remedy = "delete some, or raise spec.memory.limit of the Store"
             raise ResourceExhaustedError(f"{problem}: {remedy}", reason="TOO_MANY_DECLARATIONS")
-
-
-def _exchange_key(spec: ExchangeSpec) -> str:
-    return (HASH_EXCHANGE if spec.type == CONSISTENT_HASH else EXCHANGE) + spec.name
-
-
-def _key(binding: Binding) -> str:
-    return BINDING + json.dumps(binding)
-
-
-def _forwarding_key(route: Forwarding) -> str:
-    return FORWARDING + json.dumps(route)
 
 
 def _size(binding: Binding) -> int:

@@ -5,13 +5,12 @@ from typing import NamedTuple, Protocol, TypeVar
 
 from forebay.api.v1alpha1.store_grant import Grant, covers
 from forebay.store.access.principal import Permission, Principal
-from forebay.store.broker.exchanges import Exchanges, Forwarding
+from forebay.store.broker.exchanges import Exchanges
+from forebay.store.broker.records import NO_OWNERS, Forwarding
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Binding, Topology
 from forebay.util.qualified_names import split
 
 R = TypeVar("R")
-
-NO_OWNERS = b"[]"
 
 
 class Wording(NamedTuple):

@@ -1,9 +1,7 @@
 """Remembers who created each route, and suspends it while none of them has the access that it needs."""
 
-import json
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
-from functools import lru_cache
 from typing import Any, NamedTuple
 
 import structlog
@@ -11,8 +9,10 @@ import structlog
 from forebay.api.v1alpha1.store_grant import Grant
 from forebay.runtime.service import Degradation
 from forebay.store.access.principal import Principal
-from forebay.store.broker.exchanges import Exchanges, Forwarding
-from forebay.store.broker.route_kinds import NO_OWNERS, Bindings, Forwardings, RouteKind, Wording
+from forebay.store.broker import records
+from forebay.store.broker.exchanges import Exchanges
+from forebay.store.broker.records import Forwarding, Owner
+from forebay.store.broker.route_kinds import Bindings, Forwardings, RouteKind, Wording
 from forebay.store.queueing.publishing.topology import Binding, Topology
 
 log = structlog.stdlib.get_logger(__name__)
@@ -23,16 +23,6 @@ MAX_NAMED = 10
 """A warning names this many routes."""
 
 Route = Binding | Forwarding
-
-
-class Owner(NamedTuple):
-    """A user that has created a route, or has repeated one that a user created. A record is a JSON array of these."""
-
-    user: str
-    """Empty for a team whose grant alone decides, until that covers the binding; see `RouteOwners.load`."""
-    team: str
-    permitted: bool = True
-    """By the user's last valid permissions. Deleting a user, or losing its Secret, must not cost a queue messages."""
 
 
 Owners = tuple[Owner, ...]
@@ -76,20 +66,12 @@ class RouteOwners:
         self._reported: list[Route] = []
 
     def load(self, is_imported: Callable[[Binding], bool]) -> None:
-        """Convert the records of release 0.4.0, whose fourth field says whether an owner was only presumed.
-
-        That release also made an owner of any user that repeated an imported binding. Such owners are forgotten, but
-        a binding that it has suspended for the lack of their grants must not resume through an upgrade.
-        """
+        """Convert the records of release 0.4.0."""
         bindings = self._kinds[Binding]
         for binding in bindings.routes():
-            stored = json.loads(bindings.record(binding) or NO_OWNERS)
-            if any(len(each) > len(Owner._fields) for each in stored):
-                owners = [Owner(*each[:-1]) for each in stored]
-                if is_imported(binding) or any(presumed or not user for user, *_, presumed in stored):
-                    teams = sorted({each.team for each in owners})
-                    owners = [Owner("", team) for team in teams] if all(teams) else []
-                self._store(binding, owners)
+            record = bindings.record(binding)
+            if records.has_former_owners(record):
+                self._store(binding, records.convert_former_owners(record, is_imported=is_imported(binding)))
 
     def created(self, route: Route, principal: Principal, *, durable: bool) -> None:
         """Record the client that was allowed to create a route."""
@@ -178,10 +160,10 @@ class RouteOwners:
         return self._kinds[type(route)]
 
     def _owners(self, route: Route) -> Owners:
-        return _parse_owners(self._kind(route).record(route))
+        return records.decode_owners(self._kind(route).record(route))
 
     def _store(self, route: Route, owners: Collection[Owner], *, durable: bool = False) -> None:
-        self._kind(route).store(route, json.dumps(owners).encode(), durable=durable)
+        self._kind(route).store(route, records.encode_owners(owners), durable=durable)
 
 
 def _verdict(
@@ -216,8 +198,3 @@ def _are_deleted(owners: Owners, existing: Collection[str]) -> bool:
 
 def _version(user: Principal) -> tuple[Principal, int]:
     return user, user.revision
-
-
-@lru_cache(1024)
-def _parse_owners(record: bytes) -> Owners:
-    return tuple(Owner(*each) for each in json.loads(record or NO_OWNERS))

@@ -14,8 +14,8 @@ from forebay.store.access.principal import Permission, Principal
 from forebay.store.broker import arguments
 from forebay.store.broker.arguments import describe
 from forebay.store.broker.broker import Broker
-from forebay.store.broker.exchanges import Forwarding
 from forebay.store.broker.queue import Queue
+from forebay.store.broker.records import Forwarding
 from forebay.store.queueing.dead_letters.set_aside import KEPT, SET_ASIDE, is_set_aside_queue
 from forebay.store.queueing.publishing.router import DELAYED
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec

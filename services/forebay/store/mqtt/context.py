@@ -1,7 +1,7 @@
 """What all parts of the MQTT state share: the table, the settings, the memory quota and the drop counts."""
 
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Literal
 
 from forebay.api.v1alpha1 import MqttSettings
@@ -65,11 +65,6 @@ class Context:
     def grace_seconds(self) -> float:
         """Time that clients have to return after a start."""
         return self.settings.reconnect_grace_period.total_seconds()
-
-    def records(self, prefix: str) -> Iterator[tuple[str, bytes]]:
-        """Yield the rest of the key and the value of the table's records with a prefix."""
-        for key in [key for key in self.table.values if key.startswith(prefix)]:
-            yield key.removeprefix(prefix), self.table.values[key]
 
     def targets(self, message: pb.Message, retain: bool) -> tuple[str, ...]:
         """Return the queues that take an MQTT message."""
