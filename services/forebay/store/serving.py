@@ -25,11 +25,12 @@ from forebay.store.mqtt import administration
 from forebay.store.mqtt.connection import MqttConnection
 from forebay.store.mqtt.gateway import Gateway
 from forebay.store.mqtt.loading.loader import StateLoader
+from forebay.store.mqtt.offline_backlogs import OfflineBacklogs
 from forebay.store.mqtt.server import MqttServer
-from forebay.store.queueing.dead_letters.set_aside import HostSpace
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.service_metrics import service_metrics
 from forebay.store.tenancy.claims import RevokedClaims
+from forebay.store.tenancy.disk_relief import DiskRelief
 from forebay.store.tenancy.disk_shares import DiskShares
 from forebay.store.tenancy.undo_space import UndoSpace
 from forebay.store.tenancy.usage import collect_usage
@@ -65,6 +66,13 @@ class ServingStore:
         self._tasks = tasks
         self._connections = connections
         self._undo_space = UndoSpace(self.broker.undo_copies, lifecycle, hub.inspect, clock)
+        self._relief = DiskRelief(
+            self._undo_space,
+            clock,
+            refused=self.mqtt.refused,
+            set_aside=self.broker.set_aside,
+            backlogs=OfflineBacklogs(self.mqtt),
+        )
         self._disk = DiskShares(
             hub,
             self.broker.table,
@@ -72,18 +80,12 @@ class ServingStore:
             self.broker.gates,
             self.mqtt.stored_bytes,
             self._undo_space,
+            self._relief,
             clock,
         )
-        self._disk.on_measured = self._limit_storage
         # What a full virtual host may not store must not count against the limits of MQTT.
         hub.router.rules += [self._disk, self.mqtt.admission]
         self._running: list[asyncio.Task[None]] = []
-
-    def _limit_storage(self, space_of: Callable[[str], HostSpace]) -> None:
-        self.broker.set_aside.limit(space_of)
-        if self.mqtt.ready.is_set():  # Until then, the measurement lacks the MQTT messages.
-            self.mqtt.refused.limit(self._disk.space_without_copies)
-            self.mqtt.space.storage.space_of = self._disk.space_without_copies
 
     async def load(self) -> None:
         """Recover what clients have declared and subscribed to."""
@@ -106,11 +108,7 @@ class ServingStore:
             self.mqtt.start(self._tasks)
             self.hub.memory.check_listeners.append(self._disk.check)
             self._running.append(self._tasks.spawn("disk shares", self._disk.run))
-            self._running.append(
-                self._tasks.spawn(
-                    "undo copies", partial(self._undo_space.run, self._disk.shortage, self._disk.protected)
-                )
-            )
+            self._running.append(self._tasks.spawn("undo copies", self._undo_space.run))
 
     def review_routes(self, spec: StoreSpec) -> None:
         """Suspend the routes that the present users and grants do not allow, and resume the others."""
@@ -145,6 +143,7 @@ class ServingStore:
         for task in self._running:
             task.cancel()
         await asyncio.gather(*self._running, return_exceptions=True)
+        await self._relief.close()
         if self.started:
             self._disk.save()
         await self._management.close()

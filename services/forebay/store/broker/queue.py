@@ -1,6 +1,6 @@
 """A queue as the protocols see it."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Protocol
 
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -81,6 +81,14 @@ class Queue(Protocol):
         """Delete the messages that no consumer holds; the deletion is durable on return."""
         ...
 
+    async def truncate(self, max_bytes: int) -> None:
+        """Drop the oldest messages until the ready ones have at most this size, with their headers."""
+        ...
+
+    async def shed(self, size: Callable[[], int], source_of: Callable[[pb.Message], str]) -> None:
+        """Drop about `size` bytes of a queue without priorities: the oldest messages of the largest sources."""
+        ...
+
     @property
     def claiming_user(self) -> str | None:
         """The user who holds its claim; empty for an unrestricted client. None without a claim, or if it is unknown."""
@@ -128,6 +136,11 @@ class Queue(Protocol):
     @property
     def ready_messages(self) -> int:
         """The number of messages that are ready for delivery; 0 unless the queue runs."""
+        ...
+
+    @property
+    def ready_bytes(self) -> int:
+        """Their size."""
         ...
 
     @property

@@ -3,8 +3,6 @@
 import asyncio
 import json
 from collections.abc import Callable, Iterator
-from contextlib import suppress
-from dataclasses import replace
 from math import inf
 from uuid import uuid4
 
@@ -13,26 +11,26 @@ from google.protobuf.json_format import MessageToDict
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
-from forebay.runtime.errors import UnavailableError
 from forebay.runtime.service import Degradation
 from forebay.store.broker.declared_queues import OWN_ID, QUEUE
 from forebay.store.broker.table import Table
-from forebay.store.queueing.dead_letters.set_aside import SET_ASIDE, HostSpace, is_set_aside_queue, size_limit
+from forebay.store.queueing.dead_letters.set_aside import SET_ASIDE, is_set_aside_queue
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
-from forebay.util.qualified_names import split
+from forebay.util.qualified_names import qualify, split
 
 log = structlog.stdlib.get_logger(__name__)
 
-LIMIT_PRECISION = 0.01
-"""A limit stays while it is wrong by less than this part of the virtual host's space."""
 OPENING_SECONDS = 10.0
 """Time for which other letters wait behind those whose queue is being created."""
 
 
 class SetAsideQueues:
-    """Each is recorded like a declared queue, so that a pod of release 0.4.0 keeps it after a failover."""
+    """The queues of all virtual hosts, and the `Holder` of the letters in `SET_ASIDE`.
+
+    Each is recorded like a declared queue, so that a pod of release 0.4.0 keeps it after a failover.
+    """
 
     def __init__(self, hub: QueueHub, table: Table, clock: Clock) -> None:
         self.by_name: dict[str, QueueProcess] = {}
@@ -82,18 +80,17 @@ class SetAsideQueues:
         self.by_name[process.spec.name] = process
         self._hub.set_name(process.spec.name, process)
 
-    def limit(self, space_of: Callable[[str], HostSpace]) -> None:
-        """Adjust the size limits, so that the oldest letters give way before publishers would be stopped."""
-        holders = [each for name, each in self.by_name.items() if split(name)[1] == SET_ASIDE and each.ready_messages]
-        for process in holders:
-            if not process.live:
-                continue
-            space = space_of(split(process.spec.name)[0])
-            wanted = size_limit(process.live.core.backing.octets, space, len(holders))
-            present = process.spec.max_bytes
-            if present is None or abs(wanted - present) > space.total * LIMIT_PRECISION:
-                with suppress(UnavailableError):  # It restarts with the new limit.
-                    process.change(replace(process.spec, max_bytes=wanted))
+    def sizes(self) -> dict[str, int]:
+        """Return the bytes of the letters that may give way, by virtual host."""
+        return {split(name)[0]: each.ready_bytes for name, each in self.by_name.items() if split(name)[1] == SET_ASIDE}
+
+    def may_drop(self, host: str) -> bool:
+        """Return whether a virtual host has such a queue."""
+        return qualify(host, SET_ASIDE) in self.by_name
+
+    async def free(self, host: str, size: Callable[[], int]) -> None:
+        """Drop the oldest letters of the queues that have set aside the most."""
+        await self.by_name[qualify(host, SET_ASIDE)].shed(size, _queue_of)
 
     def degradations(self) -> Iterator[Degradation]:
         """Yield a warning if any letters are set aside."""
@@ -110,3 +107,7 @@ class SetAsideQueues:
         """Wait for the creations in progress."""
         self._closed = True
         await asyncio.gather(*(task for task, _ in self._opening.values()))
+
+
+def _queue_of(letter: pb.Message) -> str:
+    return letter.deaths[0].queue if letter.deaths else ""

@@ -13,7 +13,6 @@ from forebay.store.mqtt.feed import MESSAGE_BYTES, Feed
 from forebay.store.mqtt.feeds import Feeds, has_addressee
 from forebay.store.mqtt.message_log import MessageLog
 from forebay.store.mqtt.session import ClientSession
-from forebay.store.mqtt.storage_caps import StorageCaps
 from forebay.store.mqtt.topics import swap_separators
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
@@ -43,7 +42,6 @@ class BacklogSpace:
     def __init__(self, context: Context, feeds: Feeds) -> None:
         self.full: dict[str, str] = {}
         """The problem and remedy, by virtual host."""
-        self.storage = StorageCaps(context.clock)
         self._context = context
         self._feeds = feeds
         self._shortages: dict[str, list[Shortage]] = {}

@@ -4,15 +4,14 @@ import asyncio
 import json
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import replace
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.store.broker.broker import Broker
+from forebay.store.broker.queue import Queue
 from forebay.store.broker.shared_publisher import OnConfirm
 from forebay.store.mqtt.messages import ClientKey
 from forebay.store.mqtt.routes import Envelope
-from forebay.store.queueing.dead_letters.set_aside import HostSpace, size_limit
 from forebay.util.qualified_names import DEFAULT_HOST, qualify
 
 QUEUE = "amq.mqtt.refused"
@@ -20,10 +19,12 @@ MAX_MESSAGES = 100_000
 MAX_BYTES = 128 << 20
 LIMITS = {"x-max-length": MAX_MESSAGES, "x-max-length-bytes": MAX_BYTES}
 """A client needs no permission to add to the queue, so that drops its oldest messages beyond these."""
+MAX_SOURCE_LENGTH = 256
+"""A client ID can have 64 KiB, and those of all senders are in memory while their messages give way."""
 
 
 class RefusedMessages:
-    """Each virtual host gets its queue with its first refused message."""
+    """The queues of refused messages, and their `Holder`. Each virtual host gets one with its first such message."""
 
     def __init__(self, broker: Broker) -> None:
         self._broker = broker
@@ -41,21 +42,33 @@ class RefusedMessages:
         letter = _letter(sender, envelope, payload)
         outcomes: asyncio.Queue[str | None] = asyncio.Queue()
         broker.publisher.publish(OnConfirm(outcomes.put_nowait), letter, letter.SerializeToString(), (name,))
-        return await outcomes.get()
+        problem = await outcomes.get()
+        if (queue := self._queue(sender.host)) and queue.ready_bytes > MAX_BYTES and self.may_drop(sender.host):
+            with suppress(UnavailableError):
+                await queue.truncate(MAX_BYTES)  # `LIMITS` leaves out the headers, which a long topic makes large.
+        return problem
 
-    def limit(self, space_of: Callable[[str], HostSpace]) -> None:
-        """Drop the oldest messages before they would stop publishers. Unlike `LIMITS`, this counts their headers."""
-        declared = self._broker.queues.by_name
-        holders = {host: each.process for host in self._broker.hosts if (each := declared.get(qualify(host, QUEUE)))}
-        for host, process in holders.items():
-            if not process.live:
-                continue
-            backing = process.live.core.backing
-            allowed = min(MAX_BYTES, size_limit(backing.octets, space_of(host), len(holders)))
-            length = len(backing) * allowed // backing.octets if backing.octets > allowed else MAX_MESSAGES
-            if length != process.spec.max_length:
-                with suppress(UnavailableError):  # It restarts with the new limit.
-                    process.change(replace(process.spec, max_length=length))
+    def sizes(self) -> dict[str, int]:
+        """Return the bytes of the refused messages, by virtual host."""
+        return {host: queue.ready_bytes for host in self._broker.hosts if (queue := self._queue(host))}
+
+    def may_drop(self, host: str) -> bool:
+        """Return whether the queue exists, and no policy has told it to refuse messages instead."""
+        queue = self._queue(host)
+        return queue is not None and queue.spec.overflow == "drop-head"
+
+    async def free(self, host: str, size: Callable[[], int]) -> None:
+        """Drop the oldest messages of the clients that have the most."""
+        if queue := self._queue(host):
+            await queue.shed(size, _client_of)
+
+    def _queue(self, host: str) -> Queue | None:
+        name = qualify(host, QUEUE)
+        return self._broker.queue(name) if name in self._broker.queues.by_name else None
+
+
+def _client_of(letter: pb.Message) -> str:
+    return f"{letter.mqtt.user}/{letter.mqtt.client_id}"[:MAX_SOURCE_LENGTH]
 
 
 def _letter(sender: ClientKey, envelope: Envelope, payload: bytes) -> pb.Message:

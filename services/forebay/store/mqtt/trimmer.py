@@ -75,8 +75,6 @@ class Trimmer:
             for host, shortages in full.items():
                 for shortage in shortages:
                     await self._trim_offline(host, shortage, partial(self._lacks, host, shortage))
-            for host in list(log.sizes):
-                await self._trim_to_storage(host)
             full = self._space.measure(log)
         known = self._space.full
         self._space.full = {
@@ -84,12 +82,16 @@ class Trimmer:
             for host, shortages in full.items()
         }
 
-    async def _trim_to_storage(self, host: str) -> None:
-        """Make room before the disk alarm or the limit of a virtual host stops all of its publishers."""
+    def has_offline_backlog(self, host: str) -> bool:
+        """Return whether any session of a virtual host could be trimmed."""
+        now_ms = self._context.now_ms
+        return any(each.key.host == host and _is_behind(each) and each.is_absent(now_ms) for each in self._sessions)
+
+    async def free(self, host: str, size: int) -> None:
+        """Trim offline sessions until the backlogs of a virtual host have lost this many bytes."""
         used = partial(self._space.stored_bytes, self._log, host)
-        cap = self._space.storage.cap(host, used())
-        if used() > cap:
-            await self._trim_offline(host, Shortage(False, used(), inf), lambda: used() > cap)
+        cap = used() - size
+        await self._trim_offline(host, Shortage(False, used(), inf), lambda: used() > cap)
 
     async def _trim_offline(self, host: str, shortage: Shortage, lacks: Callable[[], bool]) -> None:
         """Lower a cap on the backlogs of offline sessions until there is space, or the connected ones hold too much."""

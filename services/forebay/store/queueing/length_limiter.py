@@ -46,13 +46,17 @@ class LengthLimiter:
             if not (count := self.excess):
                 return
             runs = core.backing.drop(count)
-            core.counters.dropped += total(runs)
-            self._on_overflow(runs)
-            self._dead_letters.discard(runs, deaths.MAXLEN)
+            self.discard(runs)
             if not runs:
                 break
         if self.excess:
             core.wake()
+
+    def discard(self, runs: Sequence[Run]) -> None:
+        """Count held messages as dropped, and remove or dead-letter them."""
+        self._core.counters.dropped += total(runs)
+        self._on_overflow(runs)
+        self._dead_letters.discard(runs, deaths.MAXLEN)
 
     async def trim_deep(self) -> None:
         """Like `trim`, but also load messages that are only on disk, and set aside dead letters without a target."""

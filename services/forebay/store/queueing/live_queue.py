@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Callable, Sequence, Set
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import cached_property, partial
 from math import inf
 from typing import NamedTuple
 
@@ -49,6 +49,7 @@ from forebay.store.queueing.publishing.topology import Topology
 from forebay.store.queueing.queue_core import MESSAGE_OVERHEAD, RUN_OVERHEAD, QueueCore
 from forebay.store.queueing.queue_moves import QueueMoves
 from forebay.store.queueing.queue_status import QueueCounters
+from forebay.store.queueing.shedding import Shedder
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.timer import Timer
 
@@ -197,6 +198,11 @@ class LiveQueue:
     def _grew(self, size: int) -> None:
         self._memory.changed(self)
         self._memory.grew(size)
+
+    @cached_property
+    def shedder(self) -> Shedder:
+        """Drops messages for lack of disk space, with the same effects as a length limit."""
+        return Shedder(self.core, self._limiter.discard)
 
     def _overflowed(self, runs: Sequence[Run]) -> None:
         self.claim.note_overflow(runs)

@@ -31,6 +31,7 @@ from forebay.store.queueing.message_states import count_messages
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.pending_confirm import REFUSED, PendingConfirm
+from forebay.store.queueing.shedding import SourceOf
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.replication.primary.followers import Followers
 from forebay.store.storage import StoredQueue
@@ -392,6 +393,16 @@ class QueueProcess:
             await live.committed(removals_only=True)
             return removed
 
+    async def truncate(self, max_bytes: int) -> None:
+        """See `Shedder.truncate`."""
+        with self._call() as live:
+            await live.shedder.truncate(max_bytes)
+
+    async def shed(self, size: Callable[[], int], source_of: SourceOf) -> None:
+        """See `Shedder.shed`."""
+        with self._call() as live:
+            await live.shedder.shed(size, source_of)
+
     async def resend(self, count: int, send: Resend) -> pb.ResendResponse:
         """See `resending.resend`; the result is durable on return."""
         async with self._reading_call(count) as live:
@@ -530,6 +541,11 @@ class QueueProcess:
     def ready_messages(self) -> int:
         """The number of messages that are ready for delivery; 0 unless the queue runs."""
         return len(self.live.core.backing) if self.live else 0
+
+    @property
+    def ready_bytes(self) -> int:
+        """Their size."""
+        return self.live.core.backing.octets if self.live else 0
 
     @property
     def consumer_count(self) -> int:

@@ -1,23 +1,25 @@
-"""Stops the publishers of a virtual host that exceeds its stored bytes, or would take the reserve of another."""
+"""Measures the disk space of each virtual host, has data give way when it is short, and stops one that is full."""
 
 import asyncio
 import json
 from collections.abc import Callable, Mapping
-from functools import partial
+from math import inf
 
 import structlog
 
 from forebay.runtime.clock import Clock
+from forebay.store.broker.mqtt_log import MQTT_LOG
 from forebay.store.broker.publish_gate import PublishGate
 from forebay.store.broker.table import Table
 from forebay.store.budgets.alarms import HYSTERESIS
 from forebay.store.budgets.quotas import Quota, Quotas, Reserves
 from forebay.store.queueing.accounting.stored_bytes import size_of
-from forebay.store.queueing.dead_letters.set_aside import HostSpace
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.router import DELAYED, Admitted
+from forebay.store.tenancy.disk_relief import DiskRelief
+from forebay.store.tenancy.shortage import LOW, FreeSpace, Space
 from forebay.store.tenancy.undo_space import UndoSpace
 from forebay.util.qualified_names import split
 
@@ -29,7 +31,10 @@ DELAYED_KEY = "delayed-bytes"
 
 
 class DiskShares:
-    """Measures periodically, so a message costs nothing. `mqtt_bytes` returns what MQTT stores, by virtual host."""
+    """The division of the volume. A virtual host is full at its `maxStoredBytes`, or at the reserves of the others.
+
+    It measures periodically, so a message costs nothing. `mqtt_bytes` returns what MQTT stores, by virtual host.
+    """
 
     def __init__(
         self,
@@ -39,6 +44,7 @@ class DiskShares:
         gates: Mapping[str, PublishGate],
         mqtt_bytes: Callable[[], Mapping[str, int]],
         undo_space: UndoSpace,
+        relief: DiskRelief,
         clock: Clock,
     ) -> None:
         self.free_limit = 0
@@ -47,8 +53,6 @@ class DiskShares:
         """The reason for each virtual host whose publishers are stopped."""
         self.active = False
         """See `AdmissionRule`."""
-        self.on_measured: Callable[[Callable[[str], HostSpace]], None] = lambda _: None
-        """Receives a function that returns the space of a virtual host."""
         self._hub = hub
         self._quota = quotas.add(
             Quota(quotas.tenants, "stored bytes", self._budget, setting="max_stored_bytes", enlarge="expand the volume")
@@ -56,38 +60,16 @@ class DiskShares:
         self._gates = gates
         self._mqtt_bytes = mqtt_bytes
         self._undo_space = undo_space
+        self._relief = relief
         self._clock = clock
         self._table = table
         self._delayed = hub.router.delayed_bytes
-        self._free = 0
-        self._reserved = 0
-        self._reserves = self._quota.reserves()
+        self._free = FreeSpace()
+        self._is_below_limit = False
+        """Like the disk alarm, it ends only with a margin."""
 
     def _budget(self) -> int:
-        return self._quota.total_cost + max(0, self._free - self.free_limit)
-
-    @property
-    def _can_make_room(self) -> bool:
-        """False if other files have taken so much that even an empty Store would be blocked."""
-        return self._free + self._hub.storage.size_bytes >= self.free_limit
-
-    def space_without_copies(self, host: str) -> HostSpace:
-        """Return the space that a virtual host has once the undo copies are erased, which give way first."""
-        if not self._can_make_room:
-            return HostSpace(0, 0)  # No part of it is missing, so nothing is dropped in vain.
-        return self._space_of(self._reserves, host, self._quota.costs[""])
-
-    def _space_of(self, reserves: Reserves, host: str, erasable: int = 0) -> HostSpace:
-        total = max(self._budget(), self.free_limit)  # Another file may have filled the volume for a moment.
-        free = reserves.room(host) + erasable
-        limit = self._quota.limit(host)
-        if limit is None:
-            return HostSpace(total, free)
-        return HostSpace(min(total, limit), min(free, limit - self._quota.counts[host]))
-
-    def shortage(self) -> int:
-        """Return the bytes that must be freed to clear the disk alarm and to cover all reserves."""
-        return max(0, int((self.free_limit + self._reserved) * (1 + HYSTERESIS)) - self._free)
+        return self._quota.total_cost + max(0, self._free.measured - self.free_limit)
 
     async def run(self) -> None:
         """Check until cancelled."""
@@ -107,39 +89,61 @@ class DiskShares:
         else:
             self._table.delete(DELAYED_KEY)
 
-    def protected(self) -> Callable[[str], int]:
-        """Return the bytes of undo copies that a virtual host keeps: its unused reserve, unless the alarm is near."""
-        return self._quota.reserves().unused if self._free >= self.free_limit * (1 + HYSTERESIS) else lambda _: 0
-
     def check(self) -> None:
-        """Measure, and stop or release publishers."""
+        """Measure, stop or release publishers, and have data give way."""
         self._measure()
-        reserves = self._reserves = self._quota.reserves()
-        if self._can_make_room:
-            self.on_measured(partial(self._space_of, reserves))
+        reserves = self._quota.reserves()
         hosts = [host for host, size in self._quota.counts.items() if size]
         is_shared = reserves.holders > 1 or any(map(reserves.is_shared_by, hosts))
-        self._reserved = reserves.total_unused if is_shared else 0
-        self._hub.storage.keep_free(self.free_limit + self._reserved)
+        withheld = self.free_limit + (reserves.total_unused if is_shared else 0)
+        self._hub.storage.keep_free(withheld + int(self._budget() * LOW))  # Garbage goes before any message.
         for host in {*hosts, *self.full}:
             if bool(problem := self._problem(host, reserves)) != (host in self.full):
                 self._set_full(host, problem)
         self.active = bool(self.full)
+        self._relieve(hosts, reserves, withheld)
+
+    def _relieve(self, hosts: list[str], reserves: Reserves, withheld: int) -> None:
+        """`withheld` is the free space at which publishers are stopped."""
+        free = self._free.measured
+        is_near_alarm = free < self.free_limit * (1 + HYSTERESIS)
+        self._is_below_limit = free < self.free_limit or (self._is_below_limit and is_near_alarm)
+        # If other files have taken so much that even an empty Store would be blocked, nothing is dropped in vain.
+        can_make_room = free + self._hub.storage.size_bytes >= self.free_limit
+        recovering = set(hosts) if self._is_below_limit else self._relief.busy_hosts | self.full.keys()
+        self._relief.relieve(
+            {host: self._space_of(host, reserves, recovering=host in recovering) for host in hosts if can_make_room},
+            urgent=self._free.lasting_lack(int(withheld * (1 + HYSTERESIS))),
+            protected=lambda host: 0 if is_near_alarm else reserves.unused(host),
+        )
+
+    def _space_of(self, host: str, reserves: Reserves, *, recovering: bool) -> Space:
+        returning = max(self._free.expected, self.free_limit) - max(self._free.measured, self.free_limit)
+        total = max(
+            self._budget() + returning, self.free_limit
+        )  # Another file may have filled the volume for a moment.
+        room = reserves.room(host) + returning
+        if (limit := self._quota.limit(host)) is None:
+            return Space(total, room, inf, recovering)
+        return Space(min(total, limit), room, limit - self._quota.counts[host], recovering)
 
     def _measure(self) -> None:
         storage = self._hub.storage
         sizes = self._hub.memory.queues.stored_bytes()
-        sizes.update(self._mqtt_bytes())
+        sizes.update(mqtt := self._mqtt_bytes())
         if (delayed := self._hub.router.internal.get(DELAYED)) and delayed.live:
             sizes.update(self._delayed.measure(size_of(delayed.live)))
-        # The queues of a fanout share their bodies, which must not inflate the budget and thereby the reserves.
-        scale = min(1.0, storage.size_bytes / max(1, sizes.total() + self._undo_space.size_bytes))
-        self._quota.clear()
         # The copies stay in the budget, or filling and deleting queues would shrink the reserves.
-        self._quota.add("", 0, int(self._undo_space.size_bytes * scale))
+        unattributed = self._undo_space.size_bytes
+        if not mqtt and (recovering := self._hub.router.internal.get(MQTT_LOG)) and recovering.live:
+            unattributed += size_of(recovering.live)
+        # The queues of a fanout share their bodies, which must not inflate the budget and thereby the reserves.
+        scale = min(1.0, storage.size_bytes / max(1, sizes.total() + unattributed))
+        self._quota.clear()
+        self._quota.add("", 0, int(unattributed * scale))
         for host, size in sizes.items():
             self._quota.add(host, size, int(size * scale))
-        self._free = storage.disk.free_bytes()
+        self._free.record(self._clock.monotonic(), storage.disk.free_bytes(), sizes.total() + unattributed)
 
     def _problem(self, host: str, reserves: Reserves) -> str:
         quota = self._quota

@@ -1,7 +1,7 @@
 """Erases the messages of queues that clients have deleted, when their disk space is needed."""
 
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import suppress
 from operator import attrgetter
 from typing import NamedTuple
@@ -16,8 +16,8 @@ from forebay.store.broker.undo_copies import UndoCopies
 from forebay.store.storage import StoredQueue
 from forebay.util.qualified_names import split
 
-ROUND_SECONDS = 2.0
-"""Longer than a round of the garbage collection, which gets the first chance to free the space."""
+MEASURE_SECONDS = 2.0
+RETRY_SECONDS = 2.0
 
 
 class _Candidate(NamedTuple):
@@ -42,12 +42,12 @@ class UndoSpace:
         self._clock = clock
         self._sizes: dict[str, int] = {}
         """Of the copies with an entry, as of the last round."""
-        self._entry_bytes = 0
 
     @property
     def size_bytes(self) -> int:
         """The size of all copies."""
-        return self._copies.size_bytes + self._entry_bytes
+        detached = self._lifecycle.report.detached
+        return self._copies.size_bytes + sum(size for key, size in self._sizes.items() if key in detached)
 
     def collect(self) -> Iterator[Metric]:
         """Yield the metrics."""
@@ -57,14 +57,11 @@ class UndoSpace:
         yield GaugeMetricFamily("forebay_store_undo_copies", "Deleted queues that can be restored.", value=count)
         yield GaugeMetricFamily("forebay_store_undo_copy_messages", "Messages of the undo copies.", value=messages)
 
-    async def run(self, shortage: Callable[[], int], protected: Callable[[], Callable[[str], int]]) -> None:
-        """Erase copies whenever the bytes that must be freed have not decreased for a round, until cancelled."""
+    async def run(self) -> None:
+        """Measure the copies with an entry, until cancelled."""
         while True:
             await finished(self._measure())
-            before = shortage()
-            await self._clock.sleep(ROUND_SECONDS)
-            if 0 < before <= shortage():
-                await finished(self._erase(shortage(), protected()))
+            await self._clock.sleep(MEASURE_SECONDS)
 
     async def _measure(self) -> None:
         sizes = {key: 0 for key, data in self._lifecycle.report.detached.items() if data.entry.is_undo_copy}
@@ -74,11 +71,12 @@ class UndoSpace:
                     self._sizes[data_id] if data_id in self._sizes else (await self._inspect(data_id)).bytes
                 )
         self._sizes = sizes
-        self._entry_bytes = sum(sizes.values())
 
-    async def _erase(self, needed: int, protected: Callable[[str], int]) -> None:
-        """Take the largest first: they have caused the shortage, and the fewest copies are lost."""
-        await self._measure()
+    def choose(self, needed: int, protected: Callable[[str], int]) -> dict[str, int]:
+        """Return the sizes of the copies to erase, by ID. `protected` returns the bytes that a virtual host keeps.
+
+        The largest go first: they have caused the shortage, and the fewest copies are lost.
+        """
         detached = self._lifecycle.report.detached
         found = [
             *(
@@ -91,12 +89,22 @@ class UndoSpace:
         totals = Counter[str]()
         for each in found:
             totals[each.host] += each.size_bytes
-        chosen = []
+        chosen = {}
         for each in sorted(found, key=attrgetter("size_bytes"), reverse=True):
             if needed > 0 and totals[each.host] >= protected(each.host):
                 totals[each.host] -= each.size_bytes
-                chosen.append(each.id)
+                chosen[each.id] = each.size_bytes
                 needed -= each.size_bytes
-        for data_id in chosen:
+        return chosen
+
+    async def erase(self, data_ids: Sequence[str]) -> None:
+        """Erase copies. After a failure it returns late, which spaces the attempts."""
+        await finished(self._erase(data_ids))
+        if any(each in self._copies.by_id or each in self._sizes for each in data_ids):
+            await self._clock.sleep(RETRY_SECONDS)
+
+    async def _erase(self, data_ids: Sequence[str]) -> None:
+        for data_id in data_ids:
             await self._copies.erase(data_id, "disk-pressure")
-        await self._lifecycle.purge_for_space(chosen)
+        await self._lifecycle.purge_for_space(data_ids)
+        await self._measure()

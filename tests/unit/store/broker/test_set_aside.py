@@ -13,7 +13,8 @@ from forebay.store.broker import arguments
 from forebay.store.broker.declared_queues import QUEUE, saved_declaration
 from forebay.store.policies.matching import Policy
 from forebay.store.policies.policy_set import PolicySet
-from forebay.store.queueing.dead_letters.set_aside import KEPT, SET_ASIDE, HostSpace, queue_for, size_limit
+from forebay.store.queueing import shedding
+from forebay.store.queueing.dead_letters.set_aside import KEPT, SET_ASIDE, queue_for
 from forebay.store.queueing.spec import QueueSpec
 from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock
@@ -65,6 +66,11 @@ async def reject(core, *bodies, name="jobs"):
 
 async def set_aside(core, name=SET_ASIDE):
     return [each.message.body for each in (await core.session().inspect(name).browse(0, 1000)).deliveries]
+
+
+async def free(core, size):
+    await core.broker.set_aside.free("/", lambda: size)
+    await core.hub.flush()
 
 
 async def resend(core, source="", name=SET_ASIDE):
@@ -169,35 +175,51 @@ async def test_oldest_letters_give_way_when_space_runs_out(core, has_full_target
     await reject(core, *bodies)
     await idle(core)
     assert core.hub.memory.queues.stored_bytes()["/"] > 6000
-    core.broker.set_aside.limit(lambda _: HostSpace(total=20_000, free=2000))
-    await idle(core)
+    await free(core, 0)
     assert await set_aside(core) == bodies
-
+    await free(core, 1500)
+    assert await set_aside(core) == bodies[2:]
     await reject(core, *bodies[:2])
     await idle(core)
-    assert await set_aside(core) == bodies[2:] + bodies[:2]
-
-    core.broker.set_aside.limit(lambda _: HostSpace(total=20_000, free=0))
-    await idle(core)
+    await free(core, 1500)
     assert await set_aside(core) == bodies[4:] + bodies[:2]
     (warning,) = core.broker.set_aside.degradations()
     assert "4 older ones were dropped" in warning.message
 
 
-async def test_few_letters_outlast_a_full_disk_and_a_restart(core):
-    await core.declare("jobs", TO_FANOUT)
-    await reject(core, *BODIES)
-    await idle(core)
+@pytest.mark.parametrize("size", [1000, 10_000], ids=["in the index", "in the message store"])
+@pytest.mark.parametrize("restarts", [False, True])
+async def test_letters_of_the_largest_source_give_way_first(core, monkeypatch, size, restarts):
+    async def kept():
+        return b" ".join(body[:2] for body in await set_aside(core)).decode()
+
+    monkeypatch.setattr(shedding, "PAGE_MESSAGES", 3)
+    for name in "jf":
+        await core.declare(name, TO_FANOUT)
+    for names in "j1 j2", "f1 f2 f3", "j3", "f4 f5 f6":
+        await reject(core, *(name.encode().ljust(size) for name in names.split()), name=names[0])
+        await idle(core, names[0])
+    if restarts:
+        await core.restart(clean=True)
+    await free(core, 2 * size)
+    assert await kept() == "j1 j2 f3 j3 f4 f5 f6"
+    await free(core, 3 * size)
     await core.restart(clean=False)
-    core.broker.set_aside.limit(lambda _: HostSpace(total=20_000, free=0))
+    assert await kept() == "j2 j3 f5 f6"
+
+
+async def test_purged_letters_do_not_count_towards_the_size_of_their_source(core):
+    for name in "jobs", "flood":
+        await core.declare(name, TO_FANOUT)
+    await reject(core, *[bytes(1000)] * 10)
     await idle(core)
-    assert await set_aside(core) == BODIES
-
-
-def test_letters_of_all_hosts_share_what_they_may_always_take():
-    assert size_limit(5000, HostSpace(total=10_000, free=0), holders=1) == 4000
-    assert size_limit(900, HostSpace(total=10_000, free=0), holders=1) == 1000
-    assert size_limit(900, HostSpace(total=10_000, free=0), holders=4) == 250
+    await free(core, 1)
+    await core.broker.set_aside.by_name[SET_ASIDE].purge()
+    for name, bodies in ("jobs", [b"job"]), ("flood", BODIES):
+        await reject(core, *bodies, name=name)
+        await idle(core, name)
+    await free(core, 1)
+    assert await set_aside(core) == [b"job", *BODIES[1:]]
 
 
 @pytest.mark.parametrize(
@@ -258,7 +280,7 @@ async def test_waiting_letters_are_set_aside_when_their_policy_is_removed(core):
     await idle(core)
     await core.declare("watcher")
     await core.session().bind(pb.Binding(exchange="amq.topic", destination="watcher", routing_key="#"))
-    core.broker.set_aside.limit(lambda _: HostSpace(total=0, free=0))
+    assert not core.broker.set_aside.sizes()
     assert (await resend(core, name=KEPT), await set_aside(core, KEPT)) == (0, BODIES)
 
 

@@ -2,18 +2,15 @@
 
 from collections import Counter
 from dataclasses import replace
-from math import inf
 from types import SimpleNamespace
-from unittest.mock import Mock
 
 import pytest
 
 from forebay.api.v1alpha1 import BacklogOverflow
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.mqtt.errors import MqttError, Reason
+from forebay.store.mqtt.offline_backlogs import OfflineBacklogs
 from forebay.store.mqtt.packets import DISCONNECT, PUBACK, PUBREL, RETAIN
-from forebay.store.mqtt.storage_caps import RECLAIM_SECONDS, StorageCaps
-from forebay.store.queueing.dead_letters.set_aside import HostSpace
 from support.store.broker import FakeUser
 from unit.store.mqtt.peers import FIRST, QOS_1, configure, connect, subscriber
 
@@ -170,14 +167,18 @@ async def test_index_is_charged_by_the_number_of_messages_and_not_their_size(cor
     assert core.mqtt.context.quotas.backlogs.costs == {"small": 6400, "large": 64}
 
 
-@pytest.mark.parametrize(("overflow", "times_the_backlog", "is_trimmed"), [(TRIM, 1, 1), (TRIM, 5, 0), (BLOCK, 1, 0)])
-async def test_full_storage_trims_only_backlogs_that_are_a_large_part(core, overflow, times_the_backlog, is_trimmed):
+@pytest.mark.parametrize(("overflow", "is_offline"), [(TRIM, True), (TRIM, False), (BLOCK, True)])
+async def test_only_offline_backlogs_that_may_be_trimmed_give_way_on_a_full_disk(core, overflow, is_offline):
     configure(core, backlog_overflow=overflow)
-    (await subscriber(core, name="viewer", pattern="camera")).send(DISCONNECT)
+    viewer = await subscriber(core, name="viewer", pattern="camera")
+    if is_offline:
+        viewer.send(DISCONNECT)
     await publish(core, "camera", *bodies(100))
-    space = HostSpace(times_the_backlog * core.mqtt.stored_bytes()["/"], 0)
-    core.mqtt.space.storage.space_of = lambda _: space
-    assert 15 * is_trimmed <= await trim(core) <= 25 * is_trimmed
+    backlogs = OfflineBacklogs(core.mqtt)
+    assert backlogs.may_drop("/") == (overflow == TRIM and is_offline)
+    if backlogs.may_drop("/"):
+        await backlogs.free("/", lambda: backlogs.sizes()["/"] * 15 // 100)
+        assert 15 <= await trim(core) <= 25
 
 
 class ShopUser(FakeUser):
@@ -196,17 +197,7 @@ async def test_trimming_spares_the_larger_offline_backlog_of_another_tenant(core
         for body in bodies(count):
             assert await camera.publish(QOS_1, body) == (PUBACK, FIRST)
     await core.mqtt.sessions.dispatcher.catch_up()
-    spaces = {"/": HostSpace(core.mqtt.stored_bytes()["/"], 0), "shop": HostSpace(1 << 30, 1 << 29)}
-    core.mqtt.space.storage.space_of = spaces.get
+    await OfflineBacklogs(core.mqtt).free("/", lambda: 1)
     assert await trim(core) > 0
     assert core.mqtt.context.limit_drops["shop"] == 0
     assert await (await connect(core, "viewer", user=ShopUser())).payloads(40) == bodies(40)
-
-
-def test_cap_is_not_lowered_while_the_volume_reclaims_the_space():
-    clock = Mock(monotonic=Mock(side_effect=[0, 1, RECLAIM_SECONDS, RECLAIM_SECONDS + 1]))
-    caps = StorageCaps(clock)
-    caps.space_of = lambda _: HostSpace(1000, 0)
-    assert [caps.cap("/", used) for used in (1000, 850, 850)] == [850, 850, 700]
-    caps.space_of = lambda _: HostSpace(1000, 150)
-    assert caps.cap("/", 700) == inf

@@ -3,6 +3,7 @@
 import pytest
 
 from forebay.runtime.errors import PermissionDeniedError
+from forebay.store.mqtt import refused
 from forebay.store.mqtt.fields import string, with_length
 from forebay.store.mqtt.packets import DUP, PUBACK, PUBLISH, PUBREC, RETAIN
 from forebay.store.queueing.publishing.topology import Binding
@@ -109,6 +110,25 @@ async def test_unacceptable_message_is_kept_and_acknowledged_in_its_turn(core, h
         [b"before", b"after"],
         [b"kept"],
     )
+
+
+async def test_kept_messages_of_the_largest_sender_give_way_first(core):
+    configure(core, keep_refused_messages=True)
+    for name, bodies in ("oven", [b"hot"]), ("camera", [b"1", b"2", b"3"]):
+        peer = await connect(core, name, user=Device())
+        for body in bodies:
+            await peer.publish(QOS_1, body, "forbidden")
+    await core.mqtt.refused.free("/", lambda: 1)
+    assert await core.contents("amq.mqtt.refused") == [b"hot", b"2", b"3"]
+
+
+async def test_size_limit_of_the_kept_messages_counts_their_topics(core, monkeypatch):
+    monkeypatch.setattr(refused, "MAX_BYTES", 25_000)
+    configure(core, keep_refused_messages=True)
+    peer = await connect(core, user=Device())
+    for body in b"1", b"2", b"3":
+        await peer.publish(QOS_1, body, "a" * 10_000)
+    assert await core.contents("amq.mqtt.refused") == [b"2", b"3"]
 
 
 async def test_kept_message_needs_the_permission_to_read_its_queue(core):

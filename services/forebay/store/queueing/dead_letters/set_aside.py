@@ -14,8 +14,6 @@ SET_ASIDE = "amq.set-aside"
 """The queue of each virtual host that keeps letters for an administrator, as long as the host has space."""
 KEPT = "amq.set-aside.kept"
 """The same for letters that were to wait until a target takes them. It drops none."""
-HEADROOM = 0.1
-"""The part of a virtual host's space that `SET_ASIDE` leaves free, and that letters may always take."""
 NO_EXCHANGE = "amq.none"
 """Nobody can create it. The letters of a queue that has lost its target are addressed to it."""
 
@@ -34,19 +32,6 @@ def queue_for(source: QueueSpec, *, refused: bool) -> str:
     may_drop = source.temporary or (source.overflow == "drop-head" and has_limit(source))
     is_kept = were_promised and (refused or not may_drop)
     return qualify(split(source.name)[0], KEPT if is_kept else SET_ASIDE)
-
-
-class HostSpace(NamedTuple):
-    """The bytes that a virtual host could store, and the part of them that is still free."""
-
-    total: int
-    free: int
-
-
-def size_limit(size_bytes: int, space: HostSpace, holders: int) -> int:
-    """Return the limit of a queue `SET_ASIDE` that holds `size_bytes`. `holders` virtual hosts have such letters."""
-    headroom = int(space.total * HEADROOM)
-    return max(headroom // holders, size_bytes + space.free - headroom)
 
 
 class Answer(NamedTuple):
