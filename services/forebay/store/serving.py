@@ -107,6 +107,7 @@ class ServingStore:
             self.started = True
             self.mqtt.start(self._tasks)
             self.hub.memory.check_listeners.append(self._disk.check)
+            self.broker.set_aside.on_growth = self._disk.check
             self._running.append(self._tasks.spawn("disk shares", self._disk.run))
             self._running.append(self._tasks.spawn("undo copies", self._undo_space.run))
 

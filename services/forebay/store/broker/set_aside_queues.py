@@ -16,12 +16,15 @@ from forebay.store.broker.declared_queues import OWN_ID, QUEUE
 from forebay.store.broker.table import Table
 from forebay.store.queueing.dead_letters.set_aside import SET_ASIDE, is_set_aside_queue
 from forebay.store.queueing.hub import QueueHub
+from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
 from forebay.util.qualified_names import qualify, split
 
 log = structlog.stdlib.get_logger(__name__)
 
+GROWTH, MIN_GROWTH_BYTES = 0.02, 64 << 10
+"""`SET_ASIDE` asks for a measurement when it has grown by this part, so that a flood gives way before it is stopped."""
 OPENING_SECONDS = 10.0
 """Time for which other letters wait behind those whose queue is being created."""
 
@@ -34,12 +37,28 @@ class SetAsideQueues:
 
     def __init__(self, hub: QueueHub, table: Table, clock: Clock) -> None:
         self.by_name: dict[str, QueueProcess] = {}
+        self.on_growth: Callable[[], None] = lambda: None
+        """Measures the disk space."""
         self._hub = hub
         self._table = table
         self._clock = clock
         self._opening: dict[str, tuple[asyncio.Task[None], float]] = {}
         """Each creation in progress, with the time of its start."""
         self._closed = False
+        hub.listeners.started.append(self._watch)
+
+    def _watch(self, live: LiveQueue) -> None:
+        reported = 0
+
+        def note_arrival() -> None:
+            nonlocal reported
+            size = live.core.backing.octets
+            if abs(size - reported) >= max(reported * GROWTH, MIN_GROWTH_BYTES):
+                reported = size
+                asyncio.get_running_loop().call_soon(self.on_growth)
+
+        if live.core.spec.sets_aside and split(live.core.spec.name)[1] == SET_ASIDE:
+            live.readers.append(note_arrival)
 
     async def load(self) -> None:
         """Start the queues in the table."""

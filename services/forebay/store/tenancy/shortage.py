@@ -11,6 +11,8 @@ RECLAIM_SECONDS = 5.0
 """Time in which the volume is expected to get back the space of removed messages."""
 COLLECTION_SECONDS = 2.0
 """Longer than a round of the garbage collection."""
+SAMPLE_SECONDS = 0.05
+"""Measurements that follow each other more closely share one sample."""
 
 
 class Space(NamedTuple):
@@ -80,8 +82,11 @@ class FreeSpace:
     def record(self, now: float, free: int, stored: int) -> None:
         """Add a measurement. `stored` is the size of all messages."""
         samples = self._samples
-        samples.append(_Sample(now, free, stored))
-        while samples[0].at < now - RECLAIM_SECONDS:
+        if not samples or now >= samples[-1].at + SAMPLE_SECONDS:
+            samples.append(_Sample(now, free, stored))
+        elif free + stored > samples[-1].free + samples[-1].stored:
+            samples[-1] = _Sample(samples[-1].at, free, stored)
+        while len(samples) > 1 and samples[0].at < now - RECLAIM_SECONDS:
             samples.popleft()
         self.measured = free
         self.expected = max(each.free + each.stored for each in samples) - stored
