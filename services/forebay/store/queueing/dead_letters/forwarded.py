@@ -26,6 +26,8 @@ class Forwarded:
 
     def positions(self, *outcomes: Outcome) -> list[int]:
         """Return the positions of the letters with one of these outcomes."""
+        if not any(outcome in self.outcomes for outcome in outcomes):  # much faster, and the usual case
+            return []
         return [at for at, outcome in enumerate(self.outcomes) if outcome in outcomes]
 
     def leaving(self) -> list[int]:
