@@ -4,6 +4,7 @@ The fixture has records that release 0.5.0 has written, by key. Add those of a n
 """
 
 import json
+import re
 from types import SimpleNamespace
 
 import pytest
@@ -43,6 +44,17 @@ def test_each_recorded_record_belongs_to_exactly_one_kind():
 def test_manual_lists_each_prefix():
     manual = (CHECKOUT / "docs/contributing/formats.md").read_text()
     assert [prefix for prefix in KINDS if f"`{prefix}`" not in manual] == []
+
+
+def test_tables_are_changed_only_through_the_kinds_of_the_two_modules():
+    store = CHECKOUT / "services/forebay/store"
+    sources = {str(file.relative_to(store)): file.read_text() for file in store.rglob("*.py")}
+
+    def files_with(pattern):
+        return sorted(name for name, source in sources.items() if re.search(pattern, source))
+
+    assert files_with(r"(table|mqtt_state)\.(put|put_later|delete)\(") == ["broker/record_kind.py"]
+    assert files_with(r"= RecordKind\b") == ["broker/records.py", "mqtt/records.py"]
 
 
 def changing_json(change):

@@ -19,7 +19,8 @@ from forebay.runtime.errors import FailedPreconditionError, FieldViolation, NotF
 from forebay.runtime.tasks import in_thread
 from forebay.store.backing.queue_directory import DATA, queue_path, stored_queues
 from forebay.store.broker.broker import INTERNAL_NAMES
-from forebay.store.broker.declared_queues import DeclaredQueues, immutable_settings, saved_declaration
+from forebay.store.broker.declared_queues import DeclaredQueues, immutable_settings
+from forebay.store.broker.records import saved_declaration
 from forebay.store.broker.undo_copies import UndoCopies
 from forebay.store.configuration import Implementations, Selection, queue_spec
 from forebay.store.policies import policy_file

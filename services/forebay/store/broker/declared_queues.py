@@ -1,7 +1,6 @@
 """Creates, recovers and deletes the queues that clients declare."""
 
 import asyncio
-import json
 from collections import Counter
 from collections.abc import Coroutine, Sequence
 from contextlib import suppress
@@ -11,7 +10,6 @@ from typing import Any, Literal
 from uuid import uuid4
 
 import structlog
-from google.protobuf.json_format import MessageToDict, ParseDict
 
 from forebay.api.queue_settings import IMMUTABLE
 from forebay.lifecycle.catalog import UNDO_COPY, CatalogEntry, DataState, Settings
@@ -22,6 +20,7 @@ from forebay.runtime.errors import FailedPreconditionError, ResourceExhaustedErr
 from forebay.store.broker import arguments
 from forebay.store.broker.exchanges import Exchanges
 from forebay.store.broker.quorum_queues import QuorumQueues
+from forebay.store.broker.records import QUEUE, StoredQueue, declaration_spec
 from forebay.store.broker.table import Table
 from forebay.store.broker.undo_copies import UndoCopies
 from forebay.store.budgets.quotas import Quota
@@ -37,13 +36,6 @@ from forebay.util.turns import in_turns
 
 log = structlog.stdlib.get_logger(__name__)
 
-QUEUE = "queue/"
-"""Prefix of the table's keys. A value is a JSON object with `id`, `declaration` and perhaps `OWN_ID`."""
-OWN_ID = "ownId"
-"""True if the ID was created for the queue. That of adopted data may be the UID of a StoreQueue, which can return.
-
-Only the records of releases before 0.5.0 lack it.
-"""
 DEAD_LETTER_POLL_SECONDS = 0.01
 Cause = Literal["deleted", "auto-delete", "exclusive", "expired"]
 CAUSES: tuple[Cause, ...] = ("deleted", "auto-delete", "exclusive", "expired")
@@ -63,22 +55,13 @@ class DeclaredQueue:
 
     def entry(self) -> CatalogEntry:
         """Return the catalog entry that its data has when it is no longer a declared queue."""
-        spec, saved = self.process.spec, {"declaration": MessageToDict(self.declaration)}
+        spec, saved = self.process.spec, declaration_spec(self.declaration)
         return CatalogEntry(spec.uid, spec.name, immutable=immutable_settings(spec), spec=saved, expected=True)
 
 
 def immutable_settings(spec: QueueSpec) -> Settings:
     """Return the settings that a queue's data cannot change."""
     return {setting.field: getattr(spec, setting.attribute) for setting in IMMUTABLE}
-
-
-def saved_declaration(record: Settings | None) -> pb.QueueDeclaration | None:
-    """Return the declaration in a record of the table, or in the spec of a catalog entry."""
-    if not record or "declaration" not in record:
-        return None
-    declaration = ParseDict(record["declaration"], pb.QueueDeclaration())
-    arguments.drop_invalid_strategy(declaration)
-    return declaration
 
 
 def _counted(name: str) -> int:
@@ -123,17 +106,16 @@ class DeclaredQueues:
     async def load(self, configured: Sequence[QueueSpec]) -> None:
         """Start the durable queues in the table."""
         taken, found = {spec.uid for spec in configured}, []
-        for value in [value for key, value in self._table.values.items() if key.startswith(QUEUE)]:
-            record = json.loads(value)
-            declaration = saved_declaration(record)
-            if declaration and record["id"] in taken:  # a handover to a StoreQueue was interrupted
-                self._forget(arguments.declared_spec(declaration, record["id"]))
-            elif declaration:
-                if not is_set_aside_queue(declaration.name):
-                    spec = self._spec(declaration, record["id"])
-                    found.append((declaration, replace(spec, keeps_former_rules=OWN_ID not in record)))
-                if not self._hub.is_stored(record["id"]):
-                    self._lifecycle.report.missing(CatalogEntry(record["id"], declaration.name), kind="")
+        for _, record in QUEUE.items(self._table):
+            declaration = record.declaration
+            if record.id in taken:  # a handover to a StoreQueue was interrupted
+                self._forget(arguments.declared_spec(declaration, record.id))
+                continue
+            if not is_set_aside_queue(declaration.name):
+                spec = self._spec(declaration, record.id)
+                found.append((declaration, replace(spec, keeps_former_rules=record.keeps_former_rules)))
+            if not self._hub.is_stored(record.id):
+                self._lifecycle.report.missing(CatalogEntry(record.id, declaration.name), kind="")
         processes = await self._hub.add([spec for _, spec in found])
         for (declaration, spec), process in zip(found, processes, strict=True):
             self._charge(spec, 1)
@@ -253,8 +235,7 @@ class DeclaredQueues:
                     await self._hub.erase(spec.uid)
                 raise UnavailableError(f"queue {spec.name} cannot be opened: {process.reason}", reason="QUEUE_CRASHED")
             if spec.durable:
-                record = {"id": spec.uid, "declaration": MessageToDict(declaration), OWN_ID: not adopting}
-                self._table.put(QUEUE + spec.name, json.dumps(record).encode())
+                QUEUE.put(self._table, spec.name, StoredQueue(spec.uid, declaration, own_id=not adopting))
                 await self._table.flush()
             if replaced := self.by_name.get(spec.name):
                 self._unregister(replaced)
@@ -304,7 +285,7 @@ class DeclaredQueues:
     def _forget(self, declared: QueueSpec) -> None:
         if declared.always_persistent:
             self._quorum_queues.remember(declared.uid)
-        self._table.delete(QUEUE + declared.name)
+        QUEUE.delete(self._table, declared.name)
 
     # Deletion
     def on_unused(self, live: LiveQueue) -> None:
@@ -334,9 +315,9 @@ class DeclaredQueues:
         self._unregister(queue)
         self._hub.set_name(name, None)
         self._exchanges.unbind(self._hub.router.topology.bindings_to(name))
-        return self._begin(name, self._close(queue, cause, QUEUE + name))
+        return self._begin(name, self._close(queue, cause, is_recorded=True))
 
-    async def _close(self, queue: DeclaredQueue, cause: Cause, key: str = "") -> None:
+    async def _close(self, queue: DeclaredQueue, cause: Cause, *, is_recorded: bool = False) -> None:
         """Stop a queue. Its data is recorded before it loses its definition, and is erased only after that."""
         process, spec = queue.process, queue.process.spec
         while process.live and process.live.core.dead_lettering and not process.live.dead_letters.problem:
@@ -350,22 +331,23 @@ class DeclaredQueues:
                 process.change(replace(process.spec, max_length=None, max_bytes=None))
         await self._hub.remove(process)
         if retained:
-            retained = await self._retain(queue, key, cause)
+            retained = await self._retain(queue, cause, is_recorded=is_recorded)
         else:
             self.erased[cause] += messages
         if spec.durable:
-            self._table.delete(key)
+            if is_recorded:
+                QUEUE.delete(self._table, spec.name)
             await self._table.flush()
             if retained:
                 await self._undo_copies.enforce_limit()
             else:
                 await self._hub.erase(spec.uid)
 
-    async def _retain(self, queue: DeclaredQueue, key: str, cause: Cause) -> bool:
+    async def _retain(self, queue: DeclaredQueue, cause: Cause, *, is_recorded: bool) -> bool:
         """Record the data of a closed queue. Returns False if the caller has to erase it after all."""
         entry = queue.entry()
-        if key and cause == "deleted":  # Without a key, reattached data has only displaced it.
-            if json.loads(self._table.values[key]).get(OWN_ID):
+        if is_recorded and cause == "deleted":  # Without a record, reattached data has only displaced it.
+            if QUEUE.read(self._table, entry.name).own_id:
                 return await self._undo_copies.keep(entry, even_if_empty=queue.process.unhealthy)
             # Only an entry keeps a StoreQueue with that UID from opening the data.
             entry = replace(entry, spec={**(entry.spec or {}), UNDO_COPY: True})

@@ -1,18 +1,16 @@
 """Creates and recovers the queues in which dead letters are set aside."""
 
 import asyncio
-import json
 from collections.abc import Callable, Iterator
 from math import inf
 from uuid import uuid4
 
 import structlog
-from google.protobuf.json_format import MessageToDict
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.service import Degradation
-from forebay.store.broker.declared_queues import OWN_ID, QUEUE
+from forebay.store.broker.records import QUEUE, StoredQueue
 from forebay.store.broker.table import Table
 from forebay.store.queueing.dead_letters.set_aside import SET_ASIDE, is_set_aside_queue
 from forebay.store.queueing.hub import QueueHub
@@ -62,9 +60,9 @@ class SetAsideQueues:
 
     async def load(self) -> None:
         """Start the queues in the table."""
-        for key, value in list(self._table.values.items()):
-            if key.startswith(QUEUE) and is_set_aside_queue(name := key.removeprefix(QUEUE)):
-                self._register(await self._start(name, json.loads(value)["id"]))
+        for name in QUEUE.keys(self._table):
+            if is_set_aside_queue(name):
+                self._register(await self._start(name, QUEUE.read(self._table, name).id))
 
     def prepare(self, name: str) -> bool:
         """Begin to create a queue, unless it exists. Returns whether it is likely to be ready in a moment."""
@@ -81,8 +79,7 @@ class SetAsideQueues:
             await self._table.queue.open()
             process = await self._start(name, str(uuid4()))
             declaration = pb.QueueDeclaration(name=name, durable=True)
-            record = {"id": process.spec.uid, "declaration": MessageToDict(declaration), OWN_ID: True}
-            self._table.put(QUEUE + name, json.dumps(record).encode())
+            QUEUE.put(self._table, name, StoredQueue(process.spec.uid, declaration, own_id=True))
             await self._table.flush()
         except Exception:
             log.exception("a queue for dead letters could not be created", queue=name)

@@ -1,7 +1,6 @@
 """Measures the disk space of each virtual host, has data give way when it is short, and stops one that is full."""
 
 import asyncio
-import json
 from collections.abc import Callable, Mapping
 from math import inf
 
@@ -10,6 +9,7 @@ import structlog
 from forebay.runtime.clock import Clock
 from forebay.store.broker.mqtt_log import MQTT_LOG
 from forebay.store.broker.publish_gate import PublishGate
+from forebay.store.broker.records import DELAYED_BYTES, SINGLE
 from forebay.store.broker.table import Table
 from forebay.store.budgets.alarms import HYSTERESIS
 from forebay.store.budgets.quotas import Quota, Quotas, Reserves
@@ -26,8 +26,6 @@ from forebay.util.qualified_names import split
 log = structlog.stdlib.get_logger(__name__)
 
 CHECK_SECONDS = 0.25
-DELAYED_KEY = "delayed-bytes"
-"""Its record in the table is a JSON object with the bytes of each virtual host."""
 
 
 class DiskShares:
@@ -80,14 +78,14 @@ class DiskShares:
 
     def load(self) -> None:
         """Restore the attribution of the delayed messages, once the table is loaded."""
-        self._delayed.by_host.update(json.loads(self._table.values.get(DELAYED_KEY, b"{}")))
+        self._delayed.by_host.update(DELAYED_BYTES.get(self._table, SINGLE) or {})
 
     def save(self) -> None:
         """Store it, if it has changed."""
         if sizes := +self._delayed.by_host:
-            self._table.put(DELAYED_KEY, json.dumps(sizes, sort_keys=True).encode())
+            DELAYED_BYTES.put(self._table, SINGLE, sizes)
         else:
-            self._table.delete(DELAYED_KEY)
+            DELAYED_BYTES.delete(self._table, SINGLE)
 
     def check(self) -> None:
         """Measure, stop or release publishers, and have data give way."""

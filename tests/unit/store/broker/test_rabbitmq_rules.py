@@ -8,7 +8,7 @@ import pytest
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.protocols.copy_keys import record_copies
 from forebay.store.amqp_codec.properties import Properties, for_delivery
-from forebay.store.broker.declared_queues import OWN_ID, QUEUE
+from forebay.store.broker.records import QUEUE
 from forebay.store.queueing.dead_letters import deaths
 from forebay.store.queueing.delivery.consumers import Consumer, ConsumerSet
 from support.common.eventually import eventually
@@ -74,9 +74,9 @@ async def test_classic_queue_without_room_refuses_although_a_consumer_waits(core
 async def declare_before_upgrade(core, arguments):
     """Leave `jobs` with the record that release 0.4.0 wrote."""
     await core.declare("jobs", arguments)
-    record = json.loads(core.broker.table.values[QUEUE + "jobs"])
-    del record[OWN_ID]
-    core.broker.table.put(QUEUE + "jobs", json.dumps(record).encode())
+    record = json.loads(core.broker.table.values[QUEUE.prefix + "jobs"])
+    del record["ownId"]
+    core.broker.table.put(QUEUE.prefix + "jobs", json.dumps(record).encode())
     await core.broker.table.flush()
     await core.restart(clean=True)
 

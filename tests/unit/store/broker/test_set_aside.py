@@ -10,7 +10,7 @@ from forebay.msgstore.bodies import slab_index
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import InvalidArgumentError, NotFoundError, PermissionDeniedError
 from forebay.store.broker import arguments
-from forebay.store.broker.declared_queues import QUEUE, saved_declaration
+from forebay.store.broker.records import QUEUE, saved_declaration
 from forebay.store.policies.matching import Policy
 from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing import shedding
@@ -344,7 +344,7 @@ async def test_record_is_that_of_a_durable_declared_queue_for_an_older_pod(core)
     await core.declare("jobs", TO_FANOUT)
     await reject(core, b"letter")
     await idle(core)
-    record = json.loads(core.broker.table.values[QUEUE + SET_ASIDE])
+    record = json.loads(core.broker.table.values[QUEUE.prefix + SET_ASIDE])
     assert arguments.declared_spec(saved_declaration(record), record["id"]).durable
 
 
@@ -354,8 +354,8 @@ async def test_letters_that_are_missing_at_a_start_are_reported(core):
     await idle(core)
     await core.restart(clean=False)
     assert not core.lifecycle.report.missing_ids
-    record = json.loads(core.broker.table.values[QUEUE + SET_ASIDE])
-    core.broker.table.put(QUEUE + SET_ASIDE, json.dumps(record | {"id": "vanished"}).encode())
+    record = json.loads(core.broker.table.values[QUEUE.prefix + SET_ASIDE])
+    core.broker.table.put(QUEUE.prefix + SET_ASIDE, json.dumps(record | {"id": "vanished"}).encode())
     await core.restart(clean=True)
     assert core.lifecycle.report.missing_ids == {"vanished"}
 

@@ -10,6 +10,7 @@ from forebay.lifecycle import catalog_file
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError
 from forebay.store.broker import declared_queues, undo_copies
+from forebay.store.broker.records import StoredQueue
 from forebay.store.storage import Storage
 from support.common.eventually import eventually
 from support.store.socketless import SocketlessStore
@@ -142,7 +143,7 @@ async def test_copies_of_an_earlier_release_are_kept_beyond_the_limit(store, mon
     async with store.running():
         for name in earlier:
             with monkeypatch.context() as patch:
-                patch.setattr(declared_queues, "OWN_ID", "unknown")
+                patch.setattr(declared_queues, "StoredQueue", lambda *fields, own_id: StoredQueue(*fields, own_id=None))
                 await store.declare(name)
         await store.fill_and_delete(*earlier)
     async with store.running():
