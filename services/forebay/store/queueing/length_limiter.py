@@ -86,14 +86,17 @@ class LengthLimiter:
         letters = self._dead_letters.unrouted
         if not (letters.count or core.overhead):
             return core.depth
-        overhead = (core.overhead or 0) if core.spec.declared else 0
+        overhead = (core.overhead or 0) if core.spec.rules.counts_bodies_only else 0
         return core.depth._replace(letters=letters.count, letter_bytes=letters.size_bytes, overhead=overhead)
 
     @property
     def _needs_sample(self) -> bool:
         core = self._core
         return (
-            core.spec.max_bytes is not None and core.spec.declared and core.overhead is None and len(core.backing) > 0
+            core.spec.max_bytes is not None
+            and core.spec.rules.counts_bodies_only
+            and core.overhead is None
+            and len(core.backing) > 0
         )
 
     def _excess_letters(self) -> tuple[int, int]:

@@ -166,8 +166,7 @@ class DiskShares:
 
     def review(self, incoming: IncomingBatch, admitted: Admitted) -> None:
         """Refuse the messages of full virtual hosts; see `AdmissionRule`."""
-        # AMQP and MQTT route their own messages, and wait at the gate. A gRPC stream can serve several hosts.
-        if not incoming.messages.targets:
+        if incoming.messages.publisher.refused_if_host_full:
             for queue, admission in admitted:
                 self._refuse(incoming, admission, "" if queue.spec.internal else queue.spec.name)
 
