@@ -17,12 +17,13 @@ def tune_garbage_collector() -> None:
 
 @contextmanager
 def freeze_after_startup() -> Iterator[None]:
-    """Exclude all objects that outlive the block from later collections, since they live until exit."""
-    # Freezing the imported modules first saves a scan of them below.
+    """Exclude the imported modules from later collections, and collect the garbage of the block.
+
+    What the block creates is not excluded: a recovered queue must be freed when it is deleted.
+    """
     gc.freeze()
     yield
     gc.collect()
-    gc.freeze()
     gc.set_threshold(COLLECT_AFTER)
 
 
