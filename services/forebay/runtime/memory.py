@@ -79,6 +79,8 @@ class ProcessMemory:
         """Bytes; 0 for none."""
         self.resident = 0
         """Bytes at the last call of `pressure` with a limit."""
+        self.high = HIGH
+        """Fraction of the headroom at which the pressure begins."""
         self._trim_at = self._collect_at = self._expected_until = 0.0
         self._expected = 0
 
@@ -119,7 +121,7 @@ class ProcessMemory:
             return UNLIMITED_SPARE_BYTES
         if self._level():
             return 0
-        return int(BASE_BYTES + headroom(self.limit) * HIGH - self.resident) // COPIES
+        return int(BASE_BYTES + headroom(self.limit) * self.high - self.resident) // COPIES
 
     def make_room(self, size: int) -> None:
         """Return free memory to the system now, if copies of `size` bytes would bring the process near its limit."""
@@ -136,7 +138,7 @@ class ProcessMemory:
         used, space = self.resident - BASE_BYTES, headroom(self.limit)
         # However large the data, an otherwise idle process must be able to take it.
         reserved = min(COPIES * self._expected, space * HIGH / 2)
-        return Pressure((used + reserved >= space * HIGH) + (used >= space * CRITICAL))
+        return Pressure((used + reserved >= space * self.high) + (used >= space * CRITICAL))
 
 
 def _release_free_memory() -> None:

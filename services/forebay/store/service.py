@@ -7,7 +7,6 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import chain
-from math import inf
 from pathlib import Path
 from typing import TYPE_CHECKING, NoReturn
 
@@ -29,7 +28,7 @@ from forebay.runtime.config.changes import Plan
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult, with_violations
 from forebay.runtime.errors import FieldViolation, UnavailableError
-from forebay.runtime.grpc.connections import disconnect_sockets
+from forebay.runtime.grpc.connections import CONNECTION_BYTES, TLS_CONNECTION_BYTES, disconnect_sockets
 from forebay.runtime.grpc.handlers import Handler
 from forebay.runtime.grpc.socket_context import GrpcServerInfo
 from forebay.runtime.memory import headroom
@@ -42,7 +41,9 @@ from forebay.store.backing.queue_directory import DATA
 from forebay.store.backing.scratch_disk import SCRATCH
 from forebay.store.broker.imports import Report
 from forebay.store.broker.route_owners import Access
+from forebay.store.budgets.memory_budget import MemoryBudget
 from forebay.store.budgets.memory_shares import STREAM_BYTES, MemoryShares
+from forebay.store.budgets.quotas import Quotas
 from forebay.store.catalog_backend import KIND, QueueBackend, desired_queues
 from forebay.store.configuration import Selection, select
 from forebay.store.degradation_log import log_degradations
@@ -74,8 +75,6 @@ if TYPE_CHECKING:
 
 log = structlog.stdlib.get_logger(__name__)
 
-CONNECTIONS_SHARE = 0.5
-"""Fraction of the headroom for idle connections. It is below `CLIENTS_SHARE`, which leaves room for gRPC streams."""
 IMPORT_SECONDS = 2.0
 FLUSH_SECONDS = 5.0
 """Timeout for the last commit before a handover."""
@@ -122,7 +121,11 @@ class StoreService(BaseService[Store, Selection]):
         self._lifecycle = LifecycleManager(directory, self.resource, self._backend, self._clock, self.data_changed)
         self._authenticator = Authenticator(self._clock)
         self._callers = GrpcCallers(self._authenticator, cluster.certified if cluster else "")
-        self._connections = Connections(self._authenticator, self._connection_budget, self._clock, self._stream_budget)
+        self._shares = MemoryShares.of(StoreSpec())
+        quotas = Quotas()
+        memory = MemoryBudget(quotas.tenants, lambda: self._shares)
+        memory.other_uses += self._grpc_connection_bytes, self._other_stream_bytes
+        self._connections = Connections(self._authenticator, quotas, memory, self._clock)
         self._grpc_connections = GrpcConnections(self._connections, self._callers)
         self._servicer = StoreServicer(
             lambda: self._require_serving().broker,
@@ -135,6 +138,7 @@ class StoreService(BaseService[Store, Selection]):
         )
         self._calls: OpenCalls | None = None
         """Set once the gRPC server listens."""
+        self._bytes_per_grpc_connection = CONNECTION_BYTES
         self._listeners = Listeners(self._connections, relay)
 
     def listening(self, server: GrpcServerInfo) -> None:
@@ -143,6 +147,9 @@ class StoreService(BaseService[Store, Selection]):
         server.guard.logins = self._grpc_connections
         self._listeners.grpc = server.settings
         self._calls = server.guard.calls
+        self._connections.max_streams = server.settings.concurrent_calls
+        if server.settings.tls:
+            self._bytes_per_grpc_connection = TLS_CONNECTION_BYTES
 
     def register(self, server: grpc.aio.Server) -> Sequence[str]:
         """Add the gRPC services, and return their names."""
@@ -248,6 +255,7 @@ class StoreService(BaseService[Store, Selection]):
     async def _apply_queues(self, store: Store, desired: DesiredState) -> dict[str, FieldViolation]:
         """Apply a configuration to the queues, unless this pod is a mirror. Returns the violations by name."""
         self._applied = self._backend.store = store
+        self._shares = MemoryShares.of(store.spec)
         self._desired = desired
         if self._pod or desired.from_kubernetes:
             self._minimum.require(store.spec.min_in_sync_replicas)
@@ -457,23 +465,31 @@ class StoreService(BaseService[Store, Selection]):
         return self._applied.spec.memory.limit if self._applied else 0
 
     def stream_limit(self) -> int | None:
-        """Return the number of clients' streams that fit in the Store's memory."""
+        """Return an upper bound on the number of clients' streams. On a primary, the budget admits each of them."""
         if self._applied is None:
             return None
-        reserved = self._connections.reserved_bytes
-        if self._election and not self._serving:
-            return (headroom(self.memory_limit()) - reserved) // forwarding.STREAM_BYTES
-        return MemoryShares.of(self._applied.spec).streams - reserved // STREAM_BYTES
+        if self._forwards:
+            return (
+                headroom(self.memory_limit()) - self._connections.memory_quota.total_cost
+            ) // forwarding.STREAM_BYTES
+        streams = self._connections.stream_quota
+        # The caller subtracts the connections, and compares the result with all open streams.
+        in_use = streams.total_cost + self._other_stream_bytes() + self._grpc_connection_bytes()
+        return (in_use + streams.most_available()) // STREAM_BYTES
 
-    def _connection_budget(self) -> int:
-        """Return the memory for idle connections. gRPC streams and MQTT state can take all but a fifth of it."""
-        share = int(headroom(self.memory_limit()) * CONNECTIONS_SHARE)
-        streams = len(self._calls.streams) if self._calls else 0
-        unused = self._serving.mqtt.unused_memory() if self._serving else inf
-        return int(max(share // 5, min(share - streams * STREAM_BYTES, self._connections.reserved_bytes + unused)))
+    @property
+    def _forwards(self) -> bool:
+        """Whether this pod is a mirror, which forwards the streams of clients."""
+        return self._election is not None and self._serving is None
 
-    def _stream_budget(self) -> int:
-        return self._calls.stream_limit if self._calls else 0
+    def _grpc_connection_bytes(self) -> int:
+        return self._calls.connections * self._bytes_per_grpc_connection if self._calls else 0
+
+    def _other_stream_bytes(self) -> int:
+        """Return the memory of the streams that the budget has not admitted, such as backups and forwarded ones."""
+        admitted = self._connections.stream_quota.counts.total()
+        others = max(0, len(self._calls.streams) - admitted) if self._calls else 0
+        return others * (forwarding.STREAM_BYTES if self._forwards else STREAM_BYTES)
 
     def access(self) -> Sequence[AccessRule]:
         """Return the Store's access rules, extended so that its pods may call each other."""

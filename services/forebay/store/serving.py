@@ -50,9 +50,9 @@ class ServingStore:
         clock: Clock,
     ) -> None:
         self.hub = hub
-        self.broker = Broker(hub, lifecycle, clock, connections.quotas)
+        self.broker = Broker(hub, lifecycle, clock, connections.quotas, connections.memory)
         self.mqtt = MqttServer(self.broker, clock, connections.authenticator.principal, connections.refusals.record)
-        hub.memory.unused = self.mqtt.unused_memory
+        hub.memory.unused = lambda: connections.memory.free
         self.broker.mqtt = Gateway(self.mqtt)
         loader = StateLoader(self.broker, self.mqtt, connections.authenticator)
         self.mqtt_administration = administration.MqttAdministration(self.mqtt, lambda: self.broker.hosts, loader)
@@ -98,6 +98,7 @@ class ServingStore:
 
     def serve(self, spec: StoreSpec) -> None:
         """Apply the settings and, the first time, start serving. All queues must be bound."""
+        self.broker.charge_configured_queues()
         self.mqtt.reconfigure(spec.mqtt)
         self.claims.release()
         self.review_routes(spec)

@@ -11,6 +11,7 @@ from forebay.store.access.principal import UNRESTRICTED, Principal
 from forebay.store.amqp.routes import Routes
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
+from forebay.store.budgets.memory_budget import MemoryBudget
 from forebay.store.budgets.quotas import Quotas
 from forebay.store.mqtt.server import MqttServer
 from support.common.power_loss import PowerLossDisk
@@ -137,7 +138,9 @@ class BrokerHarness(HubHarness):
 
     async def open(self, *specs):
         hub = await super().open(*specs)
-        self.broker = Broker(hub, self.lifecycle, self.clock, Quotas())
+        quotas = Quotas()
+        memory = MemoryBudget(quotas.tenants, lambda: hub.memory.shares)
+        self.broker = Broker(hub, self.lifecycle, self.clock, quotas, memory)
         self.routes = Routes(self.broker.topology)
         self.mqtt = MqttServer(self.broker, self.clock, lambda *_: FakeUser(), lambda *_: None)
         hub.router.rules.append(self.mqtt.admission)

@@ -4,7 +4,7 @@ import asyncio
 from contextlib import asynccontextmanager
 from itertools import count
 from types import SimpleNamespace
-from unittest.mock import Mock, patch
+from unittest.mock import patch
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.config.document import ConfigDocument
@@ -29,7 +29,6 @@ from support.store.calls import once
 from support.store.hub import SECONDS
 
 PASSWORD = "secret"
-MAX_STREAMS = 40
 EVERYTHING = dict.fromkeys(("configure", "write", "read"), ".*")
 
 
@@ -123,7 +122,6 @@ class SocketlessStore:
         """Start the service, with the data of its previous run."""
         with patch.multiple("forebay.store.service", Listeners=FakeListeners, GrpcCallers=FakeCallers):
             self.service = StoreService((NAMESPACE, "main"), self._directory, self.clock)
-        self.service._calls = Mock(streams=(), stream_limit=MAX_STREAMS)
         tasks = Supervisor(self.clock)
         await self.service.start(tasks)
         try:

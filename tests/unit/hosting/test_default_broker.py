@@ -12,7 +12,7 @@ from forebay.cli.hosting.commands import up
 from forebay.cli.hosting.summary import listener_addresses
 from forebay.hosting.default_broker import DefaultBroker, Login, parse_host, parse_ports, read_login
 from forebay.hosting.host_options import HostOptions
-from forebay.store.budgets.memory_shares import MemoryShares
+from forebay.store.budgets.memory_shares import STREAM_BYTES, MemoryShares
 from support.common.environment import CHECKOUT
 
 HOSTING = HostOptions(Path("unused"))
@@ -44,7 +44,7 @@ def test_only_listeners_with_a_login_leave_loopback(host, options, public):
 
 def test_waiting_calls_are_limited_but_all_streams_can_reconnect_at_once():
     [store] = DefaultBroker(HOSTING, parse_host(""), {}, None).manifests.of(Store)
-    streams = MemoryShares.of(store.spec).streams
+    streams = MemoryShares.of(store.spec).budget // STREAM_BYTES
     assert streams <= HOSTING.settings(store).grpc.pending_calls < 2 * streams
     assert HOSTING.settings(store).grpc.limits_each_connection
 

@@ -1,22 +1,16 @@
 """Who may add to the state in a Store's memory."""
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
-from forebay.store.budgets.memory_budget import MemoryBudget, MemoryQuota, Owner
-from forebay.store.budgets.quotas import Quotas
+from forebay.store.budgets.memory_budget import ALLOWANCE_BYTES, MemoryQuota, Owner
+from support.store.budget import budget_of
 
-SIZE = 1_000_000
-ITEM = 1000
+SIZE = 20_000_000
+ITEM = 20_000
 FLEET = Owner("a", "fleet", "")
-
-
-def kinds(hosts="", used_by_others=0):
-    quotas = Quotas()
-    quotas.tenants.with_users = frozenset(hosts)
-    quotas.memory_uses.append(lambda: used_by_others)
-    budget = MemoryBudget(quotas, lambda: SIZE)
-    budget.measure()
-    return MemoryQuota(budget, "sessions"), MemoryQuota(budget, "retained messages")
+OTHER = Owner("a", "other", "")
 
 
 def fill(quota, owner):
@@ -25,49 +19,93 @@ def fill(quota, owner):
     while not quota.check(owner, 1, ITEM):
         quota.charge(owner, 1, ITEM)
         taken += ITEM
-    return 100 * taken / SIZE
+    return pytest.approx(100 * taken / SIZE, abs=0.2)
 
 
-@pytest.mark.parametrize(("used_by_others", "percent"), [(0, 95), (SIZE // 2, 47.5), (2 * SIZE, 19)])
-def test_one_login_gets_nearly_all_that_the_other_uses_leave(used_by_others, percent):
-    sessions, _ = kinds(used_by_others=used_by_others)
-    assert fill(sessions, FLEET) == pytest.approx(percent, abs=0.2)
+@pytest.fixture
+def budget():
+    return budget_of(SIZE)
 
 
-def test_largest_owner_is_refused_while_a_small_one_is_served():
-    sessions, _ = kinds()
+@pytest.fixture
+def sessions(budget):
+    return MemoryQuota(budget, "sessions")
+
+
+@pytest.mark.parametrize(("used_by_others", "percent"), [(0, 95), (SIZE // 2, 45)])
+def test_one_login_gets_nearly_all_that_the_other_uses_leave(budget, sessions, used_by_others, percent):
+    budget.other_uses.append(lambda: used_by_others)
+    assert fill(sessions, FLEET) == percent
+
+
+def test_kind_with_a_weight_gets_less(budget):
+    assert fill(MemoryQuota(budget, "sessions", weight=lambda: 2), FLEET) == 47.5
+
+
+def test_virtual_host_is_refused_what_a_login_has_taken(budget, sessions):
+    queues = MemoryQuota(budget, "queues")
+    queues.add("a", 1, SIZE // 2)
+    assert fill(sessions, FLEET) == 45
+    assert "virtual host 'a' has 1 queues" in queues.refusal("a", 1, ITEM)
+    assert queues.refusals == {"a": 1}
+
+
+def test_largest_login_is_refused_while_a_small_one_is_served(sessions):
     fill(sessions, FLEET)
     assert "the login 'fleet'" in sessions.check(FLEET, 1, ITEM)
-    assert fill(sessions, FLEET._replace(device="oven")) > 1
+    assert fill(sessions, FLEET._replace(device="oven")) == 1.2
 
 
-def test_many_small_owners_leave_room_for_another_kind():
-    sessions, retained = kinds()
+def test_devices_of_one_user_leave_room_for_another_user(sessions):
     fill(sessions, FLEET)
     for number in range(20):
         fill(sessions, FLEET._replace(device=str(number)))
-    assert fill(retained, FLEET) > 0.7
+    assert fill(sessions, OTHER) == 0.8
 
 
-def test_reserve_of_a_virtual_host_holds_against_all_kinds_together():
-    sessions, retained = kinds("ab")
-    fill(sessions, FLEET)
+def test_store_above_its_budget_still_admits_a_new_user_and_the_guaranteed_part(budget, sessions):
+    sessions.charge(FLEET, 1, 2 * SIZE)
+    connections = MemoryQuota(budget, "connections", guaranteed=0.05)
+    assert fill(sessions, FLEET) == 0
+    assert fill(connections, FLEET) == 5
+    assert not sessions.check(OTHER, 1, ITEM)
+    assert not connections.check(OTHER, 1, ITEM)
+
+
+@given(st.lists(st.tuples(st.integers(0, 2), st.sampled_from("ab"), st.sampled_from("xy")), max_size=6))
+def test_kinds_together_exceed_the_budget_only_by_the_allowances(demands):
+    budget = budget_of(SIZE // 10, "ab")
+    kinds = [MemoryQuota(budget, "items") for _ in range(3)]
+    for kind, host, user in demands:
+        fill(kinds[kind], Owner(host, user, ""))
+    assert budget.free >= -ALLOWANCE_BYTES * len(set(demands))
+
+
+@pytest.mark.parametrize("used_by_others", [0, SIZE // 2])
+def test_reserve_of_a_virtual_host_holds_against_all_kinds_and_other_uses(used_by_others):
+    budget = budget_of(SIZE, "ab")
+    sessions, retained = MemoryQuota(budget, "sessions"), MemoryQuota(budget, "retained messages")
+    assert fill(sessions, FLEET) == 82.5
     fill(retained, FLEET)
-    assert sessions.reserves().room("b") >= SIZE / 8
+    budget.other_uses.append(lambda: used_by_others)
+    assert fill(sessions, FLEET._replace(host="b")) == 12.5
 
 
-def test_reserve_holds_when_other_uses_have_shrunk_the_budget():
-    quotas = Quotas()
-    quotas.tenants.with_users = frozenset("ab")
-    sessions = MemoryQuota(MemoryBudget(quotas, lambda: SIZE), "sessions")
-    fill(sessions, FLEET)
-    quotas.memory_uses.append(lambda: SIZE // 5)
-    assert fill(sessions, FLEET._replace(device="oven")) == 0
-    assert fill(sessions, FLEET._replace(host="b")) == pytest.approx(6, abs=0.2)
+def test_larger_holder_does_not_take_what_a_trim_of_the_backlogs_has_freed(budget):
+    backlogs, connections = MemoryQuota(budget, "backlogs", is_trimmed=True), MemoryQuota(budget, "connections")
+    backlogs.add("a", 0, SIZE // 5)
+    assert fill(connections, FLEET) == 71
+    backlogs.add("a", 0, SIZE // 25)  # They are now full, and lose a tenth.
+    backlogs.add("a", 0, -backlogs.total_cost // 10)
+    assert fill(connections, FLEET) == 0
 
 
-def test_what_one_kind_frees_is_available_to_another():
-    sessions, retained = kinds()
+def test_smaller_holder_may_take_what_the_backlogs_leave(budget, sessions):
+    MemoryQuota(budget, "backlogs", is_trimmed=True).add("a", 0, SIZE * 4 // 5)
+    assert fill(sessions, FLEET) == 15
+
+
+def test_what_one_kind_frees_is_available_to_another(budget, sessions):
     fill(sessions, FLEET)
     sessions.clear()
-    assert fill(retained, FLEET) > 94
+    assert fill(MemoryQuota(budget, "retained messages"), FLEET) == 95

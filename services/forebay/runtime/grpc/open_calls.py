@@ -121,6 +121,11 @@ class OpenCalls:
         lower = self._stream_limit(len(self._peers))
         return self._limit if lower is None else min(self._limit, lower)
 
+    @property
+    def connections(self) -> int:
+        """The number of connections that carry a call."""
+        return len(self._peers)
+
     @contextmanager
     def track(self, call: OpenCall, *, streaming: bool) -> Iterator[None]:
         """Track a call for the duration of the block, whether or not it is admitted."""
@@ -144,6 +149,10 @@ class OpenCalls:
         self._count(kind, call, 1)
         try:
             yield
+        except ResourceExhaustedError as error:
+            if error.reason == "TOO_MANY_STREAMS":  # The service has a limit of its own.
+                self._note_refused(call.peer)
+            raise
         finally:
             self._count(kind, call, -1)
 

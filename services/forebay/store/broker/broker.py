@@ -36,8 +36,9 @@ from forebay.store.broker.stream_publisher import StreamPublisher
 from forebay.store.broker.subscription import ConsumerFactory, Receiver, Subscription
 from forebay.store.broker.table import Table
 from forebay.store.broker.undo_copies import UndoCopies
-from forebay.store.budgets.memory_shares import IDLE_QUEUE_BYTES, MemoryShares
-from forebay.store.budgets.quotas import Quota, Quotas
+from forebay.store.budgets.memory_budget import MemoryBudget, MemoryQuota
+from forebay.store.budgets.memory_shares import LEVEL_BYTES, QUEUE_BYTES, MemoryShares
+from forebay.store.budgets.quotas import Quotas
 from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing.dead_letters.set_aside import KEPT, SET_ASIDE
 from forebay.store.queueing.hub import QueueHub
@@ -67,9 +68,12 @@ class Broker:
     mqtt: MqttGateway
     """Set by the owner of the MQTT server."""
 
-    def __init__(self, hub: QueueHub, lifecycle: LifecycleManager, clock: Clock, quotas: Quotas) -> None:
+    def __init__(
+        self, hub: QueueHub, lifecycle: LifecycleManager, clock: Clock, quotas: Quotas, memory: MemoryBudget
+    ) -> None:
         self._hub = hub
         self.quotas = quotas
+        self.memory = memory
         self.topology = hub.router.topology
         self.route = hub.router.route
         """Returns the names of the queues that take a message now."""
@@ -90,16 +94,10 @@ class Broker:
         self.mqtt_log = InternalQueue(hub, MQTT_LOG_QUEUE, lifecycle.allow_unmanaged)
         self.quorum_queues = QuorumQueues(self.table)
         self.publisher_owners = PublisherOwners(self.table)
-        levels = Quota(quotas.tenants, "queues", lambda: self.shares.declared_levels, setting="max_queues")
-        definitions = Quota(
-            quotas.tenants, "exchanges and bindings", lambda: self.shares.definitions, item_cost=RECORD_BYTES
-        )
-        quotas.add(levels)
-        quotas.add(definitions)
-        quotas.memory_uses += (
-            lambda: levels.total_cost * IDLE_QUEUE_BYTES + definitions.total_cost,
-            hub.memory.queues.unpageable,
-        )
+        levels = quotas.add(MemoryQuota(memory, "queues", setting="max_queues", item_cost=QUEUE_BYTES))
+        definitions = quotas.add(MemoryQuota(memory, "exchanges and bindings", item_cost=RECORD_BYTES))
+        self._configured_queues = MemoryQuota(memory, "StoreQueues")
+        memory.other_uses.append(hub.memory.queues.unpageable)
         self.exchanges = Exchanges(hub, self.table, definitions)
         self.route_owners = RouteOwners(self.exchanges, self.topology)
         self.undo_copies = UndoCopies(hub, self.table, lifecycle.report, clock)
@@ -183,6 +181,13 @@ class Broker:
                     self._delays.pop(uid).forget_until(inf)
 
     # Limits
+    def charge_configured_queues(self) -> None:
+        """Count the StoreQueues in the memory budget. They are never refused, but leave less for clients."""
+        self._configured_queues.clear()
+        for name, process in self._hub.router.queues.items():
+            if name not in self.queues.by_name:
+                self._configured_queues.add(split(name)[0], 1, QUEUE_BYTES + LEVEL_BYTES * process.spec.max_priority)
+
     @property
     def shares(self) -> MemoryShares:
         """The present division of the memory limit."""

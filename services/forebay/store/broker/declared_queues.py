@@ -23,6 +23,7 @@ from forebay.store.broker.quorum_queues import QuorumQueues
 from forebay.store.broker.records import QUEUE, StoredQueue, declaration_spec
 from forebay.store.broker.table import Table
 from forebay.store.broker.undo_copies import UndoCopies
+from forebay.store.budgets.memory_shares import QUEUE_BYTES
 from forebay.store.budgets.quotas import Quota
 from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing.dead_letters.set_aside import is_set_aside_queue
@@ -64,6 +65,11 @@ def immutable_settings(spec: QueueSpec) -> Settings:
     return {setting.field: getattr(spec, setting.attribute) for setting in IMMUTABLE}
 
 
+def _cost(spec: QueueSpec) -> int:
+    """Return what a queue costs in the memory budget."""
+    return QUEUE_BYTES * (spec.max_priority + 1)
+
+
 def _counted(name: str) -> int:
     """Return 0 for the queue behind direct reply-to, which is none to its client, and 1 for any other."""
     return int(not name.startswith("amq.rabbitmq.reply-to"))
@@ -101,7 +107,6 @@ class DeclaredQueues:
         self._busy: dict[str, asyncio.Task[None]] = {}
         self._opening: set[asyncio.Event] = set()
         self._quota = quota
-        """A queue costs its priority levels, which is what its memory depends on."""
 
     async def load(self, configured: Sequence[QueueSpec]) -> None:
         """Start the durable queues in the table."""
@@ -250,16 +255,12 @@ class DeclaredQueues:
             cause = "the store is shutting down" if self.stopping else f"the StoreQueue {spec.name} is starting"
             raise UnavailableError(f"{cause}: try again", retry_after=1.0)
         host, name = split(spec.name)
-        if problem := self._quota.refusal(host, _counted(name), spec.max_priority + 1):
+        if problem := self._quota.refusal(host, _counted(name), _cost(spec)):
             raise ResourceExhaustedError(problem, reason="TOO_MANY_DECLARATIONS")
-        if self._quota.total_cost + spec.max_priority >= (limit := self._quota.budget()):
-            problem = f"clients may declare {limit} queues, counting each priority level as one"
-            remedy = "delete some, or raise spec.memory.limit of the Store"
-            raise ResourceExhaustedError(f"{problem}: {remedy}", reason="TOO_MANY_DECLARATIONS")
 
     def _charge(self, spec: QueueSpec, change: int) -> None:
         host, name = split(spec.name)
-        self._quota.add(host, change * _counted(name), change * (spec.max_priority + 1))
+        self._quota.add(host, change * _counted(name), change * _cost(spec))
 
     def _register(self, queue: DeclaredQueue) -> None:
         self.by_name[queue.declaration.name] = queue

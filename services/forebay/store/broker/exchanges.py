@@ -161,10 +161,6 @@ class Exchanges:
     def _check_limit(self, exchange: str, size: int) -> None:
         if problem := self._quota.refusal(split(exchange)[0], 1, size):
             raise ResourceExhaustedError(problem, reason="TOO_MANY_DECLARATIONS")
-        if self._quota.total_cost + size > self._quota.budget():
-            problem = f"{len(self.declared)} exchanges and {len(self.bindings)} bindings use their share of the memory"
-            remedy = "delete some, or raise spec.memory.limit of the Store"
-            raise ResourceExhaustedError(f"{problem}: {remedy}", reason="TOO_MANY_DECLARATIONS")
 
 
 def _size(binding: Binding) -> int:

@@ -1,20 +1,26 @@
-"""One budget for the state that clients leave in a Store's memory, and the rule for who may add to it. No I/O."""
+"""The one budget for everything that a Store cannot page out, and the rule for who may add to it. No I/O."""
 
+from collections import Counter
 from collections.abc import Callable
 from typing import NamedTuple
 
-from forebay.store.budgets.quotas import RESERVED_SHARE, Quota, Quotas, Reserves
+from forebay.store.budgets.alarms import HYSTERESIS
+from forebay.store.budgets.memory_shares import MemoryShares
+from forebay.store.budgets.quotas import RESERVED_SHARE, Quota, Reserves, Tenants
 
-GUARANTEED_SHARE = 0.2
-"""The part of its share that the budget keeps, however much the Store's other uses take."""
 MARGIN_SHARE = 0.025
-"""The part of the budget that a large owner leaves to smaller ones, and that a large kind leaves to the others."""
+"""The part of the budget that a large login leaves free. A large user leaves as much again."""
+ALLOWANCE_BYTES = 64 << 10
+"""What every user may hold of each kind, even if the budget is used up."""
 OWNER_BYTES = 250
 """Memory for counting what one owner holds."""
 
 
 class Owner(NamedTuple):
-    """A login. The user is empty for the publishers of other protocols than MQTT."""
+    """A login. The user is empty for clients that have none, and for retained messages from other protocols.
+
+    The host is empty for a connection whose login this pod does not see, such as one that it relays.
+    """
 
     host: str
     user: str
@@ -22,98 +28,161 @@ class Owner(NamedTuple):
 
 
 class MemoryBudget:
-    """It has what the Store's other uses leave of `share`, in bytes."""
+    """The memory that all kinds of state share: queues, definitions, streams, connections and MQTT state."""
 
-    def __init__(self, quotas: Quotas, share: Callable[[], int]) -> None:
-        self.tenants = quotas.tenants
-        self.pool = Quota(quotas.tenants, "bytes", self.size)
-        """The sum of all kinds. A virtual host has one reserve for all of them."""
-        self._share = share
-        self._other_uses = quotas.memory_uses
-        self._used_by_others = 0
+    def __init__(self, tenants: Tenants, shares: Callable[[], MemoryShares]) -> None:
+        self.tenants = tenants
+        self.shares = shares
+        self.kinds: list[MemoryQuota] = []
+        self.other_uses: list[Callable[[], int]] = []
+        """Each returns bytes that count against the budget, but are not admitted by it."""
 
-    def measure(self) -> None:
-        """Update what the other uses take."""
-        self._used_by_others = sum(use() for use in self._other_uses)
-
+    @property
     def size(self) -> int:
-        """Return the size as of the last `measure`."""
-        share = self._share()
-        return max(share - self._used_by_others, int(share * GUARANTEED_SHARE))
+        """The size of the budget in bytes."""
+        return self.shares().budget
 
     @property
     def free(self) -> int:
-        """The bytes of the share that nothing uses. It can be negative."""
-        return self._share() - self._used_by_others - self.pool.total_cost
+        """The bytes that nothing uses. It is negative in a Store that holds more than its budget."""
+        admitted = sum(kind.total_cost * kind.weight() for kind in self.kinds)
+        return self.size - int(admitted) - sum(use() for use in self.other_uses)
+
+    def reserves(self, weight: float = 1) -> Reserves:
+        """Return the present division of the budget, in units of `weight` bytes. A reserve is for all kinds."""
+        hosts = self.tenants.with_users
+        each = self.size * RESERVED_SHARE / max(1, len(hosts))
+        unused = dict.fromkeys(hosts, each)
+        for kind in self.kinds:
+            factor = kind.weight()
+            for host in hosts & kind.costs.keys():
+                unused[host] -= kind.costs[host] * factor
+        return Reserves(int(self.free / weight), {host: int(max(0, left) / weight) for host, left in unused.items()})
+
+
+class MemoryQuota(Quota):
+    """One kind of state in the budget. Its amounts are bytes, each of which counts `weight` times in the budget.
+
+    State that a login owns uses `check` and `charge`. State that a virtual host owns uses `refusal` and `add`.
+
+    Args:
+        guaranteed: The part of the budget that this kind may have, however much the others hold.
+        is_trimmed: Whether this kind loses data when the budget runs out.
+    """
+
+    def __init__(
+        self,
+        memory: MemoryBudget,
+        subject: str,
+        *,
+        setting: str = "",
+        item_cost: int = 1,
+        weight: Callable[[], float] = lambda: 1,
+        guaranteed: float = 0,
+        is_trimmed: bool = False,
+    ) -> None:
+        super().__init__(
+            memory.tenants, subject, lambda: int(memory.size / weight()), setting=setting, item_cost=item_cost
+        )
+        self.weight = weight
+        self.is_trimmed = is_trimmed
+        self._guaranteed = guaranteed
+        self._memory = memory
+        self._by_login: dict[Owner, tuple[Owner, int]] = {}
+        self._by_user: Counter[tuple[str, str]] = Counter()
+        memory.kinds.append(self)
+
+    @property
+    def free(self) -> int:
+        """What nothing uses of the budget. It can be negative."""
+        return int(self._memory.free / self.weight())
 
     @property
     def margin(self) -> int:
         """See `MARGIN_SHARE`."""
-        return int(self.size() * MARGIN_SHARE)
+        return int(self.budget() * MARGIN_SHARE)
 
     def is_ample(self, cost: int) -> bool:
-        """Return whether anybody may take this much, because it reaches neither the reserves nor the margins."""
-        return self.pool.total_cost + cost <= self.size() * (1 - RESERVED_SHARE - 2 * MARGIN_SHARE)
-
-
-class MemoryQuota(Quota):
-    """One kind of state. It may grow until the budget is nearly used up; the rest goes to those who hold least."""
-
-    def __init__(self, memory: MemoryBudget, subject: str, *, setting: str = "", item_cost: int = 1) -> None:
-        super().__init__(memory.tenants, subject, memory.size, setting=setting, item_cost=item_cost)
-        self._memory = memory
-        self._held: dict[Owner, tuple[Owner, int]] = {}
-
-    def add(self, host: str, count: int, cost: int) -> None:
-        """See `Quota`."""
-        super().add(host, count, cost)
-        self._memory.pool.add(host, 0, cost)
+        """Return whether this much reaches neither the reserves nor what anybody must leave free."""
+        return self.free - cost >= self.budget() * (RESERVED_SHARE + 2 * MARGIN_SHARE + HYSTERESIS)
 
     def clear(self) -> None:
         """See `Quota`."""
-        for host, cost in self.costs.items():
-            self._memory.pool.add(host, 0, -cost)
-        self._held.clear()
+        self._by_login.clear()
+        self._by_user.clear()
         super().clear()
 
     def reserves(self) -> Reserves:
         """See `Quota`."""
-        return self._memory.pool.reserves()
+        return self._memory.reserves(self.weight())
+
+    def capacity(self, host: str, reserves: Reserves) -> int:
+        """See `Quota`. The estimate is for a login that holds much."""
+        held = max(self.costs[host], self.margin)
+        return self.counts[host] + self._available(host, held, held, reserves) // self.item_cost
+
+    def most_available(self) -> int:
+        """Return an upper bound on what anybody may still take."""
+        if self.is_ample(0):
+            return self.free
+        return max(self.free, self.reserves().total_unused, self._unused_guarantee(), ALLOWANCE_BYTES)
 
     def charge(self, owner: Owner, count: int, cost: int) -> Owner:
-        """Like `add`. Returns an equal owner, which all of its items can refer to."""
-        owner, before = self._held.get(owner) or (owner, 0)
+        """Like `add`, for a login. Returns an equal owner, which all of its items can refer to."""
+        owner, before = self._by_login.get(owner) or (owner, 0)
         if after := before + cost:
-            self._held[owner] = owner, after
+            self._by_login[owner] = owner, after
         else:
-            self._held.pop(owner, None)
+            self._by_login.pop(owner, None)
+        self._by_user[owner.host, owner.user] += cost
         self.add(owner.host, count, cost + OWNER_BYTES * (bool(after) - bool(before)))
         return owner
 
-    def room(self, host: str, reserves: Reserves) -> int:
-        """Return what a virtual host may still take for this kind, after leaving a margin for the other kinds."""
-        # A reserve holds even if the connections or queues of others have shrunk the budget below what is in use.
-        room = max(reserves.room(host), reserves.unused(host))
-        return room - min(self.costs[host], self._memory.margin)
-
     def check(self, owner: Owner, count: int, cost: int) -> str:
-        """Return why an owner may not take more, with the remedy, and count that; empty if it may."""
-        if problem := self.limit_problem(owner.host, count) or self._memory_problem(owner, cost):
+        """Like `login_problem`, and count it."""
+        if problem := self.login_problem(owner, count, cost):
             self.refusals[owner.host] += 1
         return problem
 
-    def _memory_problem(self, owner: Owner, cost: int) -> str:
-        if cost <= 0 or self._memory.is_ample(cost):
-            return ""
-        self._memory.measure()
-        reserves = self.reserves()
-        _, held = self._held.get(owner) or (owner, 0)
-        if self.room(owner.host, reserves) - cost >= min(held, self._memory.margin):
+    def login_problem(self, owner: Owner, count: int, cost: int) -> str:
+        """Return why a login may not take more, with the remedy; empty if it may."""
+        if problem := self.limit_problem(owner.host, count):
+            return problem
+        _, held = self._by_login.get(owner) or (owner, 0)
+        if self._fits(owner.host, held, self._by_user[owner.host, owner.user], cost):
             return ""
         login = f"{owner.user}/{owner.device}".removesuffix("/")
-        holder = f"the login {login!r}" if login else "a publisher"
-        cause = "used by or reserved for others" if reserves.is_shared_by(owner.host) else "used up"
+        return self._describe(owner.host, f"the login {login!r}" if login else "clients without a login", held)
+
+    def problem(self, host: str, count: int, cost: int) -> str:
+        """See `Quota`."""
+        if problem := self.limit_problem(host, count):
+            return problem
+        held = self.costs[host]
+        return "" if self._fits(host, held, held, cost) else self._describe(host, "", held)
+
+    def _fits(self, host: str, by_login: int, by_user: int, cost: int) -> bool:
+        return cost <= 0 or self.is_ample(cost) or cost <= self._available(host, by_login, by_user, self.reserves())
+
+    def _available(self, host: str, by_login: int, by_user: int, reserves: Reserves) -> int:
+        """Return what a login may still take, given what it and its user hold of this kind. This is the whole rule."""
+        room = reserves.room(host) if host else self.free
+        left_free = min(by_login, self.margin) + min(by_user, self.margin) + self._left_for_trimmed(by_user)
+        return int(max(0, room - left_free, reserves.unused(host), self._unused_guarantee(), ALLOWANCE_BYTES - by_user))
+
+    def _left_for_trimmed(self, held: int) -> float:
+        """Return the room that smaller backlogs need to recover. Whoever took it would have them trimmed again."""
+        sizes = (kind.total_cost * kind.weight() / self.weight() for kind in self._memory.kinds if kind.is_trimmed)
+        return sum(2 * HYSTERESIS * size for size in sizes if size < held)
+
+    def _unused_guarantee(self) -> int:
+        return int(self.budget() * self._guaranteed) - self.total_cost
+
+    def _describe(self, host: str, login: str, held: int) -> str:
+        where = f"virtual host {host!r}" if host else "the Store"
+        part = f", with {held} bytes for {login}" if login else ""
+        cause = "used by or reserved for others" if self.reserves().is_shared_by(host) else "used up"
         return (
-            f"{holder} of the virtual host {owner.host!r} has {held} bytes of memory for {self.subject}, and the rest "
-            f"is {cause}: delete some {self.subject}, or raise spec.memory.limit of the Store"
+            f"{where} has {self.counts[host]} {self.subject}{part}, and the rest of the memory budget is {cause}: "
+            f"free some, or raise spec.memory.limit of the Store"
         )

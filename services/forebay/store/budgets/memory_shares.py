@@ -3,22 +3,26 @@
 from dataclasses import dataclass
 
 from forebay.api.v1alpha1 import StoreSpec
-from forebay.runtime.memory import CLIENTS_SHARE, headroom
+from forebay.runtime.memory import HIGH, headroom
 
 MESSAGE_COPIES = 12
 """Headroom per byte of the largest message. Receiving, storing, replicating and sending it each take copies."""
-STREAM_BYTES = 36 << 10
-"""Memory of an idle stream, without its connection."""
-QUEUE_BYTES, IDLE_QUEUE_BYTES = 80 << 10, 40 << 10
-"""Headroom per declared queue or priority level, and what it uses while it is idle."""
+STREAM_BYTES = 37 << 10
+"""What a gRPC stream costs in the budget, without its connection."""
+QUEUE_BYTES = 40 << 10
+"""What a queue costs in the budget, and each further priority level of a declared one."""
+LEVEL_BYTES = 16 << 10
+"""What each further priority level of a StoreQueue costs."""
 MAX_CHECK_BYTES = 8 << 20
-WORKING_BYTES = 48 << 20
-"""Memory that the state of clients leaves below 70% of the headroom, so that it cannot raise the pressure alone."""
+BUDGET_SHARE = 0.65
+"""Fraction of the headroom for everything that cannot be paged out."""
+WORKING_BYTES, MQTT_WORKING_BYTES = 9 << 20, 48 << 20
+"""Memory that a full budget leaves below the pressure. MQTT state needs more, to store and recover its records."""
 
 
 @dataclass(frozen=True)
 class MemoryShares:
-    """Limits in bytes, except for `streams` and `declared_levels`."""
+    """The limits that follow from a Store's memory limit, in bytes."""
 
     messages: int
     """Memory of messages at which the alarm is raised."""
@@ -35,18 +39,18 @@ class MemoryShares:
     largest_message: int
     check_after: int
     """Growth after which memory is measured again."""
-    streams: int
-    definitions: int
-    """Exchanges and bindings that clients declare."""
-    declared_levels: int
-    """Queues that clients declare, counting each priority level."""
-    clients: int
-    """MQTT sessions, backlogs and retained messages, together with everything else that cannot be paged out."""
+    budget: int
+    """Everything that cannot be paged out; see `MemoryBudget`."""
+    mqtt_weight: float
+    """The factor with which MQTT state counts in the budget. It is above 1 with a limit below 1 GiB."""
 
     @classmethod
     def of(cls, spec: StoreSpec) -> "MemoryShares":
         """Return the shares of a Store."""
         space, watermark = headroom(spec.memory.limit), spec.memory.high_watermark
+        budget, below_pressure = int(space * BUDGET_SHARE), round(space * HIGH)
+        mqtt = max(space // 4, min(budget, below_pressure - MQTT_WORKING_BYTES))
+        budget = min(budget, below_pressure - WORKING_BYTES)
         return cls(
             messages=int(spec.memory.limit * watermark),
             cache=int(space * watermark / 2),
@@ -56,8 +60,6 @@ class MemoryShares:
             deliveries=space // 32,
             largest_message=space // MESSAGE_COPIES,
             check_after=min(space // 64, MAX_CHECK_BYTES),
-            streams=int(space * CLIENTS_SHARE / STREAM_BYTES),
-            definitions=space // 10,
-            declared_levels=space // QUEUE_BYTES,
-            clients=max(space // 4, min(space * 13 // 20, space * 7 // 10 - WORKING_BYTES)),
+            budget=budget,
+            mqtt_weight=budget / mqtt,
         )

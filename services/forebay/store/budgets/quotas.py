@@ -136,8 +136,6 @@ class Quotas:
 
     def __init__(self) -> None:
         self.tenants = Tenants()
-        self.memory_uses: list[Callable[[], int]] = []
-        """Each returns bytes that are in use outside the `MemoryBudget`, and that cannot be paged out."""
         self._quotas: list[Quota] = []
 
     def add(self, quota: Quota) -> Quota:

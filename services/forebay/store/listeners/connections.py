@@ -3,9 +3,10 @@
 import asyncio
 import math
 import secrets
+import sys
 import time
 from collections import Counter
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
 from itertools import takewhile
 from operator import attrgetter
@@ -35,6 +36,7 @@ from forebay.store.access.authenticator import Authenticator, LoopbackOnlyError
 from forebay.store.access.fleet import NO_ENTRY
 from forebay.store.access.principal import Principal
 from forebay.store.access.user import MqttClient, PasswordHash, User
+from forebay.store.budgets.memory_budget import MARGIN_SHARE, MemoryBudget, MemoryQuota, Owner
 from forebay.store.budgets.memory_shares import STREAM_BYTES
 from forebay.store.budgets.quotas import Quota, Quotas
 from forebay.store.listeners.client import ORIGIN_REFUSED, ChannelStatus, ClientProtocol
@@ -55,10 +57,12 @@ FAILURE_SECONDS = 0.25
 """Delay before a failed login is answered."""
 MIN_HANDSHAKES, MAX_HANDSHAKES, EVICT_SECONDS = 8, 1000, 2.0
 """At the limit, one of the newest handshakes that has taken this long gives way to a new one."""
-PLAIN_BYTES, TLS_BYTES, HANDSHAKE_BYTES = 20 << 10, 48 << 10, 256 << 10
-"""Memory set aside for each connection."""
-BUFFER_BYTES = 14 << 10
-"""The part of that which an idle connection does not use."""
+PLAIN_BYTES, MQTT_BYTES, TLS_BYTES = 20 << 10, 6 << 10, 28 << 10
+"""What a connection costs in the budget, with room for its channels; what one of MQTT costs; and what TLS adds."""
+GUARANTEED_SHARE = 0.05
+"""The part of the budget that connections may have, however much else the Store holds."""
+HANDSHAKE_BYTES, HANDSHAKE_SHARE = 320 << 10, 0.2
+"""Handshakes may take this much each of the free part of the budget, and always this fraction of its size."""
 OPEN_FILES, HANDSHAKE_FILES = 0.6, 0.1
 """Fractions of the descriptors for connections. The rest remain for gRPC."""
 MAX_SPARED_FILES = 4000
@@ -235,6 +239,16 @@ class Connection(asyncio.Protocol):
             self._owner.usage.add_channels(self.user, count - self._channels)
             self._channels = count
 
+    def owner_in(self, virtual_host: str) -> Owner:
+        """Return the login that is charged for its memory."""
+        return Owner(virtual_host, self.user.name, self._device) if self.user else Owner("", "", "")
+
+    @property
+    def memory_bytes(self) -> int:
+        """What it costs in the budget. The session of an MQTT client is charged separately."""
+        size = MQTT_BYTES if self.user and self.listener in MQTT_LISTENERS else PLAIN_BYTES
+        return size + TLS_BYTES if self.tls else size
+
     def status(self) -> pb.ConnectionStatus:
         """Describe an open connection."""
         status = self._common_status()
@@ -352,18 +366,9 @@ def _descriptor_budget() -> int:
 
 
 class Connections:
-    """Tracks connections from their acceptance. `budget` returns the memory that idle ones may use.
+    """The connections of all listeners, from their acceptance."""
 
-    `stream_budget` returns the number of gRPC streams that clients may have.
-    """
-
-    def __init__(
-        self,
-        authenticator: Authenticator,
-        budget: Callable[[], int],
-        clock: Clock,
-        stream_budget: Callable[[], int] = lambda: 0,
-    ) -> None:
+    def __init__(self, authenticator: Authenticator, quotas: Quotas, memory: MemoryBudget, clock: Clock) -> None:
         self.authenticator = authenticator
         self.refusals = Refusals(clock, DEGRADATIONS)
         self.events = ClientEvents()
@@ -374,37 +379,41 @@ class Connections:
         self.idle: dict[Connection, float] = {}
         """Those of them that have no call, with the time of their last, oldest first."""
         self._clock = clock
-        self.reserved_bytes = 0
-        self.quotas = quotas = Quotas()
-        memory = Quota(quotas.tenants, "connections", budget, setting="max_connections", item_cost=PLAIN_BYTES)
+        self.quotas = quotas
+        self.memory = memory
+        self.memory_quota = MemoryQuota(
+            memory, "connections", setting="max_connections", item_cost=PLAIN_BYTES, guaranteed=GUARANTEED_SHARE
+        )
+        self.stream_quota = MemoryQuota(memory, "gRPC streams", item_cost=STREAM_BYTES, guaranteed=MARGIN_SHARE)
         descriptors = Quota(quotas.tenants, "connections", _descriptor_budget, enlarge="raise the limit of open files")
-        self.usage = ConnectionUsage(quotas.add(memory), quotas.add(descriptors))
-        self.stream_quota = quotas.add(Quota(quotas.tenants, "gRPC streams", stream_budget))
-        quotas.memory_uses.append(self._idle_bytes)
+        self.max_streams = sys.maxsize
+        """The gRPC server's limit, which applies however much memory there is."""
+        self.stream_slots = Quota(quotas.tenants, "gRPC streams", lambda: self.max_streams, enlarge="use another Store")
+        for quota in self.memory_quota, descriptors, self.stream_quota, self.stream_slots:
+            quotas.add(quota)
+        self.usage = ConnectionUsage(self.memory_quota, descriptors)
         self._requests: set[Connection] = set()
         """The open connections that use one of the `SPARE_REQUESTS`."""
-        self._budget = budget
-        self._open: dict[Connection, tuple[int, int]] = {}
-        """The memory and descriptors of each."""
+        self._open: dict[Connection, int] = {}
+        """The descriptors of each."""
         self._files = 0
         self._opened: Counter[str] = Counter()
 
     def __iter__(self) -> Iterator[Connection]:
         return iter([*self._open, *self.pending])
 
-    def _idle_bytes(self) -> int:
-        """Return the memory of the connections and streams, without their buffers."""
-        return self.reserved_bytes - BUFFER_BYTES * len(self._open) + STREAM_BYTES * self.stream_quota.total_cost
-
     @property
     def is_full(self) -> bool:
-        """Whether another connection would be refused, unless its virtual host has a reserve left."""
-        return self._files + 1 > _descriptor_budget() or self.reserved_bytes + PLAIN_BYTES > self._budget()
+        """Whether a login that has many connections would be refused another, unless it has a reserve left."""
+        quota = self.memory_quota
+        has_memory = quota.capacity("", quota.reserves()) > quota.counts[""]
+        return self._files + 1 > _descriptor_budget() or not has_memory
 
     def make_room(self) -> bool:
         """Return whether a handshake may start. At the limit, drop a slow one of the address that has the most."""
+        memory = max(self.memory.free, self.memory.size * HANDSHAKE_SHARE)
         limit = max(
-            MIN_HANDSHAKES, min(MAX_HANDSHAKES, self._budget() // HANDSHAKE_BYTES, connection_limit() * HANDSHAKE_FILES)
+            MIN_HANDSHAKES, min(MAX_HANDSHAKES, memory // HANDSHAKE_BYTES, connection_limit() * HANDSHAKE_FILES)
         )
         if len(self.pending) < limit:
             return True
@@ -422,21 +431,17 @@ class Connections:
         """Count a connection as open. Raises `ServiceError` at a limit."""
         if connection not in self.pending:
             raise UnavailableError("the connection has closed")
-        size = TLS_BYTES if connection.tls else PLAIN_BYTES
         if connection.listener == MANAGEMENT and connection.user and len(self._requests) < SPARE_REQUESTS:
             self._requests.add(connection)
-        elif connection.user:
-            self._charge(connection, virtual_host, connection.user, size)
-        out_of_files = self._files + files > _descriptor_budget()
-        out_of_memory = self.reserved_bytes + size > self._budget() and not self.usage.has_reserve(virtual_host)
-        if (out_of_files or out_of_memory) and connection not in self._requests:
+        else:
+            self._charge(connection, virtual_host, connection.memory_bytes)
+        if self._files + files > _descriptor_budget() and connection not in self._requests:
             self.usage.remove(connection)
-            setting = "limit of open files" if out_of_files else "spec.memory.limit"
-            problem = f"the Store is at its limit of {len(self._open)} connections: close some, or raise its {setting}"
-            raise ResourceExhaustedError(problem, reason="TOO_MANY_CONNECTIONS")
+            problem = f"the Store is at its limit of {len(self._open)} connections"
+            remedy = "close some, or raise its limit of open files"
+            raise ResourceExhaustedError(f"{problem}: {remedy}", reason="TOO_MANY_CONNECTIONS")
         del self.pending[connection]
-        self._open[connection], connection.deadline = (size, files), math.inf
-        self.reserved_bytes += size
+        self._open[connection], connection.deadline = files, math.inf
         self._files += files
         self._opened[connection.listener] += 1
 
@@ -444,7 +449,7 @@ class Connections:
         """Count a gRPC connection, which is idle until its first call. Raises `ResourceExhaustedError` at a limit."""
         self.forget_idle()
         if connection.user:
-            self._charge(connection, connection.virtual_host, connection.user, 0)
+            self._charge(connection, connection.virtual_host, 0)
         self.grpc[connection] = None
         self.mark_idle(connection)
         self._opened[connection.listener] += 1
@@ -460,11 +465,12 @@ class Connections:
         for connection in list(takewhile(lambda each: self.idle[each] <= until, self.idle)):
             connection.abort()
 
-    def _charge(self, connection: Connection, host: str, user: User, size: int) -> None:
-        """Count a user's connection. Idle gRPC connections give way, because their sockets may have closed."""
-        if self.idle and not self.usage.has_room(host, user, size):
+    def _charge(self, connection: Connection, host: str, size: int) -> None:
+        """Count a connection. Idle gRPC connections give way, because their sockets may have closed."""
+        owner, user = connection.owner_in(host), connection.user
+        if user and self.idle and not self.usage.has_room(owner, user, size):
             self.forget_idle(0)
-        self.usage.add(connection, host, user, size)
+        self.usage.add(connection, owner, user, size)
 
     def remove(self, connection: Connection) -> None:
         """Forget a connection, if it is known."""
@@ -473,9 +479,7 @@ class Connections:
         self.idle.pop(connection, None)
         self.usage.remove(connection)
         self._requests.discard(connection)
-        size, files = self._open.pop(connection, (0, 0))
-        self.reserved_bytes -= size
-        self._files -= files
+        self._files -= self._open.pop(connection, 0)
 
     def tick(self) -> None:
         """Check every connection. An error in one does not affect the others."""

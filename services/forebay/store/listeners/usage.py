@@ -4,38 +4,36 @@ from collections import Counter
 
 from forebay.runtime.errors import ResourceExhaustedError
 from forebay.store.access.user import User
+from forebay.store.budgets.memory_budget import MemoryQuota, Owner
 from forebay.store.budgets.quotas import Quota
 
 
 class ConnectionUsage:
     """Methods that add raise `ResourceExhaustedError` at a limit, and then change nothing."""
 
-    def __init__(self, memory: Quota, descriptors: Quota) -> None:
+    def __init__(self, memory: MemoryQuota, descriptors: Quota) -> None:
         self.connections: Counter[str] = Counter()
         """By login name, like `channels`."""
         self.channels: Counter[str] = Counter()
         self._memory = memory
         self._descriptors = descriptors
-        self._charged: dict[object, tuple[str, str, int]] = {}
+        self._charged: dict[object, tuple[Owner, int]] = {}
 
-    def add(self, connection: object, host: str, user: User, size: int) -> None:
-        """Count a connection that takes `size` bytes of memory."""
-        _check(user, "connections", self.connections[user.name] + 1, user.login.limits.max_connections)
-        if problem := self._memory.refusal(host, 1, size) or self._descriptors.refusal(host, 1, 1):
+    def add(self, connection: object, owner: Owner, user: User | None, size: int) -> None:
+        """Count a connection that takes `size` bytes of memory. One without a user is charged only for that."""
+        if user:
+            _check(user, "connections", self.connections[user.name] + 1, user.login.limits.max_connections)
+        problem = self._memory.check(owner, 1, size) or (user and self._descriptors.refusal(owner.host, 1, 1))
+        if problem:
             raise ResourceExhaustedError(problem, reason="TOO_MANY_CONNECTIONS")
-        self._charged[connection] = host, user.name, size
-        self._charge(host, user.name, size, 1)
+        self._charged[connection] = self._charge(owner, size, 1), size
 
-    def has_room(self, host: str, user: User, size: int) -> bool:
+    def has_room(self, owner: Owner, user: User, size: int) -> bool:
         """Return whether `add` would succeed."""
         limit = user.login.limits.max_connections
         if limit is not None and self.connections[user.name] >= limit:
             return False
-        return not (self._memory.problem(host, 1, size) or self._descriptors.problem(host, 1, 1))
-
-    def has_reserve(self, host: str) -> bool:
-        """Return whether a virtual host is within its reserve, which holds even if streams have shrunk the budget."""
-        return self._memory.reserves().unused(host) > 0
+        return not (self._memory.login_problem(owner, 1, size) or self._descriptors.problem(owner.host, 1, 1))
 
     def remove(self, connection: object) -> None:
         """Undo `add`, if it was called."""
@@ -48,10 +46,11 @@ class ConnectionUsage:
             _check(user, "channels", self.channels[user.name] + change, user.login.limits.max_channels)
         self.channels[user.name] += change
 
-    def _charge(self, host: str, user: str, size: int, change: int) -> None:
-        self.connections[user] += change
-        self._memory.add(host, change, change * size)
-        self._descriptors.add(host, change, change)
+    def _charge(self, owner: Owner, size: int, change: int) -> Owner:
+        if owner.user:
+            self.connections[owner.user] += change
+            self._descriptors.add(owner.host, change, change)
+        return self._memory.charge(owner, change, change * size)
 
 
 def _check(user: User, subject: str, wanted: int, limit: int | None) -> None:

@@ -46,13 +46,11 @@ class BacklogSpace:
         self._feeds = feeds
         self._shortages: dict[str, list[Shortage]] = {}
         self._bytes_when_full: dict[str, int] = {}
-        self._budget = context.quotas.memory
         self._memory = context.quotas.backlogs
         self._disk = Quota(context.quotas.tenants, "backlog bytes", lambda: context.settings.max_backlog_bytes)
 
     def count_memory(self, log: MessageLog) -> None:
         """Charge each virtual host for its feeds, and for its part of the rest of the log's index."""
-        self._budget.measure()
         self._memory.clear()
         retained = self._context.quotas.retained.counts
         # The index grows with the number of messages, whatever their size.
@@ -69,7 +67,7 @@ class BacklogSpace:
         """Return the virtual hosts without space. Those that are `full` or `recovering` need a tenth to spare."""
         self._shortages = {}
         uncounted = log.index_bytes - self._memory.total_cost
-        if self.full or not self._budget.is_ample(uncounted):
+        if self.full or abs(uncounted) > self._memory.margin or not self._memory.is_ample(abs(uncounted)):
             self._measure_memory(log, recovering)
         if self.full or log.size_bytes >= self._disk.budget() * (1 - 2 * RESERVED_SHARE):
             self._measure_disk(log, recovering)
@@ -79,7 +77,7 @@ class BacklogSpace:
         """Return the bytes of disk and of memory that the backlogs of a virtual host can add before they are full."""
         self._count_disk(log)
         self.count_memory(log)
-        memory = self._memory.reserves().room(host) - 2 * self._budget.margin
+        memory = self._memory.reserves().room(host) - 2 * self._memory.margin
         return self._disk.reserves().room(host), memory
 
     def _spare(self, host: str, used: int, recovering: Container[str]) -> float:
@@ -88,12 +86,13 @@ class BacklogSpace:
     def _measure_memory(self, log: MessageLog, recovering: Container[str]) -> None:
         self.count_memory(log)
         reserves = self._memory.reserves()
-        margin = self._budget.margin
+        margin = self._memory.margin
         pending = log.count - self._context.quotas.retained.counts.total()
         for host, used in self._memory.costs.items():
-            room = self._memory.room(host, reserves)
+            # A reserve holds even if the Store is above its budget. The margin is for the other kinds of state.
+            room = max(reserves.room(host), reserves.unused(host)) - min(used, margin)
             spare = self._spare(host, used, recovering)
-            # Connections and queues can shrink the budget below what is held. Small backlogs do not pay for that.
+            # Small backlogs do not pay for what other kinds of state hold.
             is_small = self._memory.total_cost + spare <= margin
             if log.feed_bytes[host] and not is_small and room < min(used, margin) + spare:
                 messages = pending * log.feed_bytes[host] / log.feed_bytes.total()

@@ -9,6 +9,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.store.broker.mqtt_log import with_log
 from forebay.store.broker.table import Table
+from forebay.store.budgets.memory_budget import MemoryBudget
 from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.budgets.quotas import Quotas
 from forebay.store.mqtt.errors import MqttError, Reason
@@ -38,14 +39,14 @@ class Context:
         self,
         table: Table,
         route: Callable[[pb.Message], tuple[str, ...]],
-        shares: Callable[[], MemoryShares],
+        memory: MemoryBudget,
         clock: Clock,
         report: Callable[[str, str, str], None],
         quotas: Quotas,
     ) -> None:
-        self.quotas = MqttQuotas(quotas, lambda: self.shares().clients, lambda: self.settings.max_retained_bytes)
+        self.quotas = MqttQuotas(quotas, memory, lambda: self.settings.max_retained_bytes)
         self.table = table
-        self.shares = shares
+        self._memory = memory
         self.clock = clock
         self.settings = MqttSettings()
         self.drops: Counter[Drop] = Counter()
@@ -55,6 +56,10 @@ class Context:
         """Set when connections end because the Store stops, so that their clients are expected back."""
         self._route = route
         self.report = report
+
+    def shares(self) -> MemoryShares:
+        """Return the present division of the memory limit."""
+        return self._memory.shares()
 
     @property
     def now_ms(self) -> int:

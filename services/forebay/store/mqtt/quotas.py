@@ -1,8 +1,9 @@
 """What each virtual host and login may take of the budgets of MQTT."""
 
 from collections.abc import Callable
+from functools import partial
 
-from forebay.store.budgets.memory_budget import MemoryBudget, MemoryQuota
+from forebay.store.budgets.memory_budget import MARGIN_SHARE, MemoryBudget, MemoryQuota
 from forebay.store.budgets.quotas import Quota, Quotas
 from forebay.store.mqtt.messages import ClientKey
 
@@ -18,14 +19,14 @@ TOPIC_BYTES = 230
 
 
 class MqttQuotas:
-    """It adds its quotas to those of the Store. `share` returns the memory that clients may occupy."""
+    """The kinds of MQTT state in the memory budget, and the size of the retained messages."""
 
-    def __init__(self, quotas: Quotas, share: Callable[[], int], max_retained_bytes: Callable[[], int]) -> None:
+    def __init__(self, quotas: Quotas, memory: MemoryBudget, max_retained_bytes: Callable[[], int]) -> None:
         self.tenants = quotas.tenants
-        self.memory = memory = MemoryBudget(quotas, share)
-        self.sessions = MemoryQuota(memory, "sessions", setting="max_sessions", item_cost=SESSION_BYTES)
-        self.retained = MemoryQuota(memory, "retained messages", setting="max_retained_messages", item_cost=TOPIC_BYTES)
-        self.backlogs = MemoryQuota(memory, "backlogs")
+        kind = partial(MemoryQuota, memory, weight=lambda: memory.shares().mqtt_weight)
+        self.sessions = kind("sessions", setting="max_sessions", item_cost=SESSION_BYTES, guaranteed=MARGIN_SHARE)
+        self.retained = kind("retained messages", setting="max_retained_messages", item_cost=TOPIC_BYTES)
+        self.backlogs = kind("backlogs", is_trimmed=True)
         self.retained_bytes = Quota(
             self.tenants, "retained bytes", max_retained_bytes, enlarge="raise spec.mqtt.maxRetainedBytes"
         )

@@ -90,7 +90,7 @@ class RetainedLists:
 
     def give_way(self) -> None:
         """Free the lists for which the memory is no longer unused, except the one that was used last."""
-        limit = max(self._context.shares().deliveries, self._context.quotas.memory.free * FREE_SHARE)
+        limit = max(self._context.shares().deliveries, self._context.quotas.retained.free * FREE_SHARE)
         while len(self._lists) > 1 and self.size_bytes > limit:
             self._discard(next(iter(self._lists)))
 

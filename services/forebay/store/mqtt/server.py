@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from itertools import count
-from math import inf
 
 from forebay.api.v1alpha1 import MqttSettings
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -55,7 +54,7 @@ class MqttServer:
         report: Callable[[str, str, str], None],
     ) -> None:
         """`report` is that of `Context`."""
-        context = Context(broker.mqtt_state, broker.route, lambda: broker.shares, clock, report, broker.quotas)
+        context = Context(broker.mqtt_state, broker.route, broker.memory, clock, report, broker.quotas)
         groups = SharedGroups(context, broker)
         feeds = Feeds(broker.topology.changed, self._find_session, context.quotas.sessions)
         self.context = context
@@ -208,10 +207,6 @@ class MqttServer:
         check_not_reserved(self.context, message)
         if message.mqtt.retain and message.body:
             self._check_retained(message, message.ByteSize())
-
-    def unused_memory(self) -> float:
-        """Return the bytes that the MQTT state leaves for connections and caches; inf if there is no such state."""
-        return self.context.quotas.memory.free if self.in_use.is_set() else inf
 
     def stored_bytes(self) -> Mapping[str, int]:
         """Return the size of the stored MQTT messages, by virtual host."""

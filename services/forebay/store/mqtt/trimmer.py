@@ -145,7 +145,7 @@ class Trimmer:
         shares = self._context.shares()
         if log.entry_bytes() <= shares.deliveries:
             return
-        limit = max(shares.deliveries, (self._context.quotas.memory.free - shares.cache) / 2)
+        limit = max(shares.deliveries, (self._context.quotas.backlogs.free - shares.cache) / 2)
         threshold = limit
         while log.entry_bytes() > threshold:
             threshold = limit * CUT

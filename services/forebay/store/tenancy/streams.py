@@ -1,4 +1,4 @@
-"""Keeps the gRPC streams of one virtual host's users from taking the reserves of the others."""
+"""Admits gRPC streams against the memory budget, and keeps the reserves of the server's own limit."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -6,6 +6,8 @@ from contextlib import contextmanager
 from forebay.runtime.errors import ResourceExhaustedError
 from forebay.runtime.grpc.interceptor import current_client, current_tenant
 from forebay.store.access.principal import Principal
+from forebay.store.budgets.memory_budget import Owner
+from forebay.store.budgets.memory_shares import STREAM_BYTES
 from forebay.store.listeners.connections import Connections
 
 RETRY_SECONDS = 1.0
@@ -13,14 +15,19 @@ RETRY_SECONDS = 1.0
 
 @contextmanager
 def counted_stream(connections: Connections, principal: Principal) -> Iterator[None]:
-    """Enclose a stream. That of an unrestricted caller belongs to no virtual host. Raises `ResourceExhaustedError`."""
-    quota = connections.stream_quota
-    host = (current_tenant() or principal.default_host) if principal.restricted else ""
-    if host and (problem := quota.refusal(host, 1, 1)):
+    """Charge a stream to its caller for the duration of the block. Raises `ResourceExhaustedError`."""
+    quota, slots = connections.stream_quota, connections.stream_slots
+    owner = Owner(current_tenant() or principal.default_host, principal.name, "")
+    problem = quota.check(owner, 1, STREAM_BYTES)
+    if principal.restricted and not problem:
+        problem = slots.refusal(owner.host, 1, 1)
+    if problem:
         connections.refusals.record("TOO_MANY_STREAMS", problem, current_client()[1])
         raise ResourceExhaustedError(problem, reason="TOO_MANY_STREAMS", retry_after=RETRY_SECONDS)
-    quota.add(host, 1, 1)
+    owner = quota.charge(owner, 1, STREAM_BYTES)
+    slots.add(owner.host, 1, 1)
     try:
         yield
     finally:
-        quota.add(host, -1, -1)
+        quota.charge(owner, -1, -STREAM_BYTES)
+        slots.add(owner.host, -1, -1)

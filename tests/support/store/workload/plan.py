@@ -5,8 +5,10 @@ from pprint import pformat
 from random import Random
 from typing import Any, Literal
 
-from forebay.runtime.memory import CLIENTS_SHARE, headroom
-from forebay.store.budgets.memory_shares import MESSAGE_COPIES, STREAM_BYTES
+from forebay.api.v1alpha1 import StoreSpec
+from forebay.runtime.memory import headroom
+from forebay.store.budgets.memory_budget import MARGIN_SHARE
+from forebay.store.budgets.memory_shares import MESSAGE_COPIES, STREAM_BYTES, MemoryShares
 from forebay.store.replication.mirror import forwarding
 
 MIB = 1 << 20
@@ -90,9 +92,12 @@ class Plan:
 
     def floods(self, consumers: Consumers) -> bool:
         """Return whether idle consumers leave other clients no connections or streams."""
-        stream_bytes = forwarding.STREAM_BYTES if self.via_mirror else STREAM_BYTES / CLIENTS_SHARE
         streams = sum(each.count for each in self.consumers) + OTHER_STREAMS
-        has_room = streams * stream_bytes < headroom(self.store["memory"]["limit"])
+        limit = self.store["memory"]["limit"]
+        budget = MemoryShares.of(StoreSpec.model_validate({"memory": {"limit": limit}})).budget * (1 - 2 * MARGIN_SHARE)
+        has_room = streams * STREAM_BYTES < budget
+        if self.via_mirror:
+            has_room &= streams * forwarding.STREAM_BYTES < headroom(limit)
         return consumers.behavior == "idle" and (consumers.connections > self.descriptors or not has_room)
 
     def targets(self, address: str) -> list[str]:

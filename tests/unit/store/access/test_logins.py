@@ -21,11 +21,12 @@ from forebay.store.access.authenticator import FREE_GUESSES, Authenticator
 from forebay.store.access.hashing import PasswordChecker
 from forebay.store.access.principal import Permission
 from forebay.store.listeners import connections
-from forebay.store.listeners.connections import Connection, Connections
+from forebay.store.listeners.connections import Connection
 from forebay.store.listeners.tls import ListenerTls, subject_and_expiry
 from support.common.certificate_authority import CertificateAuthority, mount
 from support.common.fake_clock import FakeClock
 from support.common.manifests import NAMESPACE, manifest
+from support.store.budget import connections_with
 
 CLIENTS, FLEET, OTHER = map(CertificateAuthority, ("clients", "fleet", "other"))
 SERVER = dict(zip(("tls.crt", "tls.key"), CLIENTS.issue("store"), strict=True))
@@ -120,7 +121,7 @@ class Listener:
 
     def __init__(self):
         self.authenticator = Authenticator(clock := FakeClock())
-        self.connections = Connections(self.authenticator, lambda: 1 << 30, clock)
+        self.connections = connections_with(self.authenticator, 1 << 30, clock)
         self.tls = ListenerTls("tls")
         self._tls_settings = None
         self.configure()

@@ -4,15 +4,15 @@ from unittest.mock import Mock
 
 import pytest
 
-from forebay.runtime.clock import SystemClock
 from forebay.runtime.errors import ResourceExhaustedError
 from forebay.runtime.network.address import Address
-from forebay.store.listeners.connections import EVICT_SECONDS, HANDSHAKE_BYTES, PLAIN_BYTES, Connection, Connections
+from forebay.store.listeners.connections import EVICT_SECONDS, HANDSHAKE_BYTES, PLAIN_BYTES, Connection
+from support.store.budget import connections_with
 
 
 @pytest.fixture
 def connections():
-    return Connections(Mock(), lambda: 2 * PLAIN_BYTES, SystemClock())
+    return connections_with(Mock(), 3 * PLAIN_BYTES)
 
 
 def accept(connections, host="192.0.2.1", buffered=0):
@@ -24,13 +24,13 @@ def accept(connections, host="192.0.2.1", buffered=0):
 
 
 def test_connection_above_the_limit_is_refused_until_another_closes(connections):
-    first, second, third = (accept(connections) for _ in range(3))
-    connections.admit(first)
-    connections.admit(second)
-    with pytest.raises(ResourceExhaustedError, match="limit of 2 connections"):
-        connections.admit(third)
+    first, second, third, fourth = (accept(connections) for _ in range(4))
+    for each in first, second, third:
+        connections.admit(each)
+    with pytest.raises(ResourceExhaustedError, match=r"the Store has 3 connections.*raise spec.memory.limit"):
+        connections.admit(fourth)
     first.closed()
-    connections.admit(third)
+    connections.admit(fourth)
 
 
 def test_handshake_limit_drops_the_oldest_of_the_busiest_address(connections):
@@ -57,7 +57,7 @@ def test_failing_protocol_loses_only_its_own_connection(connections):
 
 
 def test_crowd_of_slow_clients_does_not_displace_the_oldest_handshakes():
-    connections = Connections(Mock(), lambda: 20 * HANDSHAKE_BYTES, SystemClock())
+    connections = connections_with(Mock(), 20 * HANDSHAKE_BYTES)
     first = [accept(connections) for _ in range(10)]
     for _ in range(40):
         for each in connections:

@@ -64,11 +64,11 @@ async def test_sessions_with_overlapping_filters_get_their_newest_messages_once_
 
 async def test_broadcasts_are_read_back_from_disk_and_need_no_memory_per_session(core):
     shares = replace(core.broker.shares, deliveries=0)
-    core.mqtt.context.shares = lambda: shares
+    core.broker.memory.shares = lambda: shares
     for number in range(20):
         (await subscriber(core, name=f"d{number}", pattern="tariff")).send(DISCONNECT)
-    shares = replace(shares, clients=core.mqtt.context.quotas.memory.pool.total_cost + 20_000)
-    core.mqtt.context.quotas.memory._other_uses.clear()
+    core.broker.memory.other_uses.clear()
+    shares = replace(shares, budget=shares.budget - core.broker.memory.free + 20_000)
     await core.publish("tariff", *numbered(300))
     assert await core.publish("tariff", b"last") == [pb.OUTCOME_CONFIRMED]
     assert await (await connect(core, "d7")).payloads(301, acknowledge=True) == [*numbered(300), b"last"]
@@ -115,8 +115,8 @@ async def test_qos_0_is_dropped_before_an_older_acknowledged_message(core, cause
     if cause == "session-limit":
         configure(core, max_session_messages=3)
     else:
-        shares = replace(core.broker.shares, cache=core.broker.shares.clients, deliveries=5000)
-        core.mqtt.context.shares = lambda: shares
+        shares = replace(core.broker.shares, cache=core.broker.shares.budget, deliveries=5000)
+        core.broker.memory.shares = lambda: shares
     reader.transport.protocol.pause_writing()
     await sender.publish(QOS_1, b"command", "a")
     for payload in numbered(20):

@@ -20,10 +20,9 @@ BLOCK = BacklogOverflow.BLOCK_PUBLISHERS
 
 def leave_memory(core, size):
     """Shrink the budget so that this many bytes of it are free."""
-    memory = core.mqtt.context.quotas.memory
-    memory.measure()
-    shares = replace(core.broker.shares, clients=core.broker.shares.clients - memory.free + size)
-    core.mqtt.context.shares = lambda: shares
+    memory = core.broker.memory
+    shares = replace(core.broker.shares, budget=memory.size - memory.free + size, mqtt_weight=1)
+    memory.shares = lambda: shares
 
 
 def bodies(count):
@@ -93,13 +92,13 @@ async def test_default_drops_nothing_and_names_the_setting(core):
 async def test_retained_messages_may_take_the_free_memory_and_return_it(core):
     peer = await connect(core)
     leave_memory(core, 20_000)
-    memory = core.mqtt.context.quotas.memory
-    before = memory.pool.total_cost
+    retained = core.mqtt.context.quotas.retained
+    before = retained.total_cost
     for payload in b"1", b"2", b"":
         for number in range(60):
             assert await peer.publish(QOS_1 | RETAIN, payload, f"state/{number}") == (PUBACK, FIRST)
         await core.mqtt.sessions.dispatcher.catch_up()
-    assert (memory.pool.total_cost, core.mqtt.sessions.dispatcher.log.count) == (before, 0)
+    assert (retained.total_cost, core.mqtt.sessions.dispatcher.log.count) == (before, 0)
 
 
 def session_of(core, name):
@@ -155,7 +154,7 @@ async def test_few_commands_survive_when_other_state_overdraws_the_memory(core):
     configure(core, backlog_overflow=TRIM)
     (await subscriber(core, name="oven", pattern="commands")).send(DISCONNECT)
     await publish(core, "commands", *bodies(5))
-    core.mqtt.context.quotas.sessions.add("/", 0, core.broker.shares.clients)
+    core.mqtt.context.quotas.sessions.add("/", 0, core.broker.shares.budget)
     assert (await trim(core), core.mqtt.space.full) == (0, {})
 
 

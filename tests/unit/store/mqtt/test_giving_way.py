@@ -1,12 +1,10 @@
-"""The cache and the connections get only the memory that the MQTT state leaves."""
+"""The cache gets only the memory that the MQTT state leaves."""
 
 import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.memory import headroom
 from forebay.store.mqtt.fields import string, with_length
 from forebay.store.mqtt.packets import CONNACK, CONNECT
-from forebay.store.service import CONNECTIONS_SHARE
 from support.store.socketless import EVERYTHING, PASSWORD, SocketlessStore
 
 pytestmark = pytest.mark.slow
@@ -25,19 +23,10 @@ async def store(tmp_path):
         yield store
 
 
-def occupy(store, sign=1):
-    """Charge the whole budget to sessions, or return it."""
-    context = store.service._serving.mqtt.context
-    context.quotas.sessions.add("/", 0, sign * context.shares().clients)
-
-
-async def test_connections_give_way_down_to_a_fifth_of_their_memory(store):
-    budget = store.service._connection_budget
-    before = budget()
-    occupy(store)
-    assert budget() == int(headroom(128 << 20) * CONNECTIONS_SHARE) // 5 < before
-    occupy(store, -1)
-    assert budget() == before
+def occupy(store):
+    """Charge the whole budget to sessions."""
+    sessions = store.service._serving.mqtt.context.quotas.sessions
+    sessions.add("/", 0, sessions.budget())
 
 
 async def test_cache_gives_way_and_loses_nothing(store):

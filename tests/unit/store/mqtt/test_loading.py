@@ -97,7 +97,7 @@ async def test_load_refuses_what_would_be_trimmed_and_a_rerun_adds_it(core, load
     for name in names[1:]:
         (await connect(core, name)).send(DISCONNECT)
     configure(core, backlog_overflow=BacklogOverflow.TRIM_OFFLINE)
-    settings, shares = core.mqtt.context.settings, core.mqtt.context.shares
+    settings, shares = core.mqtt.context.settings, core.broker.memory.shares
     if limit == "memory":
         leave_memory(core, 20_000)
     else:
@@ -107,7 +107,7 @@ async def test_load_refuses_what_would_be_trimmed_and_a_rerun_adds_it(core, load
     assert not +core.mqtt.context.drops
     assert set(outcomes) == {LOADED, REFUSED}
     core.mqtt.reconfigure(settings)
-    core.mqtt.context.shares = shares
+    core.broker.memory.shares = shares
     assert REFUSED not in await load(*bodies(80), names=names)
     peer = await connect(core)
     assert await peer.payloads(80) == bodies(80)
@@ -136,7 +136,7 @@ async def test_messages_that_were_stored_before_a_crash_do_not_count_against_the
 
 
 async def test_records_of_a_load_count_against_the_memory_budget(core, load):
-    uses = core.broker.quotas.memory_uses
+    uses = core.broker.memory.other_uses
     known = len(uses)
     await load(*bodies(100))
     assert sum(use() for use in uses[known:]) > 800

@@ -42,8 +42,8 @@ async def add_retained(core):
 @pytest.mark.parametrize(("add", "most"), [(add_sessions, 3900), (add_retained, 270)])
 async def test_state_is_charged_about_what_it_allocates(core, add, most):
     (await connect(core, "first", clean=True)).send(DISCONNECT)
-    pool = core.mqtt.context.quotas.memory.pool
-    before = pool.total_cost
+    quotas = core.mqtt.context.quotas
+    before = quotas.sessions.total_cost + quotas.retained.total_cost
     tracemalloc.start()
     try:
         await add(core)
@@ -55,6 +55,6 @@ async def test_state_is_charged_about_what_it_allocates(core, add, most):
     finally:
         tracemalloc.stop()
     allocated = sum(each.size for each in found if is_state(each.traceback[0].filename))
-    charged = pool.total_cost - before
+    charged = quotas.sessions.total_cost + quotas.retained.total_cost - before
     assert 0.6 * charged < allocated < 1.1 * charged
     assert charged < most * COUNT, "the fleet of the benchmark `mqtt-capacity` no longer fits in a default Store"

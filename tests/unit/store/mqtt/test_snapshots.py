@@ -56,12 +56,12 @@ async def test_many_subscribers_share_one_search_and_hold_no_message(core, sende
 
 async def test_subscribers_get_everything_without_memory_for_their_lists(core):
     peers = [await connect(core, str(number)) for number in range(3)]
-    shares = replace(core.broker.shares, deliveries=0, clients=0)
+    shares = replace(core.broker.shares, deliveries=0, budget=0)
     for peer, pattern in zip(peers, ("state/#", "state/+", "#"), strict=True):
         peer.transport.protocol.pause_writing()
         await peer.subscribe(1, pattern)
     dispatcher = core.mqtt.sessions.dispatcher
-    core.mqtt.context.shares = lambda: shares
+    core.broker.memory.shares = lambda: shares
     dispatcher.trimmer.limit_memory()
     for _ in range(2):
         dispatcher.retained_lists.sweep()
@@ -75,8 +75,8 @@ async def test_subscribers_get_everything_without_memory_for_their_lists(core):
 async def test_lists_give_way_when_their_memory_is_needed(core):
     for number, pattern in enumerate(("state/#", "state/+", "#")):
         await stalled_subscriber(core, str(number), pattern)
-    shares = replace(core.broker.shares, deliveries=0, clients=0)
-    core.mqtt.context.shares = lambda: shares
+    shares = replace(core.broker.shares, deliveries=0, budget=0)
+    core.broker.memory.shares = lambda: shares
     dispatcher = core.mqtt.sessions.dispatcher
     dispatcher.save_all()
     assert dispatcher.retained_lists.size_bytes == retained_lists.ITEM_BYTES * len(VALUES)

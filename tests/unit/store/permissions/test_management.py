@@ -182,7 +182,7 @@ async def test_health_checks_fail_when_the_store_has_their_problem(store):
             assert await failing() == {"is-in-service"}
         with patch.object(broker, "queue", return_value=Mock(state=pb.QUEUE_STATE_CRASHED)):
             assert await failing() == {"virtual-hosts"}
-        with patch("forebay.store.listeners.connections.PLAIN_BYTES", 1 << 50):
+        with patch.object(store.service._connections.memory_quota, "item_cost", 1 << 50):
             assert await failing() == {"below-node-connection-limit"}
         with patch.object(type(broker), "blocked", "the disk is full"):
             assert await failing() == {"node"}

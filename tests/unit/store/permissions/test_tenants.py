@@ -1,15 +1,17 @@
 """The limits and credentials of one virtual host or user affect no other."""
 
 from contextlib import AsyncExitStack, aclosing
+from dataclasses import replace
 
 import pytest
 from pika.spec import Channel, Queue
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ResourceExhaustedError
+from forebay.store.budgets.memory_shares import STREAM_BYTES
 from support.common.eventually import eventually
 from support.store.hub import CONFIRMED, REFUSED
-from support.store.socketless import EVERYTHING, MAX_STREAMS, PASSWORD
+from support.store.socketless import EVERYTHING, PASSWORD
 from unit.store.grpc.streams import Requests
 from unit.store.permissions import table
 from unit.store.permissions.clients import Amqp, RefusedError
@@ -81,8 +83,9 @@ async def test_leaked_streams_leave_the_reserve_of_another_virtual_host(store):
 
     store.add("StoreQueue", "orders")
     async with with_tenants(store), AsyncExitStack() as streams:
+        store.service._shares = replace(store.service._shares, budget=40 * STREAM_BYTES)
         with pytest.raises(ResourceExhaustedError, match=r"virtual host 'shop' has \d+ gRPC streams"):
-            await leak(MAX_STREAMS)
+            await leak(40)
         assert await store.publish(pb.Message(address="orders"), user="other") == [CONFIRMED]
 
 

@@ -34,7 +34,7 @@ class StateLoader:
         self._ledger = Ledger(server.context)
         self._gaps = Gaps()
         self._turn = asyncio.Lock()
-        broker.quotas.memory_uses.append(lambda: self._ledger.memory_bytes if server.ready.is_set() else 0)
+        broker.memory.other_uses.append(lambda: self._ledger.memory_bytes if server.ready.is_set() else 0)
 
     async def load(self, caller: Session, request: pb.LoadMqttStateRequest) -> pb.LoadMqttStateResponse:
         """Return when the request's items are on the in-sync replicas. Raises `ServiceError`."""

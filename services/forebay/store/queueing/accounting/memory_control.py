@@ -6,7 +6,7 @@ from dataclasses import replace
 from math import inf
 
 from forebay.runtime.clock import Clock
-from forebay.runtime.memory import Pressure, ProcessMemory
+from forebay.runtime.memory import HIGH, Pressure, ProcessMemory
 from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.budgets.intake import Intake
 from forebay.store.budgets.memory_shares import MemoryShares
@@ -16,6 +16,8 @@ ALARM_SECONDS = 1.0
 """Time for which the pressure must last before it raises the alarm, or be absent before it clears it."""
 SHRINK_SECONDS = 0.25
 """Minimum interval between attempts to page out all queues, unless they have grown."""
+HIGH_WHEN_FULL = 0.75
+"""Where the pressure begins with a full budget, so that the state in it cannot raise the alarm alone."""
 PRESSURE_LAPSE = 4
 """Under pressure an unread response counts longer, so that its connection is closed before the next one is sent."""
 
@@ -33,7 +35,7 @@ class MemoryControl:
         self.deliveries = TransferBudget(shares.deliveries)
         self.shares = shares
         self.unused: Callable[[], float] = lambda: inf
-        """Returns the memory that the state of clients leaves for the cache."""
+        """Returns the free bytes of the `MemoryBudget`, which the cache may use."""
         self.process = process
         self.problem = ""
         """Describes lasting pressure, for the alarm; empty if there is none."""
@@ -74,6 +76,8 @@ class MemoryControl:
 
     def check_process(self) -> None:
         """React to the size of the process. Under pressure, nothing comes in and deliveries go out one at a time."""
+        used = min(1, max(0, 1 - self.unused() / self.shares.budget))
+        self.process.high = HIGH + (HIGH_WHEN_FULL - HIGH) * used
         pressure, now = self.process.pressure(), self._clock.monotonic()
         if pressure and now >= self._shrink_at:
             self._shrink_at = now + SHRINK_SECONDS

@@ -1,0 +1,117 @@
+"""A Store admits queues, definitions, streams, connections and MQTT state against one memory budget."""
+
+from dataclasses import replace
+
+import pytest
+
+from forebay.api.v1alpha1 import StoreSpec
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime import memory
+from forebay.runtime.errors import ResourceExhaustedError
+from forebay.runtime.memory import BASE_BYTES, Pressure, ProcessMemory, headroom
+from forebay.store.budgets.memory_budget import MemoryBudget, MemoryQuota, Owner
+from forebay.store.budgets.memory_shares import LEVEL_BYTES, QUEUE_BYTES, STREAM_BYTES, MemoryShares
+from forebay.store.budgets.quotas import Tenants
+from forebay.store.listeners.connections import PLAIN_BYTES, TLS_BYTES
+from forebay.store.mqtt.fields import string, with_length
+from forebay.store.mqtt.packets import CONNACK, CONNECT
+from support.store.hub import CONFIRMED
+from support.store.socketless import EVERYTHING, PASSWORD, SocketlessStore
+from unit.store.permissions.clients import Amqp
+
+FLEET = Owner("/", "fleet", "")
+MIB = 1 << 20
+
+
+@pytest.fixture
+def store(tmp_path):
+    store = SocketlessStore(tmp_path)
+    store.spec = {"memory": {"limit": "128MiB"}, "messages": {"maxSize": "1MiB"}}
+    store.user("fleet", EVERYTHING)
+    store.user("other", EVERYTHING)
+    return store
+
+
+def leave_sessions(store, share):
+    sessions = store.service._serving.mqtt.context.quotas.sessions
+    sessions.charge(FLEET, 0, int(sessions.budget() * share))
+
+
+async def declare(store, name):
+    await store.session().declare_queue(pb.QueueDeclaration(name=name, durable=True))
+
+
+async def assert_other_user_is_served(store):
+    await Amqp(store).login("other")
+    socket = store.connect("mqtt")
+    body = string("MQTT") + b"\4\xc2\0\0" + string("dashboard") + string("other") + string(PASSWORD)
+    socket.protocol.data_received(bytes([CONNECT]) + with_length(body))
+    assert await socket.read(4) == bytes([CONNACK, 2, 0, 0])
+    await store.session().bind(pb.Binding(exchange="amq.topic", destination="0", routing_key="0"))
+    assert await store.publish(pb.Message(address="0"), user="other") == [CONFIRMED]
+
+
+async def test_queues_are_refused_when_sessions_have_used_up_the_budget(store):
+    async def declare_many():
+        for number in range(20):
+            await declare(store, str(number))
+
+    async with store.running():
+        leave_sessions(store, 0.97)
+        with pytest.raises(ResourceExhaustedError, match="queues, and the rest of the memory budget is used up"):
+            await declare_many()
+        assert store.service._connections.memory.free > 0
+        await assert_other_user_is_served(store)
+
+
+async def test_store_above_its_budget_starts_whole_and_serves_clients(store, monkeypatch):
+    async with store.running():
+        for name in "012":
+            await declare(store, name)
+    shares = replace(MemoryShares.of(StoreSpec()), budget=QUEUE_BYTES)
+    monkeypatch.setattr(MemoryShares, "of", lambda _: shares)
+    async with store.running():
+        assert store.session().broker.queue_names() == list("012")
+        with pytest.raises(ResourceExhaustedError):
+            await declare(store, "3")
+        await assert_other_user_is_served(store)
+
+
+async def test_store_queues_count_against_the_budget(store):
+    store.add("StoreQueue", "jobs", maxPriority=2)
+    async with store.running():
+        await store.apply()
+        budget = store.service._connections.memory
+        assert budget.size - budget.free == QUEUE_BYTES + 2 * LEVEL_BYTES
+
+
+async def test_pressure_begins_later_when_the_budget_is_full(store, monkeypatch):
+    limit = 128 * MIB
+    monkeypatch.setattr(memory, "resident_bytes", lambda: BASE_BYTES + headroom(limit) * 0.72)
+    async with store.running():
+        control = store.service._serving.hub.memory
+        control.process = process = ProcessMemory()
+        process.limit = limit
+        control.check_process()
+        assert process.pressure() is Pressure.HIGH
+        leave_sessions(store, 0.95)
+        control.check_process()
+        assert process.pressure() is Pressure.NORMAL
+
+
+@pytest.mark.parametrize(
+    ("limit", "queues", "streams", "plain", "tls", "definitions_mib", "mqtt_mib"),
+    [
+        ("256MiB", 2457, 3276, 4915, 2048, 19, 86),
+        ("1GiB", 12_288, 16_384, 24_576, 10_240, 96, 624),
+        ("4GiB", 51_609, 68_812, 103_219, 43_008, 403, 2620),
+    ],
+)
+def test_released_capacities_hold_by_themselves(limit, queues, streams, plain, tls, definitions_mib, mqtt_mib):
+    shares = MemoryShares.of(StoreSpec.model_validate({"memory": {"limit": limit}}))
+    sizes = queues * QUEUE_BYTES, streams * STREAM_BYTES, plain * PLAIN_BYTES, tls * (PLAIN_BYTES + TLS_BYTES)
+    for size in (*sizes, definitions_mib * MIB):
+        quota = MemoryQuota(MemoryBudget(Tenants(frozenset("/")), lambda: shares), "items")
+        quota.charge(FLEET, 1, size - 1)
+        assert not quota.check(FLEET, 1, 1)
+    assert shares.budget / shares.mqtt_weight >= mqtt_mib * MIB
