@@ -85,7 +85,9 @@ class GrpcPeer:
 
 
 def grpc_peers(core, names):
-    servicer = StoreServicer(lambda: core.broker, Mock(), lambda _: UNRESTRICTED, Mock(), list, list)
+    connections = Mock()
+    connections.stream_quota.check.return_value = ""
+    servicer = StoreServicer(lambda: core.broker, Mock(), lambda _: UNRESTRICTED, connections, list, list)
     return [GrpcPeer(servicer, name) for name in names]
 
 
