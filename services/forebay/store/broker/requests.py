@@ -23,7 +23,7 @@ class Request:
 
 
 def merge(requests: Sequence[Request]) -> Messages:
-    """Return one batch with the messages of requests. If there are several, each must have its `routes`."""
+    """Return one batch with the messages of requests. If there are several, each must have its `targets`."""
     runs = []
     start = 0
     for request in requests:
@@ -38,7 +38,7 @@ def merge(requests: Sequence[Request]) -> Messages:
         read = [message for part in parts for message in part.read]
         merged = Messages([content for part in parts for content in part.contents], read.copy)
         merged.verified = any(map(_VERIFIED, parts))
-        merged.routes = [names for part in parts for names in part.routes or ()]
+        merged.targets = [names for part in parts for names in part.targets or ()]
     merged.runs = runs
     return merged
 

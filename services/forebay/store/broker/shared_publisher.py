@@ -174,7 +174,7 @@ class SharedPublisher:
         except DecodeError:
             raise malformed_messages() from None
         router = self._hub.router
-        messages.routes = routes = list(map(router.route, read))
+        messages.targets = routes = list(map(router.route, read))
         for message, names in zip(read, routes, strict=True):
             if message.transient or not names:
                 return False

@@ -138,13 +138,14 @@ class BacklogSpace:
         """Change what the log has admitted. MQTT clients wait before they publish, so it refuses only the others."""
         messages = incoming.messages
         if self.full:
-            foreign = (at for at in admission.kept if not (messages.targets and messages.read[at].HasField("mqtt")))
+            is_trusted = messages.publisher.is_trusted
+            foreign = (at for at in admission.kept if not (is_trusted and messages.read[at].HasField("mqtt")))
             if refused := {
                 at: why for at in foreign if (why := self.problem(pb.Message.FromString(incoming.contents[at])))
             }:
                 admission.refuse(refused)
-        if messages.targets:
-            return  # Only gRPC reports that nothing has stored a message.
+        if not messages.publisher.learns_if_unstored:
+            return
 
         @cache
         def is_kept(exchange: str, address: str) -> bool:

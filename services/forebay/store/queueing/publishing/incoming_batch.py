@@ -40,7 +40,7 @@ class IncomingBatch:
         count = len(messages.contents)
         self.positions = range(count)
         """The positions of all messages."""
-        address = None if messages.targets or messages.routes else messages.plain_address
+        address = None if messages.targets else messages.plain_address
         contents = messages.contents
         if address is None:
             contents = contents if letters or messages.publisher.is_trusted else _without_server_fields(messages)
@@ -110,7 +110,7 @@ class IncomingBatch:
     @cached_property
     def _checksums(self) -> list[int]:
         messages = self.messages
-        is_canonical = not messages.routes and messages.plain_address is not None
+        is_canonical = not messages.targets and messages.plain_address is not None
         return list(map(crc32, messages.contents if is_canonical else map(_identifying_bytes, messages.read)))
 
     def with_messages(self, messages: Messages) -> "IncomingBatch":

@@ -30,9 +30,7 @@ class Messages:
         self._read = read
         self.publisher = GRPC_CLIENT
         self.targets: list[tuple[str, ...]] | None = None
-        """The queues of each message, if it has been routed already. `read` may then omit the bodies."""
-        self.routes: list[tuple[str, ...]] | None = None
-        """Like `targets`, for complete messages that still need every check of unrouted ones."""
+        """The queues of each message, once it is routed. With a trusted publisher, `read` may omit bodies."""
         self.runs: Sequence[NumberedRun] = ()
         """The messages of named streams, in order. No name has two runs."""
         self.verified = False

@@ -123,8 +123,8 @@ class MessageRouter:
     def shares(self, incoming: IncomingBatch) -> Shares:
         """Return each target queue with the positions of its messages, in order."""
         messages = incoming.messages
-        if routed := messages.targets or messages.routes:
-            targets = routed
+        if messages.targets:
+            targets = messages.targets
         elif messages.plain_address is not None:
             targets = [self.topology.route(None, messages.plain_address)]
         else:
