@@ -189,9 +189,9 @@ class QueueReader(Source):
         self._due.set()
 
     async def backlog(self) -> int:
-        """See `Source`."""
+        """See `Source`. The queue's dead letters never reach the Shovel, so they would make its lag grow forever."""
         self._update(queue := await self._store.queue(self._name))
-        return total_messages(queue.status)
+        return total_messages(queue.status) - queue.status.dead_letters_pending
 
     async def _write(self, start: pb.ConsumeStart) -> None:
         with suppress(AioRpcError, asyncio.InvalidStateError):  # `_receive` gets the error.

@@ -2,6 +2,7 @@
 
 import asyncio
 from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -192,3 +193,12 @@ async def test_queue_source_acknowledges_only_the_given_messages_and_requeues_ex
     reader.expire([fifth])
     await reader.close()
     assert call.settled == dict.fromkeys([1, 3, 4], pb.DISPOSITION_ACK) | {5: pb.DISPOSITION_REQUEUE}
+
+
+async def test_backlog_of_a_queue_source_leaves_out_the_dead_letters_of_the_queue():
+    queue = pb.GetQueueResponse(status={"ready": 4, "unacked": 2, "delayed": 1, "dead_letters_pending": 30})
+    store = SimpleNamespace(open_consume=lambda: FakeConsumeCall(0), queue=AsyncMock(return_value=queue))
+    reader = QueueReader(store, queue, "mover", FakeClock())
+    backlog = await reader.backlog()
+    await reader.close()
+    assert backlog == 7
