@@ -41,7 +41,7 @@ STATUSES = [
     ("outfeed", {"peers": "2/3", "backlog": 1200, "revision": 7}, "2/3 1200"),
     ("peerfeed", {"connections": 2, "backlog": 0}, "2 0"),
     ("store", {"queues": "2/3", "messages": 1200, "revision": 7}, "2/3 1200"),
-    ("storequeue", {"messages": 16, "ready": 12, "unacknowledged": 3, "consumers": 1}, "16 3"),
+    ("storequeue", {"messages": 16, "ready": 12, "unacknowledged": 3, "consumers": 1}, "12 3"),
     ("storeexchange", {}, "main direct"),
     ("storeuser", {}, "main"),
     ("storepolicy", {"queues": 3}, "main 3"),

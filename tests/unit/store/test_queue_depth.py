@@ -79,7 +79,7 @@ async def assert_views(store, **states):
 
     values = queue_item(Ref("Store", "default", "main"), status).values
     assert (values["total"], values["ready"], values["unacked"]) == (total, ready, unacked)
-    assert queue_row(status)[2:7] == (ready, unacked, status.consumers, total, status.message_bytes)
+    assert queue_row(status)[2:6] == (ready, unacked, status.consumers, status.message_bytes)
 
     resource = storequeue("jobs")
     resource["metadata"]["uid"] = status.uid

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:0833bfa489656b9faf22c8f5ad7adfa52e98ba2250ecc8ae8dfab4b8a042a4c3
+    forebay.dev/checksum: sha256:f7200853b70f57869c4661624f0ad1a93f654628b5df78b60d42cfcc62c76c0d
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -35,20 +35,20 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
     - name: Messages
       type: integer
-      description: Number of messages in all states
-      jsonPath: .status.messages
+      description: Number of messages ready for delivery
+      jsonPath: .status.ready
     - name: Unacked
       type: integer
       description: Number of delivered, unacknowledged messages
       jsonPath: .status.unacknowledged
-    - name: Deliverable
-      type: integer
-      description: Number of messages ready for delivery
-      jsonPath: .status.ready
-      priority: 1
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
+    - name: Total
+      type: integer
+      description: Number of messages in all states
+      jsonPath: .status.messages
+      priority: 1
     schema:
       openAPIV3Schema:
         description: A queue of a Store.

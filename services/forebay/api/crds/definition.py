@@ -57,7 +57,7 @@ AGE: Column = {"name": "Age", "type": "date", "jsonPath": ".metadata.creationTim
 
 
 def columns(*status_columns: Column) -> list[Column]:
-    """Return all printer columns of a kind: Ready, Reason, the given ones, and Age."""
+    """Return the printer columns of a kind: Ready, Reason, the given ones, and Age."""
     return [ready_column("Ready", "status"), ready_column("Reason", "reason"), *status_columns, AGE]
 
 
@@ -86,6 +86,8 @@ class Presentation(NamedTuple):
 
     status: type[Status]
     status_columns: tuple[Column, ...]
+    added_columns: tuple[Column, ...] = ()
+    """They follow Age, so that the columns of earlier releases keep their positions."""
 
 
 PRESENTATIONS: dict[type[Resource], Presentation] = {
@@ -122,10 +124,10 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
     StoreQueue: Presentation(
         StoreQueueStatus,
         (
-            status_column("Messages", "messages", "Number of messages in all states"),
+            status_column("Messages", "ready", "Number of messages ready for delivery"),
             status_column("Unacked", "unacknowledged", "Number of delivered, unacknowledged messages"),
-            wide(status_column("Deliverable", "ready", "Number of messages ready for delivery")),
         ),
+        (wide(status_column("Total", "messages", "Number of messages in all states")),),
     ),
     StoreExchange: Presentation(
         StoreExchangeStatus,
@@ -245,7 +247,7 @@ def _version(kind: type[Resource]) -> dict[str, Any]:
         "served": True,
         "storage": True,
         "subresources": {"status": {}},
-        "additionalPrinterColumns": columns(*presentation.status_columns),
+        "additionalPrinterColumns": [*columns(*presentation.status_columns), *presentation.added_columns],
         "schema": {"openAPIV3Schema": _schema(kind, presentation.status)},
     }
     registered = RESOURCE_KINDS[kind.__name__]

@@ -28,11 +28,12 @@ async def show_queues(address: str, tls: Path | None, output: Output) -> None:
     if output is Output.JSON:
         print_json([message_to_dict(queue) for queue in queues])
         return
-    columns = ("queue", "state", *(f">{name.replace('_', ' ')}" for name in (*_GAUGES, "total", "bytes", *_COUNTS)))
+    columns = ("queue", "state", *(f">{name.replace('_', ' ')}" for name in (*_GAUGES, "bytes", *_COUNTS)))
     if all(map(is_resource, queues)):
-        print_table("", columns, map(queue_row, queues))
+        print_table("", (*columns, ">total"), ((*queue_row(queue), total_messages(queue)) for queue in queues))
     else:
-        print_listing((*columns, "defined by"), ((*queue_row(queue), queue_origin(queue)) for queue in queues))
+        rows = ((*queue_row(queue), queue_origin(queue), total_messages(queue)) for queue in queues)
+        print_listing((*columns, "defined by", ">total"), rows)
     for queue in queues:
         name = printable_line(queue.name)
         if queue.reason:
@@ -50,11 +51,11 @@ async def show_queues(address: str, tls: Path | None, output: Output) -> None:
 
 
 def queue_row(queue: QueueStatus) -> tuple[object, ...]:
-    """Return a queue's table row."""
+    """Return the first cells of a queue's row. Scripts read them by position, so new columns go last."""
     gauges = (getattr(queue, name) for name in _GAUGES)
     counts = (getattr(queue.counters, name) for name in _COUNTS)
     state = "stalled" if queue.stall else enum_name(_STATE, queue.state)
-    return (queue.name, state, *gauges, total_messages(queue), total_bytes(queue), *counts)
+    return (queue.name, state, *gauges, total_bytes(queue), *counts)
 
 
 async def show_queue(name: str, address: str, tls: Path | None, output: Output) -> None:

@@ -173,7 +173,6 @@ QUEUE = Kind(
     "StoreQueue",
     "Queues",
     metrics=(
-        Metric("total", "Total", "Queued messages"),
         Metric("ready", "Ready", "Queued messages"),
         Metric("unacked", "Unacked", "Queued messages"),
         Metric("published", "Published", "Message rates", "rate"),
@@ -183,6 +182,7 @@ QUEUE = Kind(
         Metric("rejected", "Rejected", "Message rates", "rate", listed=False),
         Metric("dead_lettered", "Dead-lettered", "Message rates", "rate", listed=False),
         Metric("consumers", "Consumers"),
+        Metric("total", "Total", "Queued messages"),
     ),
     summary=("total",),
     owners=("Store",),

@@ -88,11 +88,11 @@ def test_every_printer_column_shows_an_existing_field_or_the_age(crd):
     sections = version(crd)["schema"]["openAPIV3Schema"]["properties"]
     columns = version(crd)["additionalPrinterColumns"]
     assert [column["name"] for column in columns[:2]] == ["Ready", "Reason"]
-    *stat_paths, age = (column["jsonPath"].split(".")[1:3] for column in columns[2:])
+    stat_paths = (column["jsonPath"].split(".")[1:3] for column in columns[2:] if column["name"] != "Age")
     assert all(field in sections[section]["properties"] for section, field in stat_paths)
-    assert len([column for column in columns[2:-1] if not column.get("priority")]) in (1, 2)
-    assert age == ["metadata", "creationTimestamp"]
-    assert columns[-1]["jsonPath"] == ".metadata.creationTimestamp"
+    *shown, age = (column for column in columns[2:] if not column.get("priority"))
+    assert len(shown) in (1, 2)
+    assert age["jsonPath"] == ".metadata.creationTimestamp"
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,10 @@
-from forebay.cli.store.views import consumer_row, queue_row, status_rows
+from contextlib import nullcontext
+from unittest.mock import AsyncMock
+
+import pytest
+
+from forebay.cli.options import Output
+from forebay.cli.store.views import consumer_row, queue_row, show_queues, status_rows
 from forebay.pb.store.v1 import store_pb2 as pb
 
 COUNTERS = pb.QueueCounters(published=10, delivered=5, acked=4)
@@ -10,7 +16,17 @@ def status(**more):
 
 def test_queue_row_shows_state_depth_and_counters():
     row = queue_row(status(consumers=2, ready_bytes=100, unacked_bytes=20))
-    assert row == ("orders", "running", 5, 1, 2, 6, 120, 10, 5, 4, 0)
+    assert row == ("orders", "running", 5, 1, 2, 120, 10, 5, 4, 0)
+
+
+@pytest.mark.parametrize("origin", [{"resource": "orders"}, {"declaration": {}}], ids=["resource", "declared"])
+async def test_total_follows_the_columns_of_earlier_releases(origin, monkeypatch, capsys):
+    store = AsyncMock(**{"queues.return_value": [status(delayed=3, **origin)]})
+    monkeypatch.setattr("forebay.cli.store.views.connect", lambda *_: nullcontext(store))
+    await show_queues("", None, Output.TABLE)
+    [row] = [line.split() for line in capsys.readouterr().out.splitlines() if "running" in line]
+    assert row[:10] == ["orders", "running", "5", "1", "0", "0", "10", "5", "4", "0"]
+    assert row[-1] == "9"
 
 
 def test_queue_status_rows_omit_zero_counters():
