@@ -40,7 +40,7 @@ def storequeue_status(
         summary["unacknowledged"] = rounded(sum(each.unacked for each in found))
         if settings := found[0].settings:
             summary["settings"] = [{"name": each.name, "value": each.value, "source": each.source} for each in settings]
-    if not any(each.state == pb.QUEUE_STATE_RUNNING for each in found):
+    if not any(each.messages or each.state == pb.QUEUE_STATE_RUNNING for each in found):
         summary |= previous_fields(queue, SUMMARY_FIELDS)
     states = {"Ready": storequeue_ready(queue, found, views, issue)}
     name = configured_name(queue)

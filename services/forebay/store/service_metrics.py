@@ -66,7 +66,7 @@ def _queues(queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
             f"{PREFIX}_messages_{name}" if name in ("arriving", "ready", "unacked", "delayed") else f"{PREFIX}_{name}"
         )
         yield ColumnMetric(full, documentation, "gauge", series, list(map(attrgetter(name), queues)))
-    yield _totals([queue for queue in queues if queue.state == pb.QUEUE_STATE_RUNNING])
+    yield from _totals(queues)
     yield _head_times([queue for queue in queues if queue.HasField("head_time")])
     yield ColumnMetric(
         f"{PREFIX}_queue_state",
@@ -84,15 +84,14 @@ def _queues(queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
         yield ColumnMetric(full, documentation, "counter", series, list(map(attrgetter(name), counters)))
 
 
-def _totals(queues: Sequence[pb.QueueStatus]) -> Metric:
-    # Only a running queue knows its total. To an autoscaler, 0 would mean that there is no work.
-    return ColumnMetric(
-        f"{PREFIX}_queue_messages",
-        "Messages of a running queue in all states.",
-        "gauge",
-        LabelSets({"queue": queue.name} for queue in queues),
-        [queue.messages for queue in queues],
-    )
+def _totals(queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
+    # A queue that has not opened has no total. To an autoscaler, 0 would mean that there is no work.
+    counted = [queue for queue in queues if queue.messages or queue.state == pb.QUEUE_STATE_RUNNING]
+    series = LabelSets({"queue": queue.name} for queue in counted)
+    messages = [queue.messages for queue in counted]
+    sizes = [queue.message_bytes for queue in counted]
+    yield ColumnMetric(f"{PREFIX}_queue_messages", "Messages in all states.", "gauge", series, messages)
+    yield ColumnMetric(f"{PREFIX}_queue_bytes", "Size of the messages in all states.", "gauge", series, sizes)
 
 
 def _head_times(queues: Sequence[pb.QueueStatus]) -> Metric:

@@ -3,7 +3,7 @@
 import asyncio
 import json
 from contextlib import contextmanager
-from unittest.mock import patch
+from unittest.mock import AsyncMock, patch
 
 import pytest
 from pika.spec import Queue
@@ -12,6 +12,7 @@ from forebay.cli.store.views import queue_row
 from forebay.console.kinds.queue import queue_item
 from forebay.console.source import Ref
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import UnavailableError
 from forebay.store.service_metrics import service_metrics
 from forebay.util.queue_depth import MESSAGE_STATES
 from forebay_operator.conditions import storequeue_status
@@ -71,6 +72,7 @@ async def assert_views(store, **states):
 
     metrics = metric_values(store.service.collect())
     assert {state: metrics[name] for state, name in METRICS.items()} == expected
+    assert metrics["queue_bytes"] == status.message_bytes
 
     described = json.loads((await http(store, "admin", "GET", "queues/%2F/jobs"))[1])
     assert {state: described[key] for state, key in MANAGEMENT.items()}.items() <= expected.items()
@@ -151,7 +153,18 @@ async def test_total_is_the_same_after_a_restart(store):
         await assert_views(store, unacked=7, delayed=2, dead_letters_pending=1)
 
 
-async def test_queue_that_is_not_running_has_no_total_for_an_autoscaler(store):
+async def test_crashed_queue_keeps_its_total_in_every_view(store):
+    async with store.running():
+        await fill(store)
+        process = hub_of(store).queue("jobs")
+        with patch.object(process, "_open", AsyncMock(side_effect=OSError("unreadable"))):
+            with pytest.raises(UnavailableError), process.running():
+                raise RuntimeError("a fault")
+            await assert_views(store, ready=10)
+            assert process.state == pb.QUEUE_STATE_CRASHED
+
+
+async def test_queue_that_has_not_opened_has_no_total_for_an_autoscaler(store):
     async with store.running():
         crashed = pb.QueueStatus(name="jobs", durable=True, state=pb.QUEUE_STATE_CRASHED)
         metrics = metric_values(service_metrics(hub_of(store).snapshot(), [crashed]))

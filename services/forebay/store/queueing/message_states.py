@@ -17,4 +17,4 @@ def count_messages(status: pb.QueueStatus, core: QueueCore, redelivery: Redelive
     status.messages = core.messages
     status.ready_bytes = backing.octets
     status.unacked_bytes = backing.unacked_octets - redelivery.delayed_bytes - core.dead_lettering_bytes
-    status.message_bytes = core.uncommitted_bytes + backing.octets + backing.unacked_octets
+    status.message_bytes = core.message_bytes

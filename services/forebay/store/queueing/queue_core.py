@@ -79,6 +79,11 @@ class QueueCore:
         return self.uncommitted + len(self.backing) + self.backing.unacked
 
     @property
+    def message_bytes(self) -> int:
+        """Their size."""
+        return self.uncommitted_bytes + self.backing.octets + self.backing.unacked_octets
+
+    @property
     def depth(self) -> QueueDepth:
         """The counts that the length limits apply to when a message arrives."""
         backing = self.backing

@@ -111,6 +111,8 @@ class QueueProcess:
         """Held while files are opened, or closed after a crash. Cancelling that would leave a thread writing them."""
         self._calls: set[asyncio.Future[None]] = set()
         """One future for each unary call in progress."""
+        self._last_total = 0, 0
+        """The number and size of its messages when it stopped running."""
         self.backing: BackingQueue | None = None
 
     def start(self, tasks: Supervisor) -> None:
@@ -159,7 +161,7 @@ class QueueProcess:
 
     async def _shut_down(self, live: LiveQueue) -> None:
         """Fail all consumers and waiters and, after a crash, close the files."""
-        self.live = None
+        self._stop_serving()
         problem = f"queue {self.spec.name} crashed ({self.reason}): try again"
         error = UnavailableError(problem, reason="QUEUE_CRASHED", retry_after=RETRY_SECONDS)
         for consumer in [*live.dispatcher.consumers.all(), *live.dispatcher.holders]:
@@ -168,6 +170,13 @@ class QueueProcess:
         if self.reason:
             async with self._restarting:
                 await self._flush_and_close(live)
+
+    def _stop_serving(self) -> None:
+        """Keep the total, because a crashed queue that looks empty would make an autoscaler stop its workers."""
+        live, self.live = self.live, None
+        if live:
+            with suppress(ValueError):  # A negative length, which may have caused the crash.
+                self._last_total = max(live.core.messages, 0), max(live.core.message_bytes, 0)
 
     async def _flush_and_close(self, live: LiveQueue) -> None:
         """After a crash or a detach, write the pending changes if possible and close the files.
@@ -513,7 +522,8 @@ class QueueProcess:
 
     def _crash(self, live: LiveQueue, error: Exception) -> UnavailableError:
         if self.live is live:
-            self.reason, self.live = describe_error(error), None
+            self.reason = describe_error(error)
+            self._stop_serving()
         live.crash(error)
         return self._unavailable()
 
@@ -595,6 +605,8 @@ class QueueProcess:
             status.claimed_by = live.claim.owner
             status.consumers = len(live.dispatcher.consumers)
             status.consumer_capacity = live.dispatcher.capacity.fraction()
+        else:
+            status.ready, status.ready_bytes = status.messages, status.message_bytes = self._last_total
         return status
 
     def describe(self) -> pb.GetQueueResponse:

@@ -261,6 +261,12 @@ def test_crashed_queue_keeps_its_last_counts():
     assert (status["messages"], status["ready"], status["unacknowledged"]) == (1300, 1200, 56)
 
 
+def test_crashed_queue_shows_the_total_that_its_store_reports():
+    empty = ORDERS | {"status": storequeue_status(ORDERS, [applied_view(queue(ORDERS))], NOW)}
+    crashed = queue(ORDERS, pb.QUEUE_STATE_CRASHED, ready=7, messages=7)
+    assert storequeue_status(empty, [applied_view(crashed)], NOW)["messages"] == 7
+
+
 def test_storequeue_reports_its_own_queue_under_any_name_and_no_declared_one():
     own = pb.QueueStatus(name="eu::Orders", resource="orders", uid=ORDERS["metadata"]["uid"], ready=3)
     assert storequeue_status(ORDERS, [applied_view(own, queue(ORDERS, ready=9, declaration={}))], NOW)["ready"] == 3
