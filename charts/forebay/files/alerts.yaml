@@ -281,12 +281,16 @@ groups:
             Start its consumers, or check their logs. If the queue is rarely consumed by design, e.g. for dead letters,
             bound it with the StoreQueue's spec.ttl or spec.maxLength.
       - alert: ForebayStoreBacklogGrows
-        expr: forebay_store_messages_ready > 10000 and deriv(forebay_store_messages_ready[1h]) > 0
+        # Pods before 0.6.0 export no total.
+        expr: >-
+          (forebay_store_queue_messages > 10000 and deriv(forebay_store_queue_messages[1h]) > 0)
+          or (forebay_store_messages_ready > 10000 and deriv(forebay_store_messages_ready[1h]) > 0
+          unless forebay_store_queue_messages)
         for: 1h
         labels:
           severity: warning
         annotations:
-          summary: "Queue {{ $labels.queue }} of {{ $labels.namespace }}/{{ $labels.pod }} is growing: {{ $value }} messages are ready."
+          summary: "Queue {{ $labels.queue }} of {{ $labels.namespace }}/{{ $labels.pod }} is growing: it has {{ $value }} messages."
           runbook: >-
             If forebay_store_consumer_capacity is below 1, the consumers are the bottleneck, not the store. Add
             consumers or raise their prefetch.

@@ -319,6 +319,24 @@ def test_operator_of_another_release_does_not_hide_a_missing_one(tmp_path):
     promtool("test", "rules", tmp_path / "case.yaml")
 
 
+@pytest.mark.parametrize(
+    "samples",
+    [
+        {"queue_messages": "20000+1x90", "messages_ready": "0x90"},
+        {"queue_messages": "20000+1x90", "messages_ready": "15000+1x90"},
+        {"messages_ready": "20000+1x90"},
+    ],
+    ids=["retries", "ready", "pod without a total"],
+)
+def test_growing_queue_fires_one_alert_with_its_total(tmp_path, samples):
+    inputs = {f'forebay_store_{name}{{queue="jobs"}}': values for name, values in samples.items()}
+    summary = "Queue jobs of news/hub-0 is growing: it has 20070 messages."
+    case = Case("ForebayStoreBacklogGrows", inputs, 70, summary, (("queue", "jobs"),))
+    shutil.copy(ALERTS, tmp_path / "rules.yaml")
+    (tmp_path / "case.yaml").write_text(yaml.safe_dump(case.document()))
+    promtool("test", "rules", tmp_path / "case.yaml")
+
+
 def test_keda_query_counts_each_waiting_or_running_job_of_its_queue_once(tmp_path):
     [trigger] = yaml.safe_load((CHECKOUT / "examples/keda/scaledobject.yaml").read_text())["spec"]["triggers"]
     rows = [("main-store-0", "invoices", 78), ("main-store-1", "invoices", 75)]
