@@ -52,19 +52,18 @@ class Shedder:
 
     async def shed(self, size: Callable[[], int], source_of: SourceOf) -> None:
         """Drop about `size` bytes: the oldest messages of the largest sources, which thereby approach one size."""
-        if self._head != self._known_head:
+        backing = self._core.backing
+        if self._head == self._known_head:
+            await self._count(source_of)
+        # A consumer can also remove messages behind the first one.
+        if self._head != self._known_head or self._sizes.total() > backing.octets + backing.unacked_octets:
             self._forget()
-        is_fresh = not self._counted_to
+            await self._count(source_of)
+        if self._sizes.total():
+            await self._drop(size(), source_of)
+        else:  # The messages are unreadable.
+            await self.truncate(max(0, backing.octets - size()))
         self._known_head = self._head
-        await self._count(source_of)
-        if not (wanted := size()):
-            return
-        if await self._drop(wanted, source_of):
-            self._known_head = self._head
-            return
-        self._forget()
-        if is_fresh:  # The messages are unreadable.
-            await self.truncate(max(0, self._core.backing.octets - size()))
 
     @property
     def _head(self) -> int | None:
@@ -87,8 +86,7 @@ class Shedder:
                 self._starts.setdefault(name, seq)
                 self._counted_to = seq + 1
 
-    async def _drop(self, wanted: int, source_of: SourceOf) -> int:
-        """Return the bytes that it has dropped."""
+    async def _drop(self, wanted: int, source_of: SourceOf) -> None:
         cap = common_cap(self._sizes.values(), wanted)
         position = min((self._starts[name] for name, size in self._sizes.items() if size > cap), default=None)
         dropped = 0
@@ -107,7 +105,6 @@ class Shedder:
                 dropped += sum(run.size_bytes for run in runs)
                 self._discard(runs)
                 self._core.grew(0)  # The next measurement must see the new size, or it would drop as much again.
-        return dropped
 
     async def _read(self, position: int, source_of: SourceOf) -> tuple[list[_Entry], int | None]:
         """Return a page of messages, and the position of the next one."""
