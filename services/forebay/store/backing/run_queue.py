@@ -138,11 +138,14 @@ class RunQueue:
         """Remove and return the messages of some ascending ranges."""
         taken: list[Run] = []
         remaining: list[Run] = []
+        skipped = bisect_left(self._runs, wanted[0].start, key=lambda run: run.last)
+        earlier = [self._runs.popleft() for _ in range(skipped)]  # They stay in the totals.
         for run in self.take_until(wanted[-1].stop):
             for part, is_inside in divided(run, wanted):
                 (taken if is_inside else remaining).append(part)
         for run in reversed(remaining):
             self.prepend(run)
+        self._runs.extendleft(reversed(earlier))
         return taken
 
     def take_expired(self, now: int) -> list[Run]:
