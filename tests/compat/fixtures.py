@@ -3,9 +3,11 @@
 import json
 import tarfile
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from io import BytesIO
 from pathlib import Path
+
+import pytest
 
 from support.common.archives import extract_all
 from support.common.environment import DATA
@@ -20,6 +22,17 @@ def releases_since(first: str) -> list[str]:
     """Return a release and all later ones."""
     commits = list(RELEASES)
     return commits[commits.index(first) :]
+
+
+def by_tier(cases: Iterable[str | tuple[str, ...]]) -> list:
+    """Return test parameters that are, or begin with, a release. Only the first and last releases are quick."""
+    _, *between, _ = RELEASES
+
+    def marks(case):
+        release = case if isinstance(case, str) else case[0]
+        return [pytest.mark.slow] if release in between else []
+
+    return [pytest.param(case, marks=marks(case)) for case in cases]
 
 
 def pack(file: Path, directories: Mapping[str, Path], **facts) -> None:

@@ -11,7 +11,7 @@ import pytest_asyncio
 from compat import broker
 from compat.broker import BODIES, SALES
 from compat.channels import amqp_channel, bodies, get_all, wait_for_messages
-from compat.fixtures import extract
+from compat.fixtures import by_tier, extract
 from compat.volumes import pods_on, standalone_volumes, store_on
 from integration.store_mqtt.clients import PUBREC, Paho, Raw
 from support.common.commands import run_command
@@ -20,7 +20,7 @@ from support.peers import seaweedfs
 from support.spark.archives import run_archive, table_rows
 
 
-@pytest.fixture(scope="module", params=broker.BROKER_RELEASES)
+@pytest.fixture(scope="module", params=by_tier(broker.BROKER_RELEASES))
 def release(request):
     return request.param
 
@@ -45,7 +45,10 @@ async def forebay(*words, environment=None):
 
 
 @pytest_asyncio.fixture(
-    scope="module", loop_scope="module", params=standalone_volumes(broker.BROKER_RELEASES, "backup"), ids="-".join
+    scope="module",
+    loop_scope="module",
+    params=by_tier(standalone_volumes(broker.BROKER_RELEASES, "backup")),
+    ids="-".join,
 )
 async def server(request, tmp_path_factory):
     release, source = request.param

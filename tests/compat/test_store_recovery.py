@@ -8,12 +8,12 @@ import pytest
 
 from compat import store_state as state
 from compat.channels import amqp_channel, bodies, publish
-from compat.fixtures import extract
+from compat.fixtures import by_tier, extract
 from compat.volumes import VOLUMES, pods_on
 from compat.wall_clock import set_wall_clock
 from support.store.server import StoreServer
 
-pytestmark = pytest.mark.parametrize("release", state.STATE_RELEASES)
+pytestmark = pytest.mark.parametrize("release", by_tier(state.STATE_RELEASES))
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from pika.exceptions import ChannelClosedByBroker, UnroutableError
 
 from compat import store_state as state
 from compat.channels import amqp_channel, bodies, get_all, publish, wait_for_depth, wait_for_messages
-from compat.fixtures import extract
+from compat.fixtures import by_tier, extract
 from compat.free_space import fake_free_space
 from compat.volumes import standalone_volumes, store_on
 from forebay.client import LifecycleClient
@@ -21,7 +21,7 @@ from support.common.eventually import eventually
 from support.spark.archives import run_archive, table_rows
 
 
-@pytest.fixture(scope="module", params=state.STATE_RELEASES)
+@pytest.fixture(scope="module", params=by_tier(state.STATE_RELEASES))
 def release(request):
     return request.param
 
@@ -37,7 +37,7 @@ def upgraded_store(release, volume, directory):
 
 
 @pytest_asyncio.fixture(
-    scope="module", loop_scope="module", params=standalone_volumes(state.STATE_RELEASES), ids="-".join
+    scope="module", loop_scope="module", params=by_tier(standalone_volumes(state.STATE_RELEASES)), ids="-".join
 )
 async def server(request, tmp_path_factory):
     """A Store whose configuration has changed, so that only the volume has the former state.

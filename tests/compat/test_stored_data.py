@@ -18,7 +18,7 @@ from compat.deployment import (
     URI,
     CompatDeployment,
 )
-from compat.fixtures import RELEASES, extract
+from compat.fixtures import RELEASES, by_tier, extract
 from forebay.client import OutfeedClient
 from support.announcer.trackers import HttpTracker, Reply
 from support.common.eventually import eventually
@@ -27,7 +27,7 @@ from support.peers.recording_peer import RecordingPeer
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 
 
-@pytest_asyncio.fixture(scope="module", loop_scope="module", params=product(RELEASES, ENDINGS), ids="-".join)
+@pytest_asyncio.fixture(scope="module", loop_scope="module", params=by_tier(product(RELEASES, ENDINGS)), ids="-".join)
 async def deployment(request, tmp_path_factory):
     release, ending = request.param
     directory = tmp_path_factory.mktemp(ending)
