@@ -14,7 +14,8 @@ QUEUES = {
 }
 
 
-@pytest.fixture(scope="session")
+# Not for the whole session, since an idle Store would take CPU time from all later tests.
+@pytest.fixture(scope="package")
 def shared_store():
     with TemporaryStore(QUEUES) as server:
         yield server

@@ -19,8 +19,9 @@ from forebay.msgstore.bodies import garbage_collector
 from forebay.msgstore.disk_observers import OBSERVERS
 from forebay.msgstore.queue_index import checkpoint_group
 from forebay.runtime.tasks import Supervisor
-from forebay.store import configuration, service, storage
+from forebay.store import configuration, service, serving, storage
 from forebay.store.backing import registry
+from forebay.store.management.server import ManagementServer
 from forebay.store.replication.cluster import Cluster
 from forebay.store.replication.lease import StoreLease
 from forebay.store.replication.mirror import replica, state_file, volume
@@ -398,6 +399,8 @@ def simulated():
             (storage, "reuse_large_buffers", int),
             (storage, "Worker", _InlineWorker),
             (service, "exit_immediately", _deposed),
+            # No simulated client uses the routes, and building them takes much of a start.
+            (serving, "management_api", lambda *_: ManagementServer(None, [])),
             (volume, "BOOT_ID", SimpleNamespace(read_text=lambda: str(PROCESS.get().node.boot))),
             (registry, "entry_points", cached_entry_points),
             (configuration, "entry_points", cached_entry_points),
