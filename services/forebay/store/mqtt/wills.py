@@ -18,6 +18,8 @@ from forebay.store.mqtt.records import WILL, WILL_INTERRUPTED, WILL_KEEP_ALIVE, 
 DEFAULT_GRACE_SECONDS = MqttSettings().reconnect_grace_period.total_seconds()
 WILL_BYTES = 1500
 """Estimated memory, without the message."""
+ALWAYS_ALLOWED_BYTES = 512
+"""A will up to this size is charged but never refused, so that a device can resume its session in a full Store."""
 
 
 @dataclass(slots=True)
@@ -83,7 +85,8 @@ class Wills:
         """Set the will of a new connection, and cancel a delayed one. Raises `MqttError` at the memory limit."""
         value = StoredWill(delay, 0, message.SerializeToString()) if message else None
         previous = WILL.read(self._table, self._wills[client].key) if client in self._wills else None
-        if value and (not previous or _size(value) > _size(previous)):
+        is_large = value and len(value.content) > ALWAYS_ALLOWED_BYTES
+        if value and is_large and (not previous or _size(value) > _size(previous)):
             self._context.check_memory(client, _size(value))
         key = self._wills[client].key if previous else secrets.token_hex(8)
         self.cancel(client)
