@@ -37,7 +37,7 @@ from forebay.runtime.grpc.refusals import Refusals
 from forebay.runtime.grpc.server import GrpcSettings, bind, make_server
 from forebay.runtime.grpc.socket_context import GrpcServerInfo, SocketService
 from forebay.runtime.grpc.stream_monitor import StreamMonitor
-from forebay.runtime.memory import CLIENTS_SHARE, headroom
+from forebay.runtime.memory import left_by_connections
 from forebay.runtime.monitoring.host_metrics import host_metrics
 from forebay.runtime.monitoring.metrics import LoopCollector, make_registry
 from forebay.runtime.monitoring.server import MonitoringServer
@@ -135,7 +135,7 @@ class Host:
         if streams is None or not memory:
             return streams
         used = connections * (TLS_CONNECTION_BYTES if self.settings.grpc.tls else CONNECTION_BYTES)
-        return max(0, int(streams * (1 - used / (headroom(memory) * CLIENTS_SHARE))))
+        return int(streams * left_by_connections(used, memory))
 
     def _guard(self) -> CallGuard:
         tls = self.settings.grpc.tls

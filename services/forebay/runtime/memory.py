@@ -141,6 +141,11 @@ class ProcessMemory:
         return Pressure((used + reserved >= space * self.high) + (used >= space * CRITICAL))
 
 
+def left_by_connections(used: int, limit: int) -> float:
+    """Return the fraction of the memory for clients that remains for streams, if connections take `used` bytes."""
+    return max(0.0, 1 - used / (headroom(limit) * CLIENTS_SHARE))
+
+
 def _release_free_memory() -> None:
     if hasattr(_libc, "malloc_trim"):
         _libc.malloc_trim(0)

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import chain
+from math import ceil
 from pathlib import Path
 from typing import TYPE_CHECKING, NoReturn
 
@@ -31,7 +32,7 @@ from forebay.runtime.errors import FieldViolation, UnavailableError
 from forebay.runtime.grpc.connections import CONNECTION_BYTES, TLS_CONNECTION_BYTES, disconnect_sockets
 from forebay.runtime.grpc.handlers import Handler
 from forebay.runtime.grpc.socket_context import GrpcServerInfo
-from forebay.runtime.memory import headroom
+from forebay.runtime.memory import headroom, left_by_connections
 from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor, finished, in_thread
 from forebay.store.access.authenticator import Authenticator
@@ -473,9 +474,10 @@ class StoreService(BaseService[Store, Selection]):
                 headroom(self.memory_limit()) - self._connections.memory_quota.total_cost
             ) // forwarding.STREAM_BYTES
         streams = self._connections.stream_quota
-        # The caller subtracts the connections, and compares the result with all open streams.
-        in_use = streams.total_cost + self._other_stream_bytes() + self._grpc_connection_bytes()
-        return (in_use + streams.most_available()) // STREAM_BYTES
+        fitting = (streams.total_cost + self._other_stream_bytes() + streams.most_available()) // STREAM_BYTES
+        # The caller lowers the result for the connections, which the budget has counted already.
+        left = left_by_connections(self._grpc_connection_bytes(), self.memory_limit())
+        return ceil(fitting / left) if left else 0
 
     @property
     def _forwards(self) -> bool:
