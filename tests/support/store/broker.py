@@ -70,6 +70,9 @@ class FakeClient:
     def count_channels(self, count):
         pass
 
+    def add_consumers(self, change):
+        pass
+
     def opened(self, virtual_host):
         pass
 

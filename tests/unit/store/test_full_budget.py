@@ -3,21 +3,24 @@
 from dataclasses import replace
 
 import pytest
+from pika import spec
 
 from forebay.api.v1alpha1 import StoreSpec
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import memory
 from forebay.runtime.errors import ResourceExhaustedError
-from forebay.runtime.memory import BASE_BYTES, Pressure, ProcessMemory, headroom
-from forebay.store.budgets.memory_budget import MemoryBudget, MemoryQuota, Owner
+from forebay.runtime.grpc.connections import TLS_CONNECTION_BYTES
+from forebay.runtime.memory import BASE_BYTES, Pressure, ProcessMemory, headroom, left_by_connections
+from forebay.store.budgets.memory_budget import ALLOWANCE_BYTES, MemoryBudget, MemoryQuota, Owner
 from forebay.store.budgets.memory_shares import LEVEL_BYTES, QUEUE_BYTES, STREAM_BYTES, MemoryShares
 from forebay.store.budgets.quotas import Tenants
-from forebay.store.listeners.connections import PLAIN_BYTES, TLS_BYTES
+from forebay.store.listeners.client import CHANNEL_BYTES, CONSUMER_BYTES
+from forebay.store.listeners.connections import GUARANTEED_SHARE, PLAIN_BYTES, TLS_BYTES
 from forebay.store.mqtt.fields import string, with_length
 from forebay.store.mqtt.packets import CONNACK, CONNECT
 from support.store.hub import CONFIRMED
 from support.store.socketless import EVERYTHING, PASSWORD, SocketlessStore
-from unit.store.permissions.clients import Amqp
+from unit.store.permissions.clients import Amqp, Mqtt, RefusedError
 
 FLEET = Owner("/", "fleet", "")
 MIB = 1 << 20
@@ -77,6 +80,67 @@ async def test_store_above_its_budget_starts_whole_and_serves_clients(store, mon
         await assert_other_user_is_served(store)
 
 
+async def test_channels_and_consumers_are_charged_until_they_end(store):
+    async with store.running():
+        await declare(store, "0")
+        quota = store.service._connections.memory_quota
+        peer = await Amqp(store).login("fleet")
+        idle = quota.total_cost
+        for number in range(2, 12):
+            await peer.call(spec.Channel.Open(), number)
+        with_channels = quota.total_cost
+        for number in range(2, 6):
+            await peer.call(spec.Basic.Consume(queue="0", consumer_tag="tag"), number)
+        assert quota.total_cost == with_channels + 4 * CONSUMER_BYTES > idle
+        await peer.call(spec.Basic.Cancel("tag"), 2)
+        await peer.call(spec.Channel.Close(200, "", 0, 0), 3)
+        with pytest.raises(RefusedError, match="403"):
+            await peer.call(spec.Basic.Consume(queue="0", exclusive=True), 4)
+        assert quota.total_cost == with_channels + CONSUMER_BYTES - 2 * CHANNEL_BYTES
+        await peer.call(spec.Queue.Delete(queue="0"))
+        assert quota.total_cost == with_channels - 2 * CHANNEL_BYTES
+        peer.transport.protocol.connection_lost(None)
+        assert quota.total_cost == 0
+
+
+@pytest.mark.parametrize("kind", ["channel", "consumer"])
+async def test_full_budget_refuses_further_channels_and_consumers(store, kind):
+    async def add_many(peer):
+        for number in range(2, 100):
+            await (peer.call(spec.Channel.Open(), number) if kind == "channel" else peer.call(consume))
+
+    consume = spec.Basic.Consume(queue="0")
+    async with store.running():
+        await declare(store, "0")
+        quota = store.service._connections.memory_quota
+        quota.charge(Owner("/", "crowd", ""), 0, quota.budget())
+        with pytest.raises(RefusedError, match=r"530 .*no room for another channel or consumer"):
+            await add_many(await Amqp(store).login("fleet"))
+        other = await Amqp(store).login("other")
+        assert isinstance(await other.call(consume), spec.Basic.ConsumeOk)
+
+
+async def test_device_with_a_will_resumes_its_session_above_the_budget(store):
+    async with store.running():
+        await Mqtt(store).login("fleet")
+        leave_sessions(store, 1.1)
+        await Mqtt(store).login("fleet", will_topic="status")
+
+
+async def test_server_leaves_the_last_streams_to_the_budget(store, monkeypatch):
+    async with store.running():
+        service = store.service
+        quota = service._connections.stream_quota
+        streams = int(quota.budget() * 0.97 / (STREAM_BYTES + TLS_CONNECTION_BYTES))
+        quota.charge(FLEET, streams, streams * STREAM_BYTES)
+        connections = streams * TLS_CONNECTION_BYTES
+        monkeypatch.setattr(service._connections.memory, "other_uses", [lambda: connections])
+        monkeypatch.setattr(service, "_grpc_connection_bytes", lambda: connections)
+        quota.charge(FLEET, 0, quota.free)
+        limit = int(service.stream_limit() * left_by_connections(connections, service.memory_limit()))
+        assert limit == (quota.total_cost + ALLOWANCE_BYTES) // STREAM_BYTES
+
+
 async def test_store_queues_count_against_the_budget(store):
     store.add("StoreQueue", "jobs", maxPriority=2)
     async with store.running():
@@ -114,4 +178,5 @@ def test_released_capacities_hold_by_themselves(limit, queues, streams, plain, t
         quota = MemoryQuota(MemoryBudget(Tenants(frozenset("/")), lambda: shares), "items")
         quota.charge(FLEET, 1, size - 1)
         assert not quota.check(FLEET, 1, 1)
+    assert shares.budget * GUARANTEED_SHARE >= plain // 5 * PLAIN_BYTES
     assert shares.budget / shares.mqtt_weight >= mqtt_mib * MIB

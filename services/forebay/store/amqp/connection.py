@@ -19,7 +19,7 @@ from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.fields import LONG
 from forebay.store.amqp_codec.frames import FRAME, METHOD, Method
 from forebay.store.broker.broker import Broker
-from forebay.store.listeners.client import ChannelStatus, Client, ClientProtocol
+from forebay.store.listeners.client import CHANNEL_BYTES, CONSUMER_BYTES, ChannelStatus, Client, ClientProtocol
 from forebay.util.qualified_names import DEFAULT_HOST
 
 log = structlog.stdlib.get_logger(__name__)
@@ -29,8 +29,6 @@ CLOSE_SECONDS = 3.0
 FLUSH_SECONDS = 10.0
 """Time that it has to read its last deliveries and disconnect, after its own close."""
 PROBE_HEARTBEAT = 2
-CHANNEL_BYTES, CONSUMER_BYTES = 2500, 2400
-"""Estimated memory of each."""
 _OPEN, _CLOSE, _CLOSE_OK = map(LONG.pack, (Method.CHANNEL_OPEN, Method.CHANNEL_CLOSE, Method.CHANNEL_CLOSE_OK))
 _CONNECTION_CLOSE, _CONNECTION_CLOSE_OK = map(LONG.pack, (Method.CONNECTION_CLOSE, Method.CONNECTION_CLOSE_OK))
 

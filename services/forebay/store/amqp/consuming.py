@@ -46,6 +46,8 @@ class Consuming:
         self._getters: dict[Queue, Subscription] = {}
         self._encoders: dict[Subscription, DeliveryEncoder] = {}
         self._next_tag = 1
+        self._counted = 0
+        """The number of consumers for which the connection is charged."""
 
     # Consumers
     def check_tag(self, tag: str) -> None:
@@ -57,6 +59,7 @@ class Consuming:
 
     def consume(self, queue: Queue, tag: str, *, no_ack: bool, exclusive: bool, priority: int) -> None:
         """Start a consumer. Its deliveries begin in the next iteration of the event loop."""
+        self._count(len(self.consumers) + 1)
         peer = self._link.client.peer
         prefetch = (not no_ack and self.prefetch) or UNLIMITED
         consumer = partial(
@@ -91,6 +94,7 @@ class Consuming:
     def cancel(self, tag: str) -> None:
         """Stop a consumer, if it exists."""
         if subscription := self.consumers.pop(tag, None):
+            self._count(len(self.consumers))
             subscription.cancel()
             self._shared.waiting.pop(tag, None)
             self._holders[subscription] = None
@@ -102,6 +106,7 @@ class Consuming:
         consuming = self.consumers.get(tag) is subscription
         if consuming:
             del self.consumers[tag]
+            self._count(len(self.consumers))
         self._close(subscription)
         self._shared.take_turns(self._request)
         if not isinstance(error, NotFoundError):
@@ -142,7 +147,15 @@ class Consuming:
         for subscription in (*self.consumers.values(), *self._holders):
             self._close(subscription)
         self.consumers.clear()
+        self._count(0)
         self.unacked.clear()
+
+    def _count(self, consumers: int) -> None:
+        try:
+            self._link.client.add_consumers(consumers - self._counted)
+        except ServiceError as error:
+            raise AmqpError(Code.NOT_ALLOWED, error.message, error.reason) from None
+        self._counted = consumers
 
     def _close_if_done(self, subscription: Subscription) -> None:
         if not (subscription.started or subscription.consumer.outstanding.count):

@@ -8,6 +8,8 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError
 from forebay.store.access.principal import Principal
 
+CHANNEL_BYTES, CONSUMER_BYTES = 2500, 2400
+"""Estimated memory of an AMQP channel and of a consumer."""
 ORIGIN_REFUSED = "ORIGIN_REFUSED"
 """The reason of an error that may be due to the client's web page."""
 
@@ -50,7 +52,11 @@ class Client(Protocol):
         ...
 
     def count_channels(self, count: int) -> None:
-        """Set the number of its channels. Raises `ResourceExhaustedError` if a higher one exceeds the user's limit."""
+        """Set the number of its channels. Raises `ResourceExhaustedError` if a higher one exceeds a limit."""
+        ...
+
+    def add_consumers(self, change: int) -> None:
+        """Count new AMQP consumers, or ended ones with a negative number. Raises `ResourceExhaustedError`."""
         ...
 
     def refused(self, reason: str, problem: str) -> None:

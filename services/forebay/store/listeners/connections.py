@@ -39,7 +39,7 @@ from forebay.store.access.user import MqttClient, PasswordHash, User
 from forebay.store.budgets.memory_budget import MARGIN_SHARE, MemoryBudget, MemoryQuota, Owner
 from forebay.store.budgets.memory_shares import STREAM_BYTES
 from forebay.store.budgets.quotas import Quota, Quotas
-from forebay.store.listeners.client import ORIGIN_REFUSED, ChannelStatus, ClientProtocol
+from forebay.store.listeners.client import CHANNEL_BYTES, CONSUMER_BYTES, ORIGIN_REFUSED, ChannelStatus, ClientProtocol
 from forebay.store.listeners.events import MAX_MESSAGE_LENGTH, ClientEvents
 from forebay.store.listeners.tls import ListenerTls, subject_and_expiry, trust_anchor
 from forebay.store.listeners.usage import ConnectionUsage
@@ -58,9 +58,9 @@ FAILURE_SECONDS = 0.25
 MIN_HANDSHAKES, MAX_HANDSHAKES, EVICT_SECONDS = 8, 1000, 2.0
 """At the limit, one of the newest handshakes that has taken this long gives way to a new one."""
 PLAIN_BYTES, MQTT_BYTES, TLS_BYTES = 20 << 10, 6 << 10, 28 << 10
-"""What a connection costs in the budget, with room for its channels; what one of MQTT costs; and what TLS adds."""
-GUARANTEED_SHARE = 0.05
-"""The part of the budget that connections may have, however much else the Store holds."""
+"""What a connection costs in the budget, with its first channels; what one of MQTT costs; and what TLS adds."""
+GUARANTEED_SHARE = 0.155
+"""The part of the budget that connections may have, however much else the Store holds: a tenth of the headroom."""
 HANDSHAKE_BYTES, HANDSHAKE_SHARE = 320 << 10, 0.2
 """Handshakes may take this much each of the free part of the budget, and always this fraction of its size."""
 OPEN_FILES, HANDSHAKE_FILES = 0.6, 0.1
@@ -122,7 +122,7 @@ class Connection(asyncio.Protocol):
         """The one that it has logged in with."""
         self._checked_users: object = None
         """The configuration under which the open connection was last found valid."""
-        self._channels = 0
+        self._channels = self._consumers = 0
         self._ended = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -236,17 +236,25 @@ class Connection(asyncio.Protocol):
     def count_channels(self, count: int) -> None:
         """See `Client`."""
         if self.user:
-            self._owner.usage.add_channels(self.user, count - self._channels)
+            size = self.memory_bytes(count, self._consumers)
+            self._owner.usage.add_channels(self, self.user, count - self._channels, size)
             self._channels = count
+
+    def add_consumers(self, change: int) -> None:
+        """See `Client`."""
+        self._owner.usage.resize(self, self.memory_bytes(self._channels, self._consumers + change))
+        self._consumers += change
 
     def owner_in(self, virtual_host: str) -> Owner:
         """Return the login that is charged for its memory."""
         return Owner(virtual_host, self.user.name, self._device) if self.user else Owner("", "", "")
 
-    @property
-    def memory_bytes(self) -> int:
-        """What it costs in the budget. The session of an MQTT client is charged separately."""
-        size = MQTT_BYTES if self.user and self.listener in MQTT_LISTENERS else PLAIN_BYTES
+    def memory_bytes(self, channels: int = 0, consumers: int = 0) -> int:
+        """Return what it costs in the budget. The session of an MQTT client is charged separately."""
+        size = MQTT_BYTES + channels * CHANNEL_BYTES + consumers * CONSUMER_BYTES
+        if not (self.user and self.listener in MQTT_LISTENERS):
+            # The first channels and consumers are included, so that a client that can connect can also consume.
+            size = max(size, PLAIN_BYTES)
         return size + TLS_BYTES if self.tls else size
 
     def status(self) -> pb.ConnectionStatus:
@@ -434,7 +442,7 @@ class Connections:
         if connection.listener == MANAGEMENT and connection.user and len(self._requests) < SPARE_REQUESTS:
             self._requests.add(connection)
         else:
-            self._charge(connection, virtual_host, connection.memory_bytes)
+            self._charge(connection, virtual_host, connection.memory_bytes())
         if self._files + files > _descriptor_budget() and connection not in self._requests:
             self.usage.remove(connection)
             problem = f"the Store is at its limit of {len(self._open)} connections"

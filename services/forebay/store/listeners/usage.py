@@ -40,10 +40,22 @@ class ConnectionUsage:
         if charged := self._charged.pop(connection, None):
             self._charge(*charged, -1)
 
-    def add_channels(self, user: User, change: int) -> None:
-        """Count opened channels, or closed ones with a negative number."""
+    def resize(self, connection: object, size: int) -> None:
+        """Change the memory of a connection, unless it has been removed."""
+        if connection not in self._charged:
+            return
+        owner, before = self._charged[connection]
+        if problem := self._memory.check(owner, 0, size - before):
+            raise ResourceExhaustedError(
+                f"no room for another channel or consumer: {problem}", reason="TOO_MANY_CHANNELS"
+            )
+        self._charged[connection] = self._memory.charge(owner, 0, size - before), size
+
+    def add_channels(self, connection: object, user: User, change: int, size: int) -> None:
+        """Count opened channels, or closed ones with a negative number. `size` is the connection's new memory."""
         if change > 0:
             _check(user, "channels", self.channels[user.name] + change, user.login.limits.max_channels)
+        self.resize(connection, size)
         self.channels[user.name] += change
 
     def _charge(self, owner: Owner, size: int, change: int) -> Owner:
