@@ -1,12 +1,10 @@
-"""Decides which dead letters are set aside, in which queue, and where they go when they are resent. No I/O."""
+"""Decides in which queue dead letters are set aside, and where they go when they are resent. No I/O."""
 
-from collections.abc import Container, Iterable, Sequence
-from typing import NamedTuple
+from collections.abc import Sequence
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.protocols.copy_keys import copies_of, record_copies
 from forebay.store.queueing.limits import has_limit
-from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.spec import QueueSpec
 from forebay.util.qualified_names import qualify, split
 
@@ -32,39 +30,6 @@ def queue_for(source: QueueSpec, *, refused: bool) -> str:
     may_drop = source.temporary or (source.overflow == "drop-head" and has_limit(source))
     is_kept = were_promised and (refused or not may_drop)
     return qualify(split(source.name)[0], KEPT if is_kept else SET_ASIDE)
-
-
-class Answer(NamedTuple):
-    """What one queue does with its share of the letters."""
-
-    queue: QueueSpec
-    admission: Admission
-
-
-def missed_by(
-    letters: Sequence[pb.Message], answers: Iterable[Answer], cycling: Container[int], failed: Container[int]
-) -> dict[int, list[str]]:
-    """Return the positions of the letters to set aside, each with the only queues that may still get it, if any.
-
-    `cycling` has those that are dropped. `failed` has those that a queue has lost, or has refused and not passed on.
-    """
-    taken: set[int] = set()
-    refusals: dict[int, list[str]] = {}
-    for queue, admission in answers:
-        if queue.internal and not queue.delays:  # A subscriber that only watches a topic keeps nothing.
-            continue
-        taken.update(admission.kept, admission.expired)
-        passes_on = queue.overflow == "reject-publish-dead-letter"
-        for at in admission.refused:
-            if passes_on and at not in failed:
-                taken.add(at)
-            elif not queue.temporary:
-                refusals.setdefault(at, []).append(queue.name)
-    return {
-        at: refusals.get(at, []) if at in taken or letter.deaths[0].refused_by else []
-        for at, letter in enumerate(letters)
-        if at in refusals or not (at in taken or at in cycling)
-    }
 
 
 def with_refusals(letter: pb.Message, queues: Sequence[str]) -> pb.Message:
