@@ -8,6 +8,7 @@ import pytest
 from grpc.aio import AioRpcError
 
 from forebay.client import NotFoundError, NotStoredError
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from integration.store_access.clients import assert_ended, connect, connections, secure
 from support.common.eventually import eventually
@@ -112,6 +113,31 @@ async def test_blocked_client_that_gives_up_frees_its_connection(server):
         await client.call(pika.spec.Queue.Declare(queue="big"))
         await eventually(is_blocked)
     await eventually(is_gone)
+
+
+async def test_migration_into_a_full_virtual_host_is_refused_until_it_has_room(server):
+    async def is_full():
+        used, limit = await usage(server, "stored bytes")
+        return used >= limit
+
+    async def send(number):
+        content = pb.Message(exchange="shop::", address="jobs", body=bytes(1_500_000)).SerializeToString()
+        [confirm] = await store.migrate_batch("shop::jobs", [content], pb.Origin(publisher="move", numbers=[number]))
+        return confirm
+
+    async def is_stored(number):
+        return (await send(number)).outcome == pb.OUTCOME_CONFIRMED
+
+    await start(server, maxStoredBytes="1MiB")
+    async with server.client() as store:
+        await store.declare_queue("shop::jobs")
+        assert await is_stored(1)
+        await eventually(is_full)
+        refusal = await send(2)
+        assert "maxStoredBytes" in refusal.reason
+        assert (refusal.code, refusal.too_large) == (0, False)  # Otherwise the migration gives the message up.
+        assert await store.purge("shop::jobs") == 1
+        await eventually(lambda: is_stored(2))
 
 
 async def test_dead_letters_without_a_target_do_not_fill_a_virtual_host(server):

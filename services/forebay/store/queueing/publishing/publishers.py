@@ -21,4 +21,5 @@ ADAPTER = PublisherRules(is_trusted=True, refused_if_host_full=False, learns_if_
 """The AMQP and MQTT listeners, which make the clients of a full virtual host wait."""
 STORE = ADAPTER
 """The Store itself, with its dead letters and its records."""
-MIGRATION = ADAPTER._replace(keeps_refused=True)
+MIGRATION = ADAPTER._replace(refused_if_host_full=True, keeps_refused=True)
+"""Messages from another broker. They arrive on a gRPC stream, so nothing makes them wait."""
