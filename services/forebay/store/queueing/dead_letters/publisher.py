@@ -110,7 +110,7 @@ class DeadLetterPublisher:
 
     @property
     def busy(self) -> bool:
-        """Whether so many dead letters are in memory that no more should be read from disk."""
+        """Whether enough dead letters are in memory, so that no more should be read from disk."""
         return len(self._waiting.head) >= MAX_IN_FLIGHT and self._waiting.has_next
 
     @property
@@ -158,7 +158,9 @@ class DeadLetterPublisher:
         return self._in_flight < MAX_IN_FLIGHT and self._in_flight_bytes < self._core.deliveries.limit
 
     async def _send_first(self) -> None:
-        backing, budget, waiting = self._core.backing, self._core.deliveries, self._waiting
+        backing = self._core.backing
+        budget = self._core.deliveries
+        waiting = self._waiting
         with budget.holder() as holder:
             await budget.acquire(holder, sum(run.size_bytes for run in backing.held([waiting.head[0].span])))
             if not waiting.head:  # A purge has removed them meanwhile.
