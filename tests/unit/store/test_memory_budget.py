@@ -94,13 +94,14 @@ def test_reserve_of_a_virtual_host_holds_against_all_kinds_and_other_uses(used_b
 def test_larger_holder_does_not_take_what_a_trim_of_the_backlogs_has_freed(budget):
     backlogs, connections = MemoryQuota(budget, "backlogs", is_trimmed=True), MemoryQuota(budget, "connections")
     backlogs.add("a", 0, SIZE // 5)
-    assert fill(connections, FLEET) == 71
+    assert fill(connections, FLEET) == 81
     backlogs.add("a", 0, SIZE // 25)  # They are now full, and lose a tenth.
     backlogs.add("a", 0, -backlogs.total_cost // 10)
     assert fill(connections, FLEET) == 0
 
 
-def test_smaller_holder_may_take_what_the_backlogs_leave(budget, sessions):
+def test_smaller_holder_may_take_what_the_backlogs_leave(budget):
+    sessions = MemoryQuota(budget, "sessions", is_mqtt=True)
     MemoryQuota(budget, "backlogs", is_trimmed=True).add("a", 0, SIZE * 4 // 5)
     assert fill(sessions, FLEET) == 15
 

@@ -10,6 +10,10 @@ from forebay.store.budgets.quotas import RESERVED_SHARE, Quota, Reserves, Tenant
 
 MARGIN_SHARE = 0.025
 """The part of the budget that a large login leaves free. A large user leaves as much again."""
+OVERDRAFT_SHARE = 0.1
+"""The part of the budget by which MQTT backlogs may exceed it, if uses other than MQTT hold as much."""
+MQTT_SHARE = 0.2
+"""The part of the budget within which MQTT state loses no backlogs, however much the other uses hold."""
 ALLOWANCE_BYTES = 64 << 10
 """What every user may hold of each kind, even if the budget is used up."""
 OWNER_BYTES = 250
@@ -44,9 +48,31 @@ class MemoryBudget:
 
     @property
     def free(self) -> int:
-        """The bytes that nothing uses. It is negative in a Store that holds more than its budget."""
-        admitted = sum(kind.total_cost * kind.weight() for kind in self.kinds)
-        return self.size - int(admitted) - sum(use() for use in self.other_uses)
+        """The bytes that nothing uses, apart from the overdraft. It is negative in a Store above its budget."""
+        backlogs, mqtt, others = self._uses()
+        overdraft = min(backlogs, others, self.size * OVERDRAFT_SHARE)
+        return self.size - int(backlogs + mqtt + others - overdraft)
+
+    @property
+    def safe_backlog_bytes(self) -> float:
+        """The size up to which MQTT backlogs are neither stopped nor trimmed, even in a Store above its budget."""
+        _, mqtt, others = self._uses()
+        size = self.size
+        return max(size * MARGIN_SHARE, min(others, size * OVERDRAFT_SHARE), size * MQTT_SHARE - mqtt)
+
+    def _uses(self) -> tuple[float, float, float]:
+        """Return the weighted bytes of the MQTT backlogs, of the other MQTT state, and of everything else."""
+        backlogs = mqtt = 0.0
+        others: float = sum(use() for use in self.other_uses)
+        for kind in self.kinds:
+            cost = kind.total_cost * kind.weight()
+            if kind.is_trimmed:
+                backlogs += cost
+            elif kind.is_mqtt:
+                mqtt += cost
+            else:
+                others += cost
+        return backlogs, mqtt, others
 
     def reserves(self, weight: float = 1) -> Reserves:
         """Return the present division of the budget, in units of `weight` bytes. A reserve is for all kinds."""
@@ -67,6 +93,7 @@ class MemoryQuota(Quota):
 
     Args:
         guaranteed: The part of the budget that this kind may have, however much the others hold.
+        is_mqtt: Whether this kind is MQTT state.
         is_trimmed: Whether this kind loses data when the budget runs out.
     """
 
@@ -79,12 +106,14 @@ class MemoryQuota(Quota):
         item_cost: int = 1,
         weight: Callable[[], float] = lambda: 1,
         guaranteed: float = 0,
+        is_mqtt: bool = False,
         is_trimmed: bool = False,
     ) -> None:
         super().__init__(
             memory.tenants, subject, lambda: int(memory.size / weight()), setting=setting, item_cost=item_cost
         )
         self.weight = weight
+        self.is_mqtt = is_mqtt
         self.is_trimmed = is_trimmed
         self._guaranteed = guaranteed
         self._memory = memory

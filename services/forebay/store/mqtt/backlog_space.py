@@ -87,13 +87,14 @@ class BacklogSpace:
         self.count_memory(log)
         reserves = self._memory.reserves()
         margin = self._memory.margin
+        safe_bytes = self._context.quotas.memory.safe_backlog_bytes / self._memory.weight()
         pending = log.count - self._context.quotas.retained.counts.total()
         for host, used in self._memory.costs.items():
             # A reserve holds even if the Store is above its budget. The margin is for the other kinds of state.
             room = max(reserves.room(host), reserves.unused(host)) - min(used, margin)
             spare = self._spare(host, used, recovering)
             # Small backlogs do not pay for what other kinds of state hold.
-            is_small = self._memory.total_cost + spare <= margin
+            is_small = self._memory.total_cost + spare <= safe_bytes
             if log.feed_bytes[host] and not is_small and room < min(used, margin) + spare:
                 messages = pending * log.feed_bytes[host] / log.feed_bytes.total()
                 self._shortages[host] = [Shortage(True, messages, room / MESSAGE_BYTES)]

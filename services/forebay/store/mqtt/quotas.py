@@ -23,7 +23,8 @@ class MqttQuotas:
 
     def __init__(self, quotas: Quotas, memory: MemoryBudget, max_retained_bytes: Callable[[], int]) -> None:
         self.tenants = quotas.tenants
-        kind = partial(MemoryQuota, memory, weight=lambda: memory.shares().mqtt_weight)
+        self.memory = memory
+        kind = partial(MemoryQuota, memory, weight=lambda: memory.shares().mqtt_weight, is_mqtt=True)
         self.sessions = kind("sessions", setting="max_sessions", item_cost=SESSION_BYTES, guaranteed=MARGIN_SHARE)
         self.retained = kind("retained messages", setting="max_retained_messages", item_cost=TOPIC_BYTES)
         self.backlogs = kind("backlogs", is_trimmed=True)

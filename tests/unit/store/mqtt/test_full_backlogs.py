@@ -150,6 +150,22 @@ async def test_offline_backlog_above_the_average_does_not_pay_for_a_larger_conne
     assert await publish(core, "camera", b"x") == {pb.OUTCOME_REFUSED}
 
 
+@pytest.mark.parametrize("overflow", [TRIM, BLOCK])
+@pytest.mark.parametrize(("mqtt_share", "other_share"), [(0.18, 2), (0.47, 0.5), (0.9, 0.1)])
+async def test_backlog_keeps_its_room_beside_uses_other_than_mqtt(core, overflow, mqtt_share, other_share):
+    configure(core, backlog_overflow=overflow)
+    (await subscriber(core, name="oven", pattern="commands")).send(DISCONNECT)
+    await publish(core, "commands", *bodies(300))
+    await trim(core)
+    memory = core.broker.memory
+    size = int(sum(kind.total_cost for kind in memory.kinds if kind.is_mqtt) / mqtt_share)
+    shares = replace(core.broker.shares, budget=size, mqtt_weight=1)
+    memory.shares = lambda: shares
+    memory.kinds = [kind for kind in memory.kinds if kind.is_mqtt]
+    memory.other_uses = [lambda: int(size * other_share)]
+    assert (await trim(core), core.mqtt.space.full) == (0, {})
+
+
 async def test_few_commands_survive_when_other_state_overdraws_the_memory(core):
     configure(core, backlog_overflow=TRIM)
     (await subscriber(core, name="oven", pattern="commands")).send(DISCONNECT)
