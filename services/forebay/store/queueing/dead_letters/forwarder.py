@@ -52,16 +52,20 @@ class _Offer:
     def ask(self) -> None:
         """Ask the targets and decide. Letters that wait are withdrawn, and the rest is offered again."""
         while True:
-            self.shares = [
-                (queue, offered)
-                for queue, positions in self.shares
-                if (offered := [at for at in positions if self.outcomes[at] not in WAITING])
-            ]
             self.admitted = [(queue, queue.admit(self.incoming, positions)) for queue, positions in self.shares]
             self.refusal = self.refusal or next((each.reason for _, each in self.admitted if each.refused), "")
             self.decide()
             if self.strategy.wait not in (self.outcomes[at] for _, each in self.admitted for at in each.refused):
                 return
+            self.withdraw_waiting()
+
+    def withdraw_waiting(self) -> None:
+        """Offer the letters that wait to no target."""
+        self.shares = [
+            (queue, offered)
+            for queue, positions in self.shares
+            if (offered := [at for at in positions if self.outcomes[at] not in WAITING])
+        ]
 
     def decide(self, passed_on: Container[int] = ()) -> None:
         """Decide for each letter that does not wait already."""
@@ -70,11 +74,12 @@ class _Offer:
         self.answers = collect_answers(
             self._routed, targets, admissions, disposable=self._disposable, passed_on=passed_on
         )
+        outcomes = self.outcomes
         is_behind = False
         for at, answers in enumerate(self.answers):
-            if self.outcomes[at] not in WAITING:
-                self.outcomes[at] = decide(self._kind, self.strategy, answers, is_behind=is_behind)
-            is_behind = self.outcomes[at] is Outcome.WAIT_IN_LINE
+            if outcomes[at] not in WAITING:
+                outcomes[at] = decide(self._kind, self.strategy, answers, is_behind=is_behind)
+            is_behind = outcomes[at] is Outcome.WAIT_IN_LINE
 
     def problem(self) -> str:
         """Return the reason why letters wait or are set aside, if any do."""
@@ -138,6 +143,7 @@ class LetterForwarder:
                 return Forwarded([Outcome.WAIT_IN_LINE] * len(letters))
             for at in forwarded.positions(Outcome.SET_ASIDE):
                 offer.outcomes[at] = Outcome.WAIT_FOR_ROOM
+            offer.withdraw_waiting()
             offer.ask()
 
         confirm = forwarded.confirm
