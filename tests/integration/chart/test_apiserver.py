@@ -238,7 +238,8 @@ async def test_release_owns_and_upgrades_its_crds_and_leaves_only_them_with_thei
 def test_default_installation_creates_all_crds_in_a_cluster_without_any(apiserver, release):
     names = [path.stem for path in CRDS.glob("*.yaml")]
     apiserver.admin.kubectl("delete", "crd", *names)
-    release("install", CHART)
+    with apiserver.prioritized():
+        release("install", CHART)
     apiserver.admin.kubectl("wait", "--for=condition=Established", "crd", *names)
     assert all(has_current_schema(apiserver, name) for name in names)
 

@@ -7,11 +7,12 @@ import time
 import urllib.error
 import urllib.request
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from ipaddress import ip_address
 from itertools import count
 from pathlib import Path
 
+import psutil
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
 from cryptography.x509 import DNSName, IPAddress
 
@@ -25,6 +26,7 @@ from support.kube.access import Access, binaries, program, run_kubectl
 CRDS = CHECKOUT / "charts" / "forebay" / "files" / "crds"
 SERVERS = ("etcd", "kube-apiserver", "kube-controller-manager")
 READY_SECONDS = 240.0
+PRIORITY = 8
 TOKEN = "token-of-this-test-run"
 CONTROLLERS = (
     "clusterrole-aggregation-controller",
@@ -187,6 +189,25 @@ class ApiServer:
             self.server.thaw()
             wait(self._serves, self.server)
             self.restart_controllers()
+
+    @contextmanager
+    def prioritized(self) -> Iterator[None]:
+        """Let the API server run before other tests' processes, if the user may do that.
+
+        It ends a write after 34 seconds, and has no setting for this limit. Helm creates all CRDs at once, so each of
+        those requests takes as long as they all do.
+        """
+        self._renice(-PRIORITY)
+        try:
+            yield
+        finally:
+            self._renice(0)
+
+    def _renice(self, change: int) -> None:
+        own = os.getpriority(os.PRIO_PROCESS, 0)
+        for thread in psutil.Process(self.server.process.pid).threads():
+            with suppress(PermissionError, ProcessLookupError):
+                os.setpriority(os.PRIO_PROCESS, thread.id, own + change)
 
     def install_resources(self, name: str = "") -> None:
         """Apply the chart's CRDs, or the one with that name."""
