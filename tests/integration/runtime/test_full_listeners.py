@@ -65,7 +65,9 @@ async def test_full_listener_gives_a_log_line_a_metric_and_a_condition(tmp_path,
 
     try:
         await server.start()
-        resource.prlimit(server.pid, resource.RLIMIT_NOFILE, (OPEN_FILES, OPEN_FILES))
+        # Only one limit is in reach: a burst could hit either first, and the log would throttle the other.
+        if not problem.startswith("spec."):
+            resource.prlimit(server.pid, resource.RLIMIT_NOFILE, (OPEN_FILES, OPEN_FILES))
         with ExitStack() as clients:
             for _ in range(OPEN_FILES):
                 clients.enter_context(socket.create_connection(("127.0.0.1", port), 60))
