@@ -24,7 +24,8 @@ PAGES = "".join(
     (DOCS / "operations" / f"{name}.md").read_text() for name in ("installation", "kubernetes", "monitoring", "upgrade")
 )
 REASON_PATTERN = re.compile(
-    r'(?:ConditionState\(\s*\w+,|ResourceIssue\(|Degradation\(|(?:Reconcile|Missing)Error\(|super\(\).__init__\()\s*"([A-Z][A-Za-z]+)"'
+    r"(?:ConditionState\(\s*\w+,|ResourceIssue\(|Degradation\(|Wording\("
+    r'|(?:Reconcile|Missing)Error\(|super\(\).__init__\()\s*"([A-Z][A-Za-z]+)"'
 )
 KUBERNETES_OWN = {"Unschedulable"}
 LOSSES = {losses.DAMAGE, losses.DATA_MISSING, losses.MESSAGES_LOST}
