@@ -1,5 +1,6 @@
 """The types of queue settings. Each converts between an argument, a resource's field and the Store's own value."""
 
+import re
 from abc import ABC, abstractmethod
 from dataclasses import dataclass
 from datetime import timedelta
@@ -71,6 +72,26 @@ class Name(SettingValue):
         if isinstance(value, str) and value.encode(errors="replace")[:MAX_NAME_BYTES].decode(errors="ignore") == value:
             return value
         raise ArgumentError(name, value, self.describe())
+
+
+class OrderingKey(SettingValue):
+    """The part of a message that is its ordering key: the address, or a header."""
+
+    ADDRESS = "address"
+    HEADER = "header:"
+    """Followed by the header's name."""
+    PATTERN = f"^({ADDRESS}|{HEADER}[!-~]+)$"
+    EXPECTED = f"{ADDRESS}, or {HEADER} and a name in ASCII without spaces, e.g. {HEADER}account"
+
+    def describe(self) -> str:
+        """See `SettingValue`."""
+        return f"`{self.ADDRESS}`, `{self.HEADER}NAME`"
+
+    def from_argument(self, name: str, value: Any) -> str:
+        """See `SettingValue`."""
+        if isinstance(value, str) and len(value) <= MAX_NAME_BYTES and re.fullmatch(self.PATTERN, value):
+            return value
+        raise ArgumentError(name, value, self.EXPECTED)
 
 
 class Choice(SettingValue):

@@ -296,6 +296,8 @@ GOOD = [
     ("StoreQueue", "maxLength", [0, 10**12]),
     ("StoreQueue", "maxLengthBytes", ["0B", "64TiB", 0]),
     ("StoreQueue", "requeueDelay", ["0s", "3650d"]),
+    ("StoreQueue", "orderingKey", ["address", "header:x-account"]),
+    ("StoreQueue", "deduplicationWindow", ["1ms", "30d"]),
     ("StoreQueue", "alwaysPersistent", [True, False]),
     ("StoreQueue", "maxPriority", [0, 255]),
     ("StoreQueue", "overflow", ["DropHead", "RejectPublish"]),

@@ -18,6 +18,7 @@ EVERY_FIELD = {
     "maxLength": 10, "maxLengthBytes": "1GB", "overflow": "RejectPublishDeadLetter", "countUnacknowledged": True,
     "maxPriority": 255, "deadLetter": {"address": "rejects.new"}, "deliveryLimit": 65535, "singleActiveConsumer": True,
     "implementation": "variable", "alwaysPersistent": False, "requeueDelay": "5s",
+    "orderingKey": "header:account", "deduplicationWindow": "10m",
 }  # fmt: skip
 
 

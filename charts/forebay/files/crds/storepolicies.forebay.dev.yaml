@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:2a4d95aeba06db07457cdd1c2362d47e4417e06d8d23923e635f660424df0ba9
+    forebay.dev/checksum: sha256:236796d40176aaae68dda4aa6c909efb335b7243bf30992917b26c7c415aed4f
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -293,6 +293,24 @@ spec:
                     >= 0 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                     + '0s').getMilliseconds()) <= 315360000000
                   message: expected 0s to 3650d, as a number with a unit, e.g. 500ms, 5m or 10d
+              orderingKey:
+                description: 'What a message''s key is, as in a StoreQueue: its `address`, or `header:NAME`.'
+                type: string
+                maxLength: 255
+                x-kubernetes-validations:
+                - rule: self.matches("^(address|header:[!-~]+)$")
+                  message: 'expected address, or header: and a name in ASCII without spaces, e.g. header:account'
+              deduplicationWindow:
+                description: Time in which a second message with the same ID is confirmed and not stored.
+                type: string
+                minLength: 2
+                maxLength: 40
+                x-kubernetes-validations:
+                - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                    + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                    >= 1 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                    + '0s').getMilliseconds()) <= 2592000000
+                  message: expected 1ms to 30d, as a number with a unit, e.g. 500ms, 5m or 10d
               alternateExchange:
                 description: Exchange that receives the messages that match no binding of an exchange.
                 type: string
@@ -360,6 +378,15 @@ spec:
               message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
               reason: FieldValueForbidden
               fieldPath: .redelivery
+            - rule: '!(has(self.orderingKey)) || has(self.applyTo) && self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+              message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
+              reason: FieldValueForbidden
+              fieldPath: .orderingKey
+            - rule: '!(has(self.deduplicationWindow)) || has(self.applyTo) && self.applyTo in ["All", "Queues", "ClassicQueues",
+                "QuorumQueues"]'
+              message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
+              reason: FieldValueForbidden
+              fieldPath: .deduplicationWindow
             - rule: '!(has(self.deadLetterKey)) || has(self.applyTo) && self.applyTo in ["All", "Queues", "ClassicQueues",
                 "QuorumQueues"]'
               message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it

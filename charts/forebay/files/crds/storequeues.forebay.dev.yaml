@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:f7200853b70f57869c4661624f0ad1a93f654628b5df78b60d42cfcc62c76c0d
+    forebay.dev/checksum: sha256:dad90b3e949ffedb4435c0b78713e2fede7676d956b8c0e66a8963305a2f8cac
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -337,6 +337,26 @@ spec:
                 description: Whether one consumer at a time receives all messages, in order. Another takes over when it disconnects.
                 type: boolean
                 default: false
+              orderingKey:
+                description: 'What a message''s key is: its `address`, or `header:NAME`. Default: messages have no key. Messages
+                  with the same key are handled one after another, and different keys in parallel.'
+                type: string
+                maxLength: 255
+                x-kubernetes-validations:
+                - rule: self.matches("^(address|header:[!-~]+)$")
+                  message: 'expected address, or header: and a name in ASCII without spaces, e.g. header:account'
+              deduplicationWindow:
+                description: 'Time in which a second message with the same ID is confirmed and not stored. Default: IDs are
+                  not compared.'
+                type: string
+                minLength: 2
+                maxLength: 40
+                x-kubernetes-validations:
+                - rule: self.matches("^([0-9]{1,6}d)?([0-9]{1,6}h)?([0-9]{1,6}m)?([0-9]{1,6}s)?([0-9]{1,6}ms)?$") && (int('0'
+                    + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds())
+                    >= 1 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
+                    + '0s').getMilliseconds()) <= 2592000000
+                  message: expected 1ms to 30d, as a number with a unit, e.g. 500ms, 5m or 10d
               implementation:
                 description: 'Storage backend of the queue: the name of an entry point in the group `forebay.backing_queues`.'
                 type: string

@@ -9,7 +9,14 @@ from forebay.api.queue_settings import POLICY_SETTINGS
 from forebay.api.rules import AllowedWhen, AtMostOne, ClusterRule, Immutable, Rule, Transition
 from forebay.api.v1alpha1.metadata import Resource, StoreReference
 from forebay.api.v1alpha1.storeexchange import AmqpName, ShortText, VirtualHostName
-from forebay.api.v1alpha1.storequeue import DeadLetterAddress, DeadLetterStrategy, Overflow, Redelivery
+from forebay.api.v1alpha1.storequeue import (
+    DeadLetterAddress,
+    DeadLetterStrategy,
+    DeduplicationWindow,
+    OrderingKeySource,
+    Overflow,
+    Redelivery,
+)
 from forebay.api.values import Duration, Flag, Integer, RegularExpression, Size
 from forebay.util.qualified_names import DEFAULT_HOST
 
@@ -93,6 +100,10 @@ class StorePolicySpec(Model):
     """Delays a message that was requeued or whose consumer failed."""
     requeue_delay: Annotated[timedelta, Duration("0s", "3650d")] | None = None
     """Delay of a message that a consumer requeues. It takes the place of `redelivery`."""
+    ordering_key: OrderingKeySource | None = None
+    """What a message's key is, as in a StoreQueue: its `address`, or `header:NAME`."""
+    deduplication_window: DeduplicationWindow | None = None
+    """Time in which a second message with the same ID is confirmed and not stored."""
     alternate_exchange: ShortText | None = None
     """Exchange that receives the messages that match no binding of an exchange."""
 

@@ -17,6 +17,7 @@ from forebay.api.rules import (
     Rule,
     Transition,
 )
+from forebay.api.setting_values import MAX_NAME_BYTES, OrderingKey
 from forebay.api.v1alpha1.metadata import BLANKS, Resource, StoreReference
 from forebay.api.v1alpha1.storeexchange import ExchangeBinding, ShortText, UnreservedName, VirtualHostName
 from forebay.api.values import Duration, Flag, Integer, Size, Text
@@ -43,6 +44,8 @@ Implementation = Annotated[
     str,
     Text(r"^[a-z]([-a-z0-9]*[a-z0-9])?$", "lower-case letters, digits and '-', starting with a letter", max_length=63),
 ]
+OrderingKeySource = Annotated[str, Text(OrderingKey.PATTERN, OrderingKey.EXPECTED, max_length=MAX_NAME_BYTES)]
+DeduplicationWindow = Annotated[timedelta, Duration("1ms", "30d")]
 
 
 class Overflow(StrEnum):
@@ -177,6 +180,13 @@ class StoreQueueSpec(Model):
     """Delay of a message that a consumer requeues. It takes the place of `redelivery`, and outlasts a restart."""
     single_active_consumer: Flag = False
     """Whether one consumer at a time receives all messages, in order. Another takes over when it disconnects."""
+    ordering_key: OrderingKeySource | None = None
+    """What a message's key is: its `address`, or `header:NAME`. Default: messages have no key.
+
+    Messages with the same key are handled one after another, and different keys in parallel.
+    """
+    deduplication_window: DeduplicationWindow | None = None
+    """Time in which a second message with the same ID is confirmed and not stored. Default: IDs are not compared."""
     implementation: Implementation = "variable"
     """Storage backend of the queue: the name of an entry point in the group `forebay.backing_queues`."""
 

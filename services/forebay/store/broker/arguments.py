@@ -4,7 +4,7 @@ import json
 from collections.abc import Collection
 from typing import Any
 
-from forebay.api.queue_settings import BY_ARGUMENT, SETTINGS, STRATEGIES, Settings, complete, from_arguments
+from forebay.api.queue_settings import BY_ARGUMENT, SETTINGS, Settings, complete, from_arguments
 from forebay.api.setting_values import ArgumentError, Count, Name, SettingValue
 from forebay.api.v1alpha1.storeexchange import HashProperty
 from forebay.api.v1alpha1.storeimport import MAX_ARGUMENTS_LENGTH
@@ -24,7 +24,8 @@ REDECLARE = "; declare the same, or delete it"
 MAX_HASHES = 8
 """Bounds the time to match one pattern."""
 DELAYED_TYPE = "x-delayed-message"
-STRATEGY = "x-dead-letter-strategy"
+FORMERLY_IGNORED = ("x-dead-letter-strategy", "x-ordering-key", "x-deduplication-window")
+"""Arguments that an earlier release stored without validating them."""
 HIGH_PRIORITY = "x-forebay-high-priority"
 QUORUM_HIGH_PRIORITY = 5
 """The lowest priority that a quorum queue of RabbitMQ 4 treats as high."""
@@ -70,12 +71,15 @@ def parse(text: str) -> dict[str, Any]:
     raise invalid("arguments", text, expected)
 
 
-def drop_invalid_strategy(queue: pb.QueueDeclaration) -> None:
-    """Repair a stored declaration: before release 0.5.0, this argument had no effect and could have any value."""
+def drop_invalid_arguments(queue: pb.QueueDeclaration) -> None:
+    """Repair a stored declaration, in which the arguments of `FORMERLY_IGNORED` can have any value."""
     stated = parse(queue.arguments)
-    if STRATEGY in stated and str(stated[STRATEGY]) not in STRATEGIES.by_argument:
-        del stated[STRATEGY]
-        queue.arguments = dump(stated)
+    for name in stated.keys() & FORMERLY_IGNORED:
+        try:
+            BY_ARGUMENT[name].value.from_argument(name, stated[name])
+        except ArgumentError:
+            del stated[name]
+            queue.arguments = dump(stated)
 
 
 def dump(arguments: dict[str, Any]) -> str:

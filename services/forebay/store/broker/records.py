@@ -54,7 +54,7 @@ def saved_declaration(spec: Settings | None) -> pb.QueueDeclaration | None:
 
 def _decode_declaration(spec: Settings) -> pb.QueueDeclaration:
     declaration = ParseDict(spec["declaration"], pb.QueueDeclaration(), ignore_unknown_fields=True)
-    arguments.drop_invalid_strategy(declaration)
+    arguments.drop_invalid_arguments(declaration)
     return declaration
 
 

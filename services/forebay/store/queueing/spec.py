@@ -53,6 +53,10 @@ class QueueSpec:
     """None for the default of its kind; see `retains_dead_letters`."""
     requeue_delay_ms: int = 0
     """Delay after an explicit requeue. Unlike the redelivery delay, it is stored."""
+    ordering_key: str = ""
+    """`address`, or `header:` and a name; empty if messages have no key. See `setting_values.OrderingKey`."""
+    deduplication_window_ms: int = 0
+    """Time for which the ID of a message makes another one a duplicate."""
     always_persistent: bool = False
     """Whether it stores transient messages durably too."""
     temporary: bool = False

@@ -15,7 +15,8 @@ from forebay.migration.rabbitmq.convert import convert_definitions
 from forebay.migration.rabbitmq.resources import Subject
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, InvalidArgumentError
-from forebay.store.broker.arguments import check_fits_resource, declared_spec
+from forebay.store.broker.arguments import FORMERLY_IGNORED, check_fits_resource, declared_spec
+from forebay.store.broker.records import declaration_spec, saved_declaration
 from forebay.store.configuration import queue_spec
 from forebay.util.qualified_names import qualify
 from support.common.manifests import storequeue
@@ -31,6 +32,8 @@ def accepted(value):
             return st.sampled_from(list(value.by_argument))
         case values.Name():
             return st.just("amq.topic") | st.text("a.*# :é", max_size=6)
+        case values.OrderingKey():
+            return st.sampled_from(["address", "header:account", "header:a:b"])
         case values.Redeliveries():
             return st.integers(-1, value.high - 1)
         case values.Limit():
@@ -119,6 +122,8 @@ def test_quorum_declaration_of_a_resource_that_is_not_durable_is_refused():
         *({name: []} for name in BY_ARGUMENT),
         {"x-max-length": True},
         {"x-queue-type": "stream"},
+        *({"x-ordering-key": key} for key in ("", "account", "header:", "header:a b", "address\n")),
+        {"x-deduplication-window": 0},
         {"x-dead-letter-routing-key": "alone"},
         {"x-forebay-redelivery-delay": 20, "x-forebay-max-redelivery-delay": 10},
     ],
@@ -126,3 +131,9 @@ def test_quorum_declaration_of_a_resource_that_is_not_durable_is_refused():
 def test_invalid_argument_is_named(arguments):
     with pytest.raises(InvalidArgumentError, match=f"^{next(iter(arguments))} is .*: use "):
         declared_spec(declaration(arguments), "uid")
+
+
+@pytest.mark.parametrize("name", FORMERLY_IGNORED)
+def test_stored_declaration_loses_an_invalid_argument_that_an_earlier_release_ignored(name):
+    stored = declaration_spec(declaration({name: "5 minutes", "x-max-length": 3}))
+    assert declared_spec(saved_declaration(stored), "uid").stated == {"max_length": 3}
