@@ -83,8 +83,8 @@ async def outfeed_labels(directory: Path, connections: FakeConnectionFactory) ->
     )
     registry.register(LoopCollector(lambda: host_metrics(state, Revisions(), 1000)))
     registry.register(LoopCollector(Refusals(SystemClock()).collect))
-    with RpcMetrics(registry).call("method", SimpleNamespace(code=lambda: StatusCode.OK)):
-        pass
+    calls = RpcMetrics(registry).of("method")
+    calls.end(calls.begin(), StatusCode.OK.name)
     listener = SimpleNamespace(connected=1, counts=ListenerCounts())
     listener.counts.answers[b"239"] += 1
     async with component_harness.open_component_harness(directory) as harness:

@@ -1,7 +1,5 @@
 """Which calls an overloaded server refuses."""
 
-from contextlib import ExitStack
-
 import pytest
 
 from forebay.runtime.errors import ResourceExhaustedError
@@ -22,13 +20,12 @@ def admitted():
         for count in range(at_most):
             call = OpenCall(method, Caller((), secure=False, loopback=True), "peer", tenant=tenant, **fields)
             try:
-                stack.enter_context(calls.admit(call, streaming=streaming))
+                calls.admit(call, calls.kind_of(call, streaming=streaming))
             except ResourceExhaustedError:
                 return count
         return at_most
 
-    with ExitStack() as stack:
-        yield admit
+    return admit
 
 
 def test_tenant_that_floods_the_server_leaves_calls_for_the_others(admitted):

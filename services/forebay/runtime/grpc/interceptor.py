@@ -5,17 +5,18 @@ import json
 import math
 import re
 import secrets
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
-from contextlib import AbstractContextManager, ExitStack, asynccontextmanager, contextmanager, nullcontext, suppress
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping
+from contextlib import asynccontextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, field
-from functools import partial
+from functools import lru_cache, partial
+from random import getrandbits
 from typing import TYPE_CHECKING
 
 import grpc
 import structlog
 from grpc.aio import AbortError
-from structlog.contextvars import bound_contextvars
+from structlog.contextvars import bind_contextvars
 
 from forebay.runtime.errors import (
     DeadlineExceededError,
@@ -25,14 +26,19 @@ from forebay.runtime.errors import (
     UnimplementedError,
 )
 from forebay.runtime.grpc.handlers import Context, Handler, wrap_handler
-from forebay.runtime.grpc.metrics import RpcMetrics
+from forebay.runtime.grpc.metrics import CANCELLED, RpcMetrics, status_name
 from forebay.runtime.grpc.open_calls import CallKind, OpenCall, OpenCalls
 from forebay.runtime.grpc.overload import Overload
 from forebay.runtime.grpc.refusals import Refusals
 from forebay.runtime.grpc.status import DETAILS_KEY, to_status
 from forebay.runtime.monitoring.tracing import Tracing
 from forebay.runtime.security.access import HEALTH, Authorizer, Caller
-from forebay.runtime.security.peer_certificates import CertificateChecker, PeerCertificate, parse_peer_certificate
+from forebay.runtime.security.peer_certificates import (
+    CACHED,
+    CertificateChecker,
+    PeerCertificate,
+    parse_peer_certificate,
+)
 from forebay.util.aliases import renamed
 
 CALLER, ORIGIN = "forebay-caller", "forebay-origin"
@@ -40,6 +46,7 @@ REQUEST_ID = "x-request-id"
 REQUEST_ID_FORM = re.compile(r"[A-Za-z0-9._:-]{1,64}")
 LOOPBACK_PEERS = ("unix:", "ipv4:127.", "ipv6:[::1]", "ipv6:%5B::1%5D")
 
+AuthContext = Mapping[str, Iterable[bytes]]
 Route = Callable[[grpc.HandlerCallDetails, Handler], Awaitable[Handler]]
 
 _call: ContextVar[OpenCall] = ContextVar("call")
@@ -72,9 +79,11 @@ class Logins:
         """
         return False
 
-    def enter(self, call: OpenCall, *, streaming: bool) -> AbstractContextManager[None]:
-        """Enclose an authorized call, and set its tenant. Raises `ServiceError` at a limit."""
-        return nullcontext()
+    def enter(self, call: OpenCall, *, streaming: bool) -> None:
+        """Count an authorized call until `leave`, and set its tenant. Raises `ServiceError` at a limit."""
+
+    def leave(self, call: OpenCall) -> None:
+        """Note the end of any call, whether or not it has entered."""
 
 
 @dataclass
@@ -100,33 +109,57 @@ class CallGuard:
 
     @asynccontextmanager
     async def around(self, method: str, streaming: bool, context: Context) -> AsyncIterator[OpenCall]:
-        """Surround one call of `package.Service/Method`, and convert its exceptions to a gRPC status."""
-        request_id = request_id_of(context)
+        """Surround one call of `package.Service/Method`, and convert its exceptions to a gRPC status.
+
+        Each call needs a task of its own. The steps are not context managers, which would cost more than a small call.
+        """
         call = _describe(method, context, self.authorizer.proxy)
+        request_id = _request_id(call.metadata)
         _call.set(call)
-        with (
-            _freed_after_abort(),
-            self.calls.track(call, streaming=streaming),
-            bound_contextvars(request_id=request_id, method=method),
-            self.metrics.call(method, context),
-            self.tracing.call(method, context),
-        ):
-            started = False
-            try:
-                if not method.startswith(HEALTH):
-                    self.admit()
-                with self._accepted(call, streaming):
-                    async with self._interruptible(call) if streaming else self._within_deadline(context):
-                        started = True
-                        yield call
-            except AbortError:
-                raise
-            except Exception as error:  # noqa: BLE001 unexpected errors must not reach the client
-                # The connection has closed, perhaps during the handler's own abort, so there is no recipient.
-                with suppress(grpc.aio.InternalError, grpc.aio.UsageError):
-                    await context.abort_with_status(as_status(to_service_error(error), request_id))
-                if not started:  # The handler must not run, and gRPC logs no error for a cancelled call.
+        bind_contextvars(request_id=request_id, method=method)
+        self.calls.track(call, streaming=streaming)
+        metrics = self.metrics.of(method)
+        began = metrics.begin()
+        code = CANCELLED
+        try:
+            with self.tracing.call(method, context):
+                try:
+                    self._accept(call, streaming)
+                except Exception as error:  # noqa: BLE001 unexpected errors must not reach the client
+                    self._release(call)
+                    await _abort(context, error, request_id)
+                    # The handler must not run, and gRPC logs no error for a cancelled call.
                     raise asyncio.CancelledError from None
+                seconds = None if streaming else self.deadline_seconds(context)
+                scope = asyncio.timeout(seconds)
+                if streaming:  # Only its client's deadline limits a stream, but `OpenCall.end` may interrupt it.
+                    call.deadline = scope
+                else:
+                    _deadline.set(scope.when() or math.inf)
+                try:
+                    try:
+                        async with scope:
+                            yield call
+                    finally:
+                        self._release(call)
+                except AbortError:
+                    raise
+                except Exception as error:  # noqa: BLE001 as above
+                    if isinstance(error, TimeoutError) and scope.expired():
+                        await _abort(context, call.error or _deadline_exceeded(seconds or 0), request_id)
+                    else:
+                        self.calls.note_failure(call, error)
+                        await _abort(context, error, request_id)
+            code = status_name(context)
+        except AbortError as error:
+            code = status_name(context)
+            # gRPC stores the error in the call, to which the frames in its traceback refer, so that only a garbage
+            # collection would free them. The traceback grows until gRPC has caught the error.
+            asyncio.get_running_loop().call_soon(_drop_tracebacks, error)
+            raise
+        finally:
+            metrics.end(began, code)
+            self.calls.untrack(call)
 
     def current_call(self) -> OpenCall:
         """Return the call that the current task serves."""
@@ -139,53 +172,28 @@ class CallGuard:
         if not self.logins.identify(call):
             self.authorizer.check(call.caller, call.method)
 
-    def _accepted(self, call: OpenCall, streaming: bool) -> ExitStack:
-        """Authorize a call and count it against its limit, or record its refusal."""
+    def _accept(self, call: OpenCall, streaming: bool) -> None:
+        """Authorize a call and count it against its limit until `_release`, or record its refusal."""
+        if not call.method.startswith(HEALTH):
+            self.admit()
         try:
-            with ExitStack() as counted:
-                self.authorize(call)
-                counted.enter_context(self.logins.enter(call, streaming=streaming))
-                self._check_overload(call, streaming)
-                counted.enter_context(self.calls.admit(call, streaming=streaming))
-                return counted.pop_all()
+            self.authorize(call)
+            self.logins.enter(call, streaming=streaming)
+            kind = self.calls.kind_of(call, streaming=streaming)
+            if self.overload:
+                self.overload.count_tenant(call.tenant)
+                # Streams are spared: their number has a limit, and all may have to reconnect at once.
+                if kind is CallKind.UNARY:
+                    self.overload.check(call.tenant)
+            self.calls.admit(call, kind)
         except ServiceError as error:
             self.refusals.record(error.reason, error.message, call.origin)
             raise
 
-    def _check_overload(self, call: OpenCall, streaming: bool) -> None:
-        """Streams are spared: their number has a limit, and all may have to reconnect at once."""
-        if self.overload:
-            self.overload.count_tenant(call.tenant)
-            if self.calls.kind_of(call, streaming=streaming) is CallKind.UNARY:
-                self.overload.check(call.tenant)
-
-    @asynccontextmanager
-    async def _interruptible(self, call: OpenCall) -> AsyncIterator[None]:
-        """Let `OpenCall.end` interrupt a response stream, which otherwise only its client's deadline limits."""
-        try:
-            async with asyncio.timeout(None) as call.deadline:
-                yield
-        except TimeoutError:
-            if call.error is None:
-                raise
-            raise call.error from None
-        finally:
-            call.deadline = None
-
-    @asynccontextmanager
-    async def _within_deadline(self, context: Context) -> AsyncIterator[None]:
-        """Enforce the server-side deadline."""
-        seconds = self.deadline_seconds(context)
-        _deadline.set(asyncio.get_running_loop().time() + seconds)
-        try:
-            async with asyncio.timeout(seconds) as scope:
-                yield
-        except TimeoutError as error:
-            if not scope.expired():
-                raise
-            raise DeadlineExceededError(
-                f"the call did not finish within {seconds:g} s", reason="DEADLINE_EXCEEDED"
-            ) from error
+    def _release(self, call: OpenCall) -> None:
+        call.deadline = None
+        self.calls.release(call)
+        self.logins.leave(call)
 
     def deadline_seconds(self, context: Context) -> float:
         """Return the time allowed for a call."""
@@ -193,18 +201,17 @@ class CallGuard:
         return self.deadlines.default if given is None else min(given, self.deadlines.maximum)
 
 
-@contextmanager
-def _freed_after_abort() -> Iterator[None]:
-    """Free a failed call and its data without waiting for a garbage collection.
+async def _abort(context: Context, error: Exception, request_id: str) -> None:
+    """End a call with an error, which raises `AbortError`.
 
-    gRPC stores the `AbortError` in the call, to which the frames in its traceback refer.
+    It returns if there is no recipient, because the connection has closed, perhaps during the handler's own abort.
     """
-    try:
-        yield
-    except AbortError as error:
-        # The traceback grows until gRPC has caught the error.
-        asyncio.get_running_loop().call_soon(_drop_tracebacks, error)
-        raise
+    with suppress(grpc.aio.InternalError, grpc.aio.UsageError):
+        await context.abort_with_status(as_status(to_service_error(error), request_id))
+
+
+def _deadline_exceeded(seconds: float) -> DeadlineExceededError:
+    return DeadlineExceededError(f"the call did not finish within {seconds:g} s", reason="DEADLINE_EXCEEDED")
 
 
 def _drop_tracebacks(error: BaseException | None) -> None:
@@ -249,27 +256,39 @@ def as_status(error: ServiceError, request_id: str) -> RpcStatus:
     return RpcStatus(error.code, status.message, ((DETAILS_KEY, status.SerializeToString()),))
 
 
-def request_id_of(context: Context) -> str:
+def _request_id(metadata: Mapping[str, str | bytes]) -> str:
     """Return the client's request id if it is valid, or else a new one."""
-    for key, value in context.invocation_metadata() or ():
-        if key == REQUEST_ID and isinstance(value, str) and REQUEST_ID_FORM.fullmatch(value):
-            return value
-    return secrets.token_hex(8)
+    given = metadata.get(REQUEST_ID)
+    if isinstance(given, str) and REQUEST_ID_FORM.fullmatch(given):
+        return given
+    return f"{getrandbits(64):016x}"
 
 
 def caller_of(context: Context) -> Caller:
     """Identify the caller, by its certificate if it has one."""
-    auth = context.auth_context()
+    return _caller(context.auth_context(), context.peer())
+
+
+def _caller(auth: AuthContext, peer: str) -> Caller:
+    loopback = peer.startswith(LOOPBACK_PEERS)
     secure = b"ssl" in auth.get("transport_security_type", ())
-    names = [*auth.get("peer_dns", ()), *auth.get("peer_uri", ())] or auth.get("x509_common_name", ())
-    loopback = context.peer().startswith(LOOPBACK_PEERS)
+    names = (*auth.get("peer_dns", ()), *auth.get("peer_uri", ())) or tuple(auth.get("x509_common_name", ()))
+    return _named_caller(names, secure, loopback)
+
+
+@lru_cache(CACHED)
+def _named_caller(names: tuple[bytes, ...], secure: bool, loopback: bool) -> Caller:
+    """Cached by name and not by address, which the next connection may reuse with another certificate."""
     # A certificate without a common name is reported to have an empty one.
     return Caller(tuple(name.decode(errors="replace") for name in names if name), secure, loopback)
 
 
 def certificate_of(context: Context) -> PeerCertificate | None:
     """Return the certificate of a caller that uses TLS."""
-    auth = context.auth_context()
+    return _certificate(context.auth_context())
+
+
+def _certificate(auth: AuthContext) -> PeerCertificate | None:
     return parse_peer_certificate(b"".join([*auth.get("x509_pem_cert", ()), *auth.get("x509_pem_cert_chain", ())]))
 
 
@@ -297,10 +316,11 @@ def forwarded_caller() -> list[tuple[str, str]]:
 
 def _describe(method: str, context: Context, proxy: str) -> OpenCall:
     peer, metadata = context.peer(), dict(context.invocation_metadata() or ())
-    call = OpenCall(method, caller_of(context), peer, origin=peer, metadata=metadata)
+    auth = context.auth_context()
+    call = OpenCall(method, _caller(auth, peer), peer, origin=peer, metadata=metadata)
     if call.caller.secure:
-        call.certificate = certificate_of(context)
-        is_proxy = proxy and proxy.encode() in context.auth_context().get("x509_subject_alternative_name", ())
+        call.certificate = _certificate(auth)
+        is_proxy = proxy and proxy.encode() in auth.get("x509_subject_alternative_name", ())
         if is_proxy and CALLER in metadata:
             names, loopback = json.loads(metadata[CALLER])
             call.caller = Caller(tuple(names), True, loopback)
@@ -315,6 +335,8 @@ class Interceptor(grpc.aio.ServerInterceptor):
         """`route` may replace the handler of a call."""
         self._guard = guard
         self._route = route
+        self._guarded: dict[str, tuple[Handler, Handler]] = {}
+        """The latest handler of each method, and its wrapper."""
 
     async def intercept_service(
         self,
@@ -328,5 +350,9 @@ class Interceptor(grpc.aio.ServerInterceptor):
             return None
         if self._route:
             handler = await self._route(handler_call_details, handler)
-        method = handler_call_details.method.removeprefix("/")
-        return wrap_handler(handler, partial(self._guard.around, method, handler.response_streaming))
+        path = handler_call_details.method
+        latest = self._guarded.get(path)
+        if latest is None or latest[0] is not handler:
+            around = partial(self._guard.around, path.removeprefix("/"), handler.response_streaming)
+            latest = self._guarded[path] = handler, wrap_handler(handler, around)
+        return latest[1]

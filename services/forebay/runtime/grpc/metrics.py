@@ -1,17 +1,38 @@
 """Prometheus metrics for gRPC calls."""
 
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
+from functools import cache, partial
 
 from grpc import StatusCode
-from grpc.aio import AbortError
 from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram
 
 from forebay.runtime.grpc.handlers import Context
 
 BUCKETS = (0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 60.0)
 CODES = {code.value[0]: code.name for code in StatusCode}
+CANCELLED = StatusCode.CANCELLED.name
+
+
+class MethodMetrics:
+    """The series of one method, whose labels are looked up only once."""
+
+    def __init__(self, calls: Callable[[str], Counter], seconds: Histogram, open_calls: Gauge) -> None:
+        """`calls` returns the counter for the name of a status code."""
+        self._calls = calls
+        self._seconds = seconds
+        self._open = open_calls
+
+    def begin(self) -> float:
+        """Count a call as open, and return the time to pass to `end`."""
+        self._open.inc()
+        return time.perf_counter()
+
+    def end(self, began: float, code: str) -> None:
+        """Count a call as completed."""
+        self._open.dec()
+        self._seconds.observe(time.perf_counter() - began)
+        self._calls(code).inc()
 
 
 class RpcMetrics:
@@ -26,23 +47,14 @@ class RpcMetrics:
             "forebay_grpc_call_seconds", "Duration of gRPC calls.", ["method"], registry=registry, buckets=BUCKETS
         )
         self._open = Gauge("forebay_grpc_open_calls", "gRPC calls in progress.", ["method"], registry=registry)
+        self._methods: dict[str, MethodMetrics] = {}
 
-    @contextmanager
-    def call(self, method: str, context: Context) -> Iterator[None]:
-        """Count and time one call."""
-        started = time.perf_counter()
-        self._open.labels(method).inc()
-        code = StatusCode.CANCELLED.name
-        try:
-            yield
-            code = status_name(context)
-        except AbortError:
-            code = status_name(context)
-            raise
-        finally:
-            self._open.labels(method).dec()
-            self._seconds.labels(method).observe(time.perf_counter() - started)
-            self._calls.labels(method, code).inc()
+    def of(self, method: str) -> MethodMetrics:
+        """Return the series of one method."""
+        if method not in self._methods:
+            calls = cache(partial(self._calls.labels, method))
+            self._methods[method] = MethodMetrics(calls, self._seconds.labels(method), self._open.labels(method))
+        return self._methods[method]
 
 
 def status_name(context: Context) -> str:

@@ -2,10 +2,9 @@
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
-from enum import Enum
+from enum import StrEnum
 from typing import TYPE_CHECKING
 
 from forebay.runtime.errors import ResourceExhaustedError, ServiceError
@@ -42,7 +41,7 @@ MAX_REFUSED_CONNECTIONS = 50
 RETRY_SECONDS = 2.0
 
 
-class CallKind(Enum):
+class CallKind(StrEnum):
     """Calls are counted separately by kind, so that no kind can lock out another."""
 
     STREAM = "streams"
@@ -70,6 +69,8 @@ class OpenCall:
     """The group of callers that pays for it. All callers without one form a group too."""
     is_administrator: bool = False
     """Whether it may make administrative calls although it has a tenant."""
+    kind: CallKind | None = None
+    """The limit against which it counts, while it does."""
     deadline: asyncio.Timeout | None = None
     """The scope that interrupts a stream's handler; None once that has ended."""
     error: ServiceError | None = None
@@ -126,35 +127,36 @@ class OpenCalls:
         """The number of connections that carry a call."""
         return len(self._peers)
 
-    @contextmanager
-    def track(self, call: OpenCall, *, streaming: bool) -> Iterator[None]:
-        """Track a call for the duration of the block, whether or not it is admitted."""
+    def track(self, call: OpenCall, *, streaming: bool) -> None:
+        """Track a call until `untrack`, whether or not it is admitted."""
         self._tracked += 1
         self._idle.clear()
         if streaming:
             self.streams.add(call)
-        try:
-            yield
-        finally:
-            self.streams.discard(call)
-            self._tracked -= 1
-            if not self._tracked:
-                self._idle.set()
 
-    @contextmanager
-    def admit(self, call: OpenCall, *, streaming: bool) -> Iterator[None]:
-        """Count a call against its limit for the duration of the block. Raises `ResourceExhaustedError` above it."""
-        kind = self.kind_of(call, streaming=streaming)
+    def untrack(self, call: OpenCall) -> None:
+        """Undo `track`."""
+        self.streams.discard(call)
+        self._tracked -= 1
+        if not self._tracked:
+            self._idle.set()
+
+    def admit(self, call: OpenCall, kind: CallKind) -> None:
+        """Count a call against a limit until `release`. Raises `ResourceExhaustedError` above it."""
         self._check(kind, call)
         self._count(kind, call, 1)
-        try:
-            yield
-        except ResourceExhaustedError as error:
-            if error.reason == "TOO_MANY_STREAMS":  # The service has a limit of its own.
-                self._note_refused(call.peer)
-            raise
-        finally:
-            self._count(kind, call, -1)
+        call.kind = kind
+
+    def release(self, call: OpenCall) -> None:
+        """Stop counting a call, if it was admitted."""
+        if call.kind:
+            self._count(call.kind, call, -1)
+            call.kind = None
+
+    def note_failure(self, call: OpenCall, error: Exception) -> None:
+        """Note the error of a handler, since the service may have a stream limit of its own."""
+        if isinstance(error, ResourceExhaustedError) and error.reason == "TOO_MANY_STREAMS":
+            self._note_refused(call.peer)
 
     def kind_of(self, call: OpenCall, *, streaming: bool) -> CallKind:
         """Return the limit against which a call counts."""
@@ -169,9 +171,10 @@ class OpenCalls:
     def _count(self, kind: CallKind, call: OpenCall, change: int) -> None:
         self._counts[kind] += change
         for counts, key in (self._peers, call.peer), (self._tenants[kind], call.tenant):
-            counts[key] += change
-            if not counts[key]:
-                del counts[key]
+            if count := counts.get(key, 0) + change:
+                counts[key] = count
+            else:
+                counts.pop(key)
 
     def _check(self, kind: CallKind, call: OpenCall) -> None:
         if kind is CallKind.STREAM:

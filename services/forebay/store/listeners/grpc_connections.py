@@ -1,7 +1,7 @@
 """Logs gRPC callers in, and presents their calls as connections that are listed, counted and closed like the others."""
 
-from collections.abc import Callable, Hashable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Hashable
+from contextlib import suppress
 from functools import partial
 from urllib.parse import unquote
 
@@ -101,12 +101,10 @@ class GrpcConnections(Logins):
             check_user_method(user.name if user else "", call.method)
         return call.login is not None
 
-    @contextmanager
-    def enter(self, call: OpenCall, *, streaming: bool) -> Iterator[None]:
+    def enter(self, call: OpenCall, *, streaming: bool) -> None:
         """See `Logins`."""
         connection = self._connection_of(call, streaming)
         if connection is None:
-            yield
             return
         if connection.user:
             call.tenant = connection.virtual_host
@@ -114,10 +112,10 @@ class GrpcConnections(Logins):
         self._by_call[call] = connection
         connection.calls.add(call)
         self._connections.idle.pop(connection, None)
-        try:
-            yield
-        finally:
-            del self._by_call[call]
+
+    def leave(self, call: OpenCall) -> None:
+        """See `Logins`."""
+        if connection := self._by_call.pop(call, None):
             connection.calls.remove(call)
             if not connection.calls:
                 self._rest(connection)
