@@ -49,7 +49,7 @@ class FollowBegin(_message.Message):
     def __init__(self, epoch: _Optional[int] = ..., primary: _Optional[str] = ..., relaxed: _Optional[bool] = ..., cluster: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., records_losses: _Optional[bool] = ...) -> None: ...
 
 class FollowResponse(_message.Message):
-    __slots__ = ("step", "queues", "full_copy", "ids", "accepts_pieces", "sync_seconds", "accepts_moves", "inventory", "pause_seconds")
+    __slots__ = ("step", "queues", "full_copy", "ids", "accepts_pieces", "sync_seconds", "accepts_moves", "inventory", "applies_keys_and_windows", "pause_seconds")
     STEP_FIELD_NUMBER: _ClassVar[int]
     QUEUES_FIELD_NUMBER: _ClassVar[int]
     FULL_COPY_FIELD_NUMBER: _ClassVar[int]
@@ -58,6 +58,7 @@ class FollowResponse(_message.Message):
     SYNC_SECONDS_FIELD_NUMBER: _ClassVar[int]
     ACCEPTS_MOVES_FIELD_NUMBER: _ClassVar[int]
     INVENTORY_FIELD_NUMBER: _ClassVar[int]
+    APPLIES_KEYS_AND_WINDOWS_FIELD_NUMBER: _ClassVar[int]
     PAUSE_SECONDS_FIELD_NUMBER: _ClassVar[int]
     step: int
     queues: _containers.RepeatedCompositeFieldContainer[QueueInventory]
@@ -67,8 +68,9 @@ class FollowResponse(_message.Message):
     sync_seconds: float
     accepts_moves: bool
     inventory: InventoryResponse
+    applies_keys_and_windows: bool
     pause_seconds: float
-    def __init__(self, step: _Optional[int] = ..., queues: _Optional[_Iterable[_Union[QueueInventory, _Mapping]]] = ..., full_copy: _Optional[bool] = ..., ids: _Optional[_Iterable[bytes]] = ..., accepts_pieces: _Optional[bool] = ..., sync_seconds: _Optional[float] = ..., accepts_moves: _Optional[bool] = ..., inventory: _Optional[_Union[InventoryResponse, _Mapping]] = ..., pause_seconds: _Optional[float] = ...) -> None: ...
+    def __init__(self, step: _Optional[int] = ..., queues: _Optional[_Iterable[_Union[QueueInventory, _Mapping]]] = ..., full_copy: _Optional[bool] = ..., ids: _Optional[_Iterable[bytes]] = ..., accepts_pieces: _Optional[bool] = ..., sync_seconds: _Optional[float] = ..., accepts_moves: _Optional[bool] = ..., inventory: _Optional[_Union[InventoryResponse, _Mapping]] = ..., applies_keys_and_windows: _Optional[bool] = ..., pause_seconds: _Optional[float] = ...) -> None: ...
 
 class QueueInventory(_message.Message):
     __slots__ = ("uid", "levels")

@@ -88,7 +88,7 @@ LOAD_OUTCOME_EXPIRED: LoadOutcome
 LOAD_OUTCOME_REFUSED: LoadOutcome
 
 class Message(_message.Message):
-    __slots__ = ("address", "body", "headers", "ttl_ms", "priority", "transient", "taken_ms", "deaths", "publisher", "number", "exchange", "content_type", "content_encoding", "correlation_id", "reply_to", "message_id", "delay_ms", "amqp_properties", "mqtt", "retain", "only_queue", "held")
+    __slots__ = ("address", "body", "headers", "ttl_ms", "priority", "transient", "taken_ms", "deaths", "publisher", "number", "exchange", "content_type", "content_encoding", "correlation_id", "reply_to", "message_id", "delay_ms", "amqp_properties", "mqtt", "retain", "only_queue", "replayed", "held")
     class HeadersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -117,6 +117,7 @@ class Message(_message.Message):
     MQTT_FIELD_NUMBER: _ClassVar[int]
     RETAIN_FIELD_NUMBER: _ClassVar[int]
     ONLY_QUEUE_FIELD_NUMBER: _ClassVar[int]
+    REPLAYED_FIELD_NUMBER: _ClassVar[int]
     HELD_FIELD_NUMBER: _ClassVar[int]
     address: str
     body: bytes
@@ -139,8 +140,9 @@ class Message(_message.Message):
     mqtt: MqttOrigin
     retain: bool
     only_queue: str
+    replayed: bool
     held: DelayedRoute
-    def __init__(self, address: _Optional[str] = ..., body: _Optional[bytes] = ..., headers: _Optional[_Mapping[str, str]] = ..., ttl_ms: _Optional[int] = ..., priority: _Optional[int] = ..., transient: _Optional[bool] = ..., taken_ms: _Optional[int] = ..., deaths: _Optional[_Iterable[_Union[Death, _Mapping]]] = ..., publisher: _Optional[str] = ..., number: _Optional[int] = ..., exchange: _Optional[str] = ..., content_type: _Optional[str] = ..., content_encoding: _Optional[str] = ..., correlation_id: _Optional[bytes] = ..., reply_to: _Optional[str] = ..., message_id: _Optional[str] = ..., delay_ms: _Optional[int] = ..., amqp_properties: _Optional[bytes] = ..., mqtt: _Optional[_Union[MqttOrigin, _Mapping]] = ..., retain: _Optional[bool] = ..., only_queue: _Optional[str] = ..., held: _Optional[_Union[DelayedRoute, _Mapping]] = ...) -> None: ...
+    def __init__(self, address: _Optional[str] = ..., body: _Optional[bytes] = ..., headers: _Optional[_Mapping[str, str]] = ..., ttl_ms: _Optional[int] = ..., priority: _Optional[int] = ..., transient: _Optional[bool] = ..., taken_ms: _Optional[int] = ..., deaths: _Optional[_Iterable[_Union[Death, _Mapping]]] = ..., publisher: _Optional[str] = ..., number: _Optional[int] = ..., exchange: _Optional[str] = ..., content_type: _Optional[str] = ..., content_encoding: _Optional[str] = ..., correlation_id: _Optional[bytes] = ..., reply_to: _Optional[str] = ..., message_id: _Optional[str] = ..., delay_ms: _Optional[int] = ..., amqp_properties: _Optional[bytes] = ..., mqtt: _Optional[_Union[MqttOrigin, _Mapping]] = ..., retain: _Optional[bool] = ..., only_queue: _Optional[str] = ..., replayed: _Optional[bool] = ..., held: _Optional[_Union[DelayedRoute, _Mapping]] = ...) -> None: ...
 
 class DelayedRoute(_message.Message):
     __slots__ = ("exchanges", "disposable")
@@ -659,7 +661,7 @@ class GetQueueResponse(_message.Message):
     def __init__(self, status: _Optional[_Union[QueueStatus, _Mapping]] = ..., insides: _Optional[_Iterable[_Union[QueueInsides, _Mapping]]] = ..., consumers: _Optional[_Iterable[_Union[ConsumerStatus, _Mapping]]] = ..., ttl_ms: _Optional[int] = ..., now_ms: _Optional[int] = ...) -> None: ...
 
 class QueueStatus(_message.Message):
-    __slots__ = ("name", "uid", "state", "reason", "ready", "unacked", "ready_bytes", "unacked_bytes", "consumers", "consumer_capacity", "head_time", "counters", "durable", "delayed", "dead_letters_pending", "dead_letter_problem", "claimed_by", "delivery_problem", "resource", "declaration", "internal", "always_persistent", "policy", "operator_policy", "settings", "stall", "arriving", "messages", "message_bytes")
+    __slots__ = ("name", "uid", "state", "reason", "ready", "unacked", "ready_bytes", "unacked_bytes", "consumers", "consumer_capacity", "head_time", "counters", "durable", "delayed", "dead_letters_pending", "dead_letter_problem", "claimed_by", "delivery_problem", "resource", "declaration", "internal", "always_persistent", "policy", "operator_policy", "settings", "stall", "arriving", "messages", "message_bytes", "remembered_ids", "deduplication_problem")
     NAME_FIELD_NUMBER: _ClassVar[int]
     UID_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
@@ -689,6 +691,8 @@ class QueueStatus(_message.Message):
     ARRIVING_FIELD_NUMBER: _ClassVar[int]
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    REMEMBERED_IDS_FIELD_NUMBER: _ClassVar[int]
+    DEDUPLICATION_PROBLEM_FIELD_NUMBER: _ClassVar[int]
     name: str
     uid: str
     state: QueueState
@@ -718,7 +722,9 @@ class QueueStatus(_message.Message):
     arriving: int
     messages: int
     message_bytes: int
-    def __init__(self, name: _Optional[str] = ..., uid: _Optional[str] = ..., state: _Optional[_Union[QueueState, str]] = ..., reason: _Optional[str] = ..., ready: _Optional[int] = ..., unacked: _Optional[int] = ..., ready_bytes: _Optional[int] = ..., unacked_bytes: _Optional[int] = ..., consumers: _Optional[int] = ..., consumer_capacity: _Optional[float] = ..., head_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., counters: _Optional[_Union[QueueCounters, _Mapping]] = ..., durable: _Optional[bool] = ..., delayed: _Optional[int] = ..., dead_letters_pending: _Optional[int] = ..., dead_letter_problem: _Optional[str] = ..., claimed_by: _Optional[str] = ..., delivery_problem: _Optional[str] = ..., resource: _Optional[str] = ..., declaration: _Optional[_Union[QueueDeclaration, _Mapping]] = ..., internal: _Optional[bool] = ..., always_persistent: _Optional[bool] = ..., policy: _Optional[str] = ..., operator_policy: _Optional[str] = ..., settings: _Optional[_Iterable[_Union[EffectiveSetting, _Mapping]]] = ..., stall: _Optional[str] = ..., arriving: _Optional[int] = ..., messages: _Optional[int] = ..., message_bytes: _Optional[int] = ...) -> None: ...
+    remembered_ids: int
+    deduplication_problem: str
+    def __init__(self, name: _Optional[str] = ..., uid: _Optional[str] = ..., state: _Optional[_Union[QueueState, str]] = ..., reason: _Optional[str] = ..., ready: _Optional[int] = ..., unacked: _Optional[int] = ..., ready_bytes: _Optional[int] = ..., unacked_bytes: _Optional[int] = ..., consumers: _Optional[int] = ..., consumer_capacity: _Optional[float] = ..., head_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., counters: _Optional[_Union[QueueCounters, _Mapping]] = ..., durable: _Optional[bool] = ..., delayed: _Optional[int] = ..., dead_letters_pending: _Optional[int] = ..., dead_letter_problem: _Optional[str] = ..., claimed_by: _Optional[str] = ..., delivery_problem: _Optional[str] = ..., resource: _Optional[str] = ..., declaration: _Optional[_Union[QueueDeclaration, _Mapping]] = ..., internal: _Optional[bool] = ..., always_persistent: _Optional[bool] = ..., policy: _Optional[str] = ..., operator_policy: _Optional[str] = ..., settings: _Optional[_Iterable[_Union[EffectiveSetting, _Mapping]]] = ..., stall: _Optional[str] = ..., arriving: _Optional[int] = ..., messages: _Optional[int] = ..., message_bytes: _Optional[int] = ..., remembered_ids: _Optional[int] = ..., deduplication_problem: _Optional[str] = ...) -> None: ...
 
 class EffectiveSetting(_message.Message):
     __slots__ = ("name", "value", "source")
