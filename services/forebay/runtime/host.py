@@ -23,8 +23,6 @@ from forebay.runtime.config.servicer import ConfigServicer
 from forebay.runtime.errors import DrainTimeoutError
 from forebay.runtime.grpc.accepts import count_arrived
 from forebay.runtime.grpc.connections import (
-    CONNECTION_BYTES,
-    TLS_CONNECTION_BYTES,
     connection_limit,
     raise_open_file_limit,
 )
@@ -37,7 +35,6 @@ from forebay.runtime.grpc.refusals import Refusals
 from forebay.runtime.grpc.server import GrpcSettings, bind, make_server
 from forebay.runtime.grpc.socket_context import GrpcServerInfo, SocketService
 from forebay.runtime.grpc.stream_monitor import StreamMonitor
-from forebay.runtime.memory import left_by_connections
 from forebay.runtime.monitoring.host_metrics import host_metrics
 from forebay.runtime.monitoring.metrics import LoopCollector, make_registry
 from forebay.runtime.monitoring.server import MonitoringServer
@@ -112,7 +109,7 @@ class Host:
         """Whether the service is alone in its process, whose size then counts against its memory limit."""
         raise_open_file_limit()
         limit = self.settings.grpc.concurrent_calls
-        self._calls = OpenCalls(limit, self._stream_limit, connection_limit(), service.watched)
+        self._calls = OpenCalls(limit, service.stream_limit, connection_limit(), service.watched)
         self._refusals = Refusals(SystemClock())
         guard = self._call_guard = self._guard()
         self._monitor = StreamMonitor(guard, service.memory_limit)
@@ -128,14 +125,6 @@ class Host:
             return await self.service.apply(document)
         finally:
             self._monitor.check_access()
-
-    def _stream_limit(self, connections: int) -> int | None:
-        """Return the service's stream limit, less the part of its memory that these connections take."""
-        streams, memory = self.service.stream_limit(), self.service.memory_limit()
-        if streams is None or not memory:
-            return streams
-        used = connections * (TLS_CONNECTION_BYTES if self.settings.grpc.tls else CONNECTION_BYTES)
-        return int(streams * left_by_connections(used, memory))
 
     def _guard(self) -> CallGuard:
         tls = self.settings.grpc.tls

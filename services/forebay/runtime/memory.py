@@ -12,8 +12,6 @@ BASE_BYTES = 64 << 20
 """Memory set aside for the interpreter and the libraries."""
 HIGH, CRITICAL = 0.7, 0.85
 """Fractions of the headroom at which the pressure levels begin."""
-CLIENTS_SHARE = 0.6
-"""Fraction of the headroom that idle streams and their connections may use."""
 TRIM_SECONDS, COLLECT_SECONDS = 0.05, 5.0
 """Minimum intervals between attempts to return free memory to the system, and between garbage collections."""
 MAX_REUSED_BYTES = 8 << 20
@@ -139,11 +137,6 @@ class ProcessMemory:
         # However large the data, an otherwise idle process must be able to take it.
         reserved = min(COPIES * self._expected, space * HIGH / 2)
         return Pressure((used + reserved >= space * self.high) + (used >= space * CRITICAL))
-
-
-def left_by_connections(used: int, limit: int) -> float:
-    """Return the fraction of the memory for clients that remains for streams, if connections take `used` bytes."""
-    return max(0.0, 1 - used / (headroom(limit) * CLIENTS_SHARE))
 
 
 def _release_free_memory() -> None:

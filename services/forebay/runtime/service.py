@@ -99,7 +99,7 @@ class Service(Protocol):
         return 0
 
     def stream_limit(self) -> int | None:
-        """Return the number of clients' streams that fit in memory, connections aside; None if memory is no limit."""
+        """Return the number of clients' streams that fit in memory; None if memory is no limit."""
         return None
 
     def pages(self) -> Mapping[str, Handler]:

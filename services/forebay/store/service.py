@@ -7,7 +7,6 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import chain
-from math import ceil
 from pathlib import Path
 from typing import TYPE_CHECKING, NoReturn
 
@@ -32,7 +31,6 @@ from forebay.runtime.errors import FieldViolation, UnavailableError
 from forebay.runtime.grpc.connections import CONNECTION_BYTES, TLS_CONNECTION_BYTES, disconnect_sockets
 from forebay.runtime.grpc.handlers import Handler
 from forebay.runtime.grpc.socket_context import GrpcServerInfo
-from forebay.runtime.memory import headroom, left_by_connections
 from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor, finished, in_thread
 from forebay.store.access.authenticator import Authenticator
@@ -205,6 +203,7 @@ class StoreService(BaseService[Store, Selection]):
             tenants = self._connections.quotas.tenants
             users = self._authenticator.users.by_name.values()
             tenants.with_users = frozenset(host for user in users for host in user.hosts if not user.only_watches(host))
+            tenants.users = len(users)
             if selection.resource:
                 tenants.set_limits(selection.resource.spec.virtual_hosts)
             self._callers.end_changed(previous)
@@ -469,15 +468,11 @@ class StoreService(BaseService[Store, Selection]):
         """Return an upper bound on the number of clients' streams. On a primary, the budget admits each of them."""
         if self._applied is None:
             return None
-        if self._forwards:
-            return (
-                headroom(self.memory_limit()) - self._connections.memory_quota.total_cost
-            ) // forwarding.STREAM_BYTES
         streams = self._connections.stream_quota
-        fitting = (streams.total_cost + self._other_stream_bytes() + streams.most_available()) // STREAM_BYTES
-        # The caller lowers the result for the connections, which the budget has counted already.
-        left = left_by_connections(self._grpc_connection_bytes(), self.memory_limit())
-        return ceil(fitting / left) if left else 0
+        held = streams.total_cost + self._other_stream_bytes()
+        if self._forwards:
+            return max(0, held + streams.free) // forwarding.STREAM_BYTES
+        return (held + streams.most_available()) // STREAM_BYTES
 
     @property
     def _forwards(self) -> bool:

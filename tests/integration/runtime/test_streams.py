@@ -24,7 +24,7 @@ from forebay.runtime import (
 from forebay.runtime.grpc import open_calls, stream_monitor
 from forebay.runtime.grpc.connections import close_connections
 from forebay.runtime.grpc.interceptor import to_service_error
-from forebay.runtime.memory import CLIENTS_SHARE, PROCESS, Pressure
+from forebay.runtime.memory import PROCESS, Pressure
 from integration.runtime.echo import NAME, connected, hosted
 from support.common.certificate_authority import CertificateAuthority, mount
 from support.common.direct import blocking_channel
@@ -104,19 +104,8 @@ async def test_client_of_localhost_uses_one_connection(service):
             chat.cancel()
 
 
-async def test_connections_count_against_the_memory_for_streams(service, monkeypatch):
-    service.stream_limit, service.memory_limit = lambda: 10, lambda: 128 << 20
-    monkeypatch.setattr(host, "CONNECTION_BYTES", int((64 << 20) * CLIENTS_SHARE * 0.45))
-    async with hosted(service) as running, connected(running) as first, connected(running) as second:
-        chats = [await open_chat(first), await open_chat(first), await open_chat(second)]
-        assert (await failure(first.chat()().read())).reason == "TOO_MANY_STREAMS"
-        for chat in chats:
-            chat.cancel()
-
-
 async def test_only_tenant_gets_half_of_the_streams_under_memory_pressure(service, monkeypatch):
     service.stream_limit, service.memory_limit = lambda: 6, lambda: 128 << 20
-    monkeypatch.setattr(host, "CONNECTION_BYTES", 0)
     monkeypatch.setattr(PROCESS, "pressure", lambda: Pressure.HIGH)
     async with hosted(service) as running, connected(running) as client:
         chats = [await open_chat(client) for _ in range(3)]

@@ -14,7 +14,7 @@ FITTING = 400
 @pytest.fixture
 def admitted():
     """A function that makes calls until one is refused, keeps them open, and returns their number."""
-    calls = OpenCalls(200_000, lambda _: FITTING, 1000)
+    calls = OpenCalls(200_000, lambda: FITTING, 1000)
 
     def admit(tenant, method=f"{STORE}/Get", *, streaming=False, at_most=2000, **fields):
         for count in range(at_most):

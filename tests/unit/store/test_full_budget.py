@@ -10,8 +10,8 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import memory
 from forebay.runtime.errors import ResourceExhaustedError
 from forebay.runtime.grpc.connections import TLS_CONNECTION_BYTES
-from forebay.runtime.memory import BASE_BYTES, Pressure, ProcessMemory, headroom, left_by_connections
-from forebay.store.budgets.memory_budget import ALLOWANCE_BYTES, MemoryBudget, MemoryQuota, Owner
+from forebay.runtime.memory import BASE_BYTES, Pressure, ProcessMemory, headroom
+from forebay.store.budgets.memory_budget import ALLOWANCE_SHARE, MemoryBudget, MemoryQuota, Owner
 from forebay.store.budgets.memory_shares import LEVEL_BYTES, QUEUE_BYTES, STREAM_BYTES, MemoryShares
 from forebay.store.budgets.quotas import Tenants
 from forebay.store.listeners.client import CHANNEL_BYTES, CONSUMER_BYTES
@@ -135,10 +135,9 @@ async def test_server_leaves_the_last_streams_to_the_budget(store, monkeypatch):
         quota.charge(FLEET, streams, streams * STREAM_BYTES)
         connections = streams * TLS_CONNECTION_BYTES
         monkeypatch.setattr(service._connections.memory, "other_uses", [lambda: connections])
-        monkeypatch.setattr(service, "_grpc_connection_bytes", lambda: connections)
         quota.charge(FLEET, 0, quota.free)
-        limit = int(service.stream_limit() * left_by_connections(connections, service.memory_limit()))
-        assert limit == (quota.total_cost + ALLOWANCE_BYTES) // STREAM_BYTES
+        allowance = int(quota.budget() * ALLOWANCE_SHARE / 2)
+        assert service.stream_limit() == (quota.total_cost + allowance) // STREAM_BYTES
 
 
 async def test_store_queues_count_against_the_budget(store):

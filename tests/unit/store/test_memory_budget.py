@@ -19,12 +19,14 @@ def fill(quota, owner):
     while not quota.check(owner, 1, ITEM):
         quota.charge(owner, 1, ITEM)
         taken += ITEM
-    return pytest.approx(100 * taken / SIZE, abs=0.2)
+    return pytest.approx(100 * taken / SIZE, abs=0.11)
 
 
 @pytest.fixture
 def budget():
-    return budget_of(SIZE)
+    budget = budget_of(SIZE)
+    budget.tenants.users = 1000
+    return budget
 
 
 @pytest.fixture
@@ -38,11 +40,11 @@ def test_one_login_gets_nearly_all_that_the_other_uses_leave(budget, sessions, u
     assert fill(sessions, FLEET) == percent
 
 
-def test_kind_with_a_weight_gets_less(budget):
+def test_kind_that_counts_double_gets_half_as_many_bytes(budget):
     assert fill(MemoryQuota(budget, "sessions", weight=lambda: 2), FLEET) == 47.5
 
 
-def test_virtual_host_is_refused_what_a_login_has_taken(budget, sessions):
+def test_queues_are_refused_when_a_login_has_filled_the_budget(budget, sessions):
     queues = MemoryQuota(budget, "queues")
     queues.add("a", 1, SIZE // 2)
     assert fill(sessions, FLEET) == 45
@@ -72,6 +74,20 @@ def test_store_above_its_budget_still_admits_a_new_user_and_the_guaranteed_part(
     assert not connections.check(OTHER, 1, ITEM)
 
 
+@pytest.mark.parametrize(("users", "percent"), [(2, 0.5), (1000, 0.3)])
+def test_user_keeps_its_allowance_when_another_has_taken_the_guaranteed_part(budget, sessions, users, percent):
+    budget.tenants.users = users
+    connections = MemoryQuota(budget, "connections", guaranteed=0.15)
+    fill(sessions, FLEET)
+    assert fill(connections, FLEET) == 15
+    assert fill(connections, OTHER) == percent
+
+
+def test_messages_with_qos_0_may_use_the_overdraft(budget):
+    MemoryQuota(budget, "StoreQueues").add("a", 1, SIZE // 4)
+    assert budget.free_for_unsent == SIZE * 0.85
+
+
 @given(st.lists(st.tuples(st.integers(0, 2), st.sampled_from("ab"), st.sampled_from("xy")), max_size=6))
 def test_kinds_together_exceed_the_budget_only_by_the_allowances(demands):
     budget = budget_of(SIZE // 10, "ab")
@@ -91,7 +107,7 @@ def test_reserve_of_a_virtual_host_holds_against_all_kinds_and_other_uses(used_b
     assert fill(sessions, FLEET._replace(host="b")) == 12.5
 
 
-def test_larger_holder_does_not_take_what_a_trim_of_the_backlogs_has_freed(budget):
+def test_user_with_more_than_the_backlogs_cannot_take_the_room_that_a_trim_has_freed(budget):
     backlogs, connections = MemoryQuota(budget, "backlogs", is_trimmed=True), MemoryQuota(budget, "connections")
     backlogs.add("a", 0, SIZE // 5)
     assert fill(connections, FLEET) == 81
@@ -100,7 +116,7 @@ def test_larger_holder_does_not_take_what_a_trim_of_the_backlogs_has_freed(budge
     assert fill(connections, FLEET) == 0
 
 
-def test_smaller_holder_may_take_what_the_backlogs_leave(budget):
+def test_user_with_less_than_the_backlogs_may_fill_the_budget(budget):
     sessions = MemoryQuota(budget, "sessions", is_mqtt=True)
     MemoryQuota(budget, "backlogs", is_trimmed=True).add("a", 0, SIZE * 4 // 5)
     assert fill(sessions, FLEET) == 15

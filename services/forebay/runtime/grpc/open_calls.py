@@ -91,13 +91,13 @@ class OpenCalls:
 
     Args:
         limit: Maximum number of streams, and separately of unary calls.
-        stream_limit: Returns a lower limit for streams on this many connections, or None.
+        stream_limit: Returns a lower limit for streams, or None.
         connections: Number of connections that the server accepts.
         watched: Further administrative methods.
     """
 
     def __init__(
-        self, limit: int, stream_limit: Callable[[int], int | None], connections: int, watched: Collection[str] = ()
+        self, limit: int, stream_limit: Callable[[], int | None], connections: int, watched: Collection[str] = ()
     ) -> None:
         self.streams: set[OpenCall] = set()
         """Calls with a response stream, administrative ones included."""
@@ -119,7 +119,7 @@ class OpenCalls:
     @property
     def stream_limit(self) -> int:
         """The current maximum number of clients' streams."""
-        lower = self._stream_limit(len(self._peers))
+        lower = self._stream_limit()
         return self._limit if lower is None else min(self._limit, lower)
 
     @property
@@ -196,7 +196,7 @@ class OpenCalls:
         limit = self._limit
         if self._counts[CallKind.UNARY] < min(limit, MIN_UNARY_CALLS) * PRESSURE_SHARE:
             return  # Nothing below can refuse it, and measuring the memory is not free.
-        if (fitting := self._stream_limit(len(self._peers))) is not None:
+        if (fitting := self._stream_limit()) is not None:
             limit = min(limit, max(MIN_UNARY_CALLS, fitting - self._counts[CallKind.STREAM]))
         self._check_total(CallKind.UNARY, limit)
         self._check_share(CallKind.UNARY, call.tenant, limit, UNARY_SHARE if call.tenant else 1.0)

@@ -1,7 +1,7 @@
 """The one budget for everything that a Store cannot page out, and the rule for who may add to it. No I/O."""
 
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
 from forebay.store.budgets.alarms import HYSTERESIS
@@ -14,8 +14,8 @@ OVERDRAFT_SHARE = 0.1
 """The part of the budget by which MQTT backlogs may exceed it, if uses other than MQTT hold as much."""
 MQTT_SHARE = 0.2
 """The part of the budget within which MQTT state loses no backlogs, however much the other uses hold."""
-ALLOWANCE_BYTES = 64 << 10
-"""What every user may hold of each kind, even if the budget is used up."""
+ALLOWANCE_SHARE, ALLOWANCE_BYTES = 0.01, 64 << 10
+"""Even if the budget is used up, each user may hold an equal part of this share of each kind, and at least so much."""
 OWNER_BYTES = 250
 """Memory for counting what one owner holds."""
 
@@ -40,6 +40,8 @@ class MemoryBudget:
         self.kinds: list[MemoryQuota] = []
         self.other_uses: list[Callable[[], int]] = []
         """Each returns bytes that count against the budget, but are not admitted by it."""
+        self.trims_backlogs: Callable[[], bool] = lambda: False
+        """Whether MQTT backlogs give memory back when the budget is full, instead of only ceasing to grow."""
 
     @property
     def size(self) -> int:
@@ -50,21 +52,37 @@ class MemoryBudget:
     def free(self) -> int:
         """The bytes that nothing uses, apart from the overdraft. It is negative in a Store above its budget."""
         backlogs, mqtt, others = self._uses()
-        overdraft = min(backlogs, others, self.size * OVERDRAFT_SHARE)
-        return self.size - int(backlogs + mqtt + others - overdraft)
+        return self.size - int(backlogs + mqtt + others - self._overdraft(min(backlogs, others)))
+
+    @property
+    def free_for_unsent(self) -> int:
+        """Like `free`, for MQTT messages with QoS 0. They may use what the backlogs leave of the overdraft."""
+        backlogs, mqtt, others = self._uses()
+        return self.size - int(backlogs + mqtt + others - self._overdraft(others))
 
     @property
     def safe_backlog_bytes(self) -> float:
         """The size up to which MQTT backlogs are neither stopped nor trimmed, even in a Store above its budget."""
         _, mqtt, others = self._uses()
         size = self.size
-        return max(size * MARGIN_SHARE, min(others, size * OVERDRAFT_SHARE), size * MQTT_SHARE - mqtt)
+        return max(size * MARGIN_SHARE, self._overdraft(others), size * MQTT_SHARE - mqtt)
+
+    def _overdraft(self, wanted: float) -> float:
+        """Return how much of this MQTT backlogs may hold beyond the budget."""
+        limit = self.size * OVERDRAFT_SHARE
+        if wanted > limit and self.trims_backlogs():
+            # They borrow the unused reserves, and are trimmed when the owner of one needs it.
+            limit += sum(self._unused_reserves(self.kinds).values())
+        return min(wanted, limit)
 
     def _uses(self) -> tuple[float, float, float]:
         """Return the weighted bytes of the MQTT backlogs, of the other MQTT state, and of everything else."""
-        backlogs = mqtt = 0.0
-        others: float = sum(use() for use in self.other_uses)
+        backlogs = mqtt = others = 0.0
+        for use in self.other_uses:
+            others += use()
         for kind in self.kinds:
+            if not kind.total_cost:
+                continue
             cost = kind.total_cost * kind.weight()
             if kind.is_trimmed:
                 backlogs += cost
@@ -76,14 +94,25 @@ class MemoryBudget:
 
     def reserves(self, weight: float = 1) -> Reserves:
         """Return the present division of the budget, in units of `weight` bytes. A reserve is for all kinds."""
+        unused = self._unused_reserves(self.kinds)
+        return Reserves(int(self.free / weight), {host: int(left / weight) for host, left in unused.items()})
+
+    def backlog_room(self, weight: float) -> Callable[[str], int]:
+        """Return what the MQTT backlogs of each virtual host may still take now, in units of `weight` bytes."""
+        reserves = self.reserves(weight)
+        # A reserve holds even above the budget, and the connections or queues of its owner cost it no messages.
+        own = self._unused_reserves([kind for kind in self.kinds if kind.is_mqtt])
+        return lambda host: max(reserves.room(host), int(own.get(host, 0) / weight))
+
+    def _unused_reserves(self, kinds: Iterable["MemoryQuota"]) -> dict[str, float]:
+        """Return the bytes that these kinds leave of each virtual host's reserve."""
         hosts = self.tenants.with_users
-        each = self.size * RESERVED_SHARE / max(1, len(hosts))
-        unused = dict.fromkeys(hosts, each)
-        for kind in self.kinds:
+        unused = dict.fromkeys(hosts, self.size * RESERVED_SHARE / max(1, len(hosts)))
+        for kind in kinds:
             factor = kind.weight()
             for host in hosts & kind.costs.keys():
-                unused[host] -= kind.costs[host] * factor
-        return Reserves(int(self.free / weight), {host: int(max(0, left) / weight) for host, left in unused.items()})
+                unused[host] = max(0, unused[host] - kind.costs[host] * factor)
+        return unused
 
 
 class MemoryQuota(Quota):
@@ -154,7 +183,7 @@ class MemoryQuota(Quota):
         """Return an upper bound on what anybody may still take."""
         if self.is_ample(0):
             return self.free
-        return max(self.free, self.reserves().total_unused, self._unused_guarantee(), ALLOWANCE_BYTES)
+        return max(self.free, self.reserves().total_unused, self._unused_guarantee(), self._allowance())
 
     def charge(self, owner: Owner, count: int, cost: int) -> Owner:
         """Like `add`, for a login. Returns an equal owner, which all of its items can refer to."""
@@ -197,7 +226,11 @@ class MemoryQuota(Quota):
         """Return what a login may still take, given what it and its user hold of this kind. This is the whole rule."""
         room = reserves.room(host) if host else self.free
         left_free = min(by_login, self.margin) + min(by_user, self.margin) + self._left_for_trimmed(by_user)
-        return int(max(0, room - left_free, reserves.unused(host), self._unused_guarantee(), ALLOWANCE_BYTES - by_user))
+        always = max(0, reserves.unused(host), self._unused_guarantee(), self._allowance() - by_user)
+        return int(max(always, room - left_free))
+
+    def _allowance(self) -> int:
+        return max(ALLOWANCE_BYTES, int(self.budget() * ALLOWANCE_SHARE / max(1, self._memory.tenants.users)))
 
     def _left_for_trimmed(self, held: int) -> float:
         """Return the room that smaller backlogs need to recover. Whoever took it would have them trimmed again."""

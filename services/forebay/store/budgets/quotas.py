@@ -16,6 +16,8 @@ class Tenants:
 
     with_users: frozenset[str] = frozenset()
     limits: Mapping[str, VirtualHostLimits] = field(default_factory=dict)
+    users: int = 0
+    """The number of users in all virtual hosts."""
 
     def set_limits(self, hosts: Iterable[VirtualHost]) -> None:
         """Use the limits in a Store's spec."""

@@ -57,8 +57,12 @@ FAILURE_SECONDS = 0.25
 """Delay before a failed login is answered."""
 MIN_HANDSHAKES, MAX_HANDSHAKES, EVICT_SECONDS = 8, 1000, 2.0
 """At the limit, one of the newest handshakes that has taken this long gives way to a new one."""
-PLAIN_BYTES, MQTT_BYTES, TLS_BYTES = 20 << 10, 6 << 10, 28 << 10
-"""What a connection costs in the budget, with its first channels; what one of MQTT costs; and what TLS adds."""
+PLAIN_BYTES = 20 << 10
+"""What a connection costs in the budget, with its first channels."""
+MQTT_BYTES = 6 << 10
+"""What an MQTT connection costs, without its session."""
+TLS_BYTES = 28 << 10
+"""What TLS adds to either."""
 GUARANTEED_SHARE = 0.155
 """The part of the budget that connections may have, however much else the Store holds: a tenth of the headroom."""
 HANDSHAKE_BYTES, HANDSHAKE_SHARE = 320 << 10, 0.2

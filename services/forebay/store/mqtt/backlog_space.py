@@ -4,7 +4,6 @@ from collections.abc import Container
 from functools import cache
 from typing import NamedTuple
 
-from forebay.api.v1alpha1 import BacklogOverflow
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.budgets.alarms import HYSTERESIS
 from forebay.store.budgets.quotas import RESERVED_SHARE, Quota
@@ -85,13 +84,14 @@ class BacklogSpace:
 
     def _measure_memory(self, log: MessageLog, recovering: Container[str]) -> None:
         self.count_memory(log)
-        reserves = self._memory.reserves()
+        budget = self._context.quotas.memory
+        room_of = budget.backlog_room(self._memory.weight())
         margin = self._memory.margin
-        safe_bytes = self._context.quotas.memory.safe_backlog_bytes / self._memory.weight()
+        safe_bytes = budget.safe_backlog_bytes / self._memory.weight()
         pending = log.count - self._context.quotas.retained.counts.total()
         for host, used in self._memory.costs.items():
-            # A reserve holds even if the Store is above its budget. The margin is for the other kinds of state.
-            room = max(reserves.room(host), reserves.unused(host)) - min(used, margin)
+            # The margin is for the other kinds of state.
+            room = room_of(host) - min(used, margin)
             spare = self._spare(host, used, recovering)
             # Small backlogs do not pay for what other kinds of state hold.
             is_small = self._memory.total_cost + spare <= safe_bytes
@@ -127,7 +127,7 @@ class BacklogSpace:
         keeps_up = feed.first == feed.end and len(feed.online) == feed.members
         if keeps_up or not feed.key.acknowledged:
             return False
-        is_trimmed = not feed.online and self._context.settings.backlog_overflow == BacklogOverflow.TRIM_OFFLINE
+        is_trimmed = not feed.online and self._context.trims_offline()
         count = 0 if is_trimmed else feed.end - feed.first
         size = 0 if is_trimmed else feed.size(feed.first, feed.end)
         return any((count if each.is_memory else size) >= each.left for each in self._shortages.get(feed.key.host, ()))

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Callable
 from typing import Literal
 
-from forebay.api.v1alpha1 import MqttSettings
+from forebay.api.v1alpha1 import BacklogOverflow, MqttSettings
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.store.broker.mqtt_log import with_log
@@ -56,6 +56,11 @@ class Context:
         """Set when connections end because the Store stops, so that their clients are expected back."""
         self._route = route
         self.report = report
+        memory.trims_backlogs = self.trims_offline
+
+    def trims_offline(self) -> bool:
+        """Return whether the backlogs of offline sessions may lose their oldest messages to make room."""
+        return self.settings.backlog_overflow == BacklogOverflow.TRIM_OFFLINE
 
     def shares(self) -> MemoryShares:
         """Return the present division of the memory limit."""

@@ -2,7 +2,6 @@
 
 from collections.abc import Callable
 
-from forebay.api.v1alpha1 import BacklogOverflow
 from forebay.store.mqtt.server import MqttServer
 
 
@@ -22,8 +21,8 @@ class OfflineBacklogs:
 
     def may_drop(self, host: str) -> bool:
         """Return whether the settings allow trimming, and an offline session has a backlog."""
-        is_allowed = self._server.context.settings.backlog_overflow == BacklogOverflow.TRIM_OFFLINE
-        return is_allowed and self._server.sessions.dispatcher.trimmer.has_offline_backlog(host)
+        server = self._server
+        return server.context.trims_offline() and server.sessions.dispatcher.trimmer.has_offline_backlog(host)
 
     async def free(self, host: str, size: Callable[[], int]) -> None:
         """Drop the oldest messages of the offline sessions with the largest backlogs."""

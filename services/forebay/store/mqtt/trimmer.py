@@ -71,7 +71,7 @@ class Trimmer:
                     self._dropped(session, "backlog-limit", session.outbox.drop_transient(only_stored=True))
             log.flush()
             full = self._space.measure(log)
-        if settings.backlog_overflow == BacklogOverflow.TRIM_OFFLINE:
+        if self._context.trims_offline():
             for host, shortages in full.items():
                 for shortage in shortages:
                     await self._trim_offline(host, shortage, partial(self._lacks, host, shortage))
@@ -132,7 +132,7 @@ class Trimmer:
 
     def _describe(self, host: str, shortage: Shortage) -> str:
         remedies = ["let its clients catch up", "delete their sessions", f"or raise {shortage.setting}"]
-        if self._context.settings.backlog_overflow != BacklogOverflow.TRIM_OFFLINE:
+        if not self._context.trims_offline():
             remedies.insert(0, f"set spec.mqtt.backlogOverflow to {BacklogOverflow.TRIM_OFFLINE}")
         largest = nlargest(3, (each for each in self._sessions if each.key.host == host), key=_bytes)
         names = ", ".join(f"{each.key.client_id!r:.60}" for each in largest)
@@ -145,7 +145,8 @@ class Trimmer:
         shares = self._context.shares()
         if log.entry_bytes() <= shares.deliveries:
             return
-        limit = max(shares.deliveries, (self._context.quotas.backlogs.free - shares.cache) / 2)
+        free = self._context.quotas.memory.free_for_unsent / shares.mqtt_weight
+        limit = max(shares.deliveries, (free - shares.cache) / 2)
         threshold = limit
         while log.entry_bytes() > threshold:
             threshold = limit * CUT

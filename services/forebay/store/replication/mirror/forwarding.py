@@ -29,8 +29,8 @@ LOCAL_WAIT_SECONDS = 2.0
 """Time that a local-only call waits for this pod to finish its promotion."""
 UNARY_GRACE_SECONDS = 10.0
 """Grace period for forwarded unary calls when their connection is closed."""
-STREAM_BYTES = 90 << 10
-"""Memory headroom per forwarded stream. It is two calls, which use about two thirds of this while they are idle."""
+STREAM_BYTES = 58 << 10
+"""What a forwarded stream, which is two calls, costs in the budget."""
 PASSED_METADATA = (REQUEST_ID, "traceparent", "tracestate", AUTHORIZATION, VIRTUAL_HOST)
 
 
