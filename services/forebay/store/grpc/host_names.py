@@ -1,23 +1,23 @@
 """Translates the names in the calls of a client that has chosen a virtual host, so that handlers see qualified ones."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import cache, partial
 from typing import Any
 
 import grpc
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from google.protobuf.message import DecodeError, Message
-from google.protobuf.message_factory import GetMessageClass
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import InvalidArgumentError
 from forebay.runtime.grpc.handlers import Handler, shape_of
 from forebay.runtime.grpc.login_metadata import read_virtual_host
+from forebay.store.queueing.publishing.messages import PublishBatch
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
 from forebay.util.qualified_names import DEFAULT_HOST, SEPARATOR, qualify, split
 
 SERVICE = pb.DESCRIPTOR.services_by_name["StoreService"]
-METHODS = {f"/{SERVICE.full_name}/{method.name}": method for method in SERVICE.methods}
+METHODS = {f"/{SERVICE.full_name}/{method.name}" for method in SERVICE.methods}
 NAME_FIELDS = ("queue", "source_queue", "exchange", "destination")
 """The text fields that name a queue or exchange, in any message."""
 NAMED_MESSAGES = ("QueueDeclaration", "QueueStatus", "Exchange")
@@ -30,24 +30,21 @@ def with_chosen_host(call: grpc.HandlerCallDetails, handler: Handler) -> Handler
     if not host or call.method not in METHODS:
         return handler
     shape = shape_of(handler)
-    request_type = GetMessageClass(METHODS[call.method].input_type)
-    read = partial(_read, host, request_type, handler.request_deserializer or bytes)
+    read = partial(_read, host, handler.request_deserializer or bytes)
     write = handler.response_serializer and partial(_write, host, handler.response_serializer)
     translating: Handler = getattr(grpc, f"{shape}_rpc_method_handler")(getattr(handler, shape), read, write)
     return translating
 
 
-def _read(host: str, request_type: type[Message], deserialize: Callable[[bytes], Any], data: bytes) -> Any:
-    return deserialize(_qualified(host, request_type, data))
-
-
-def _qualified(host: str, request_type: type[Message], data: bytes) -> bytes:
+def _read(host: str, deserialize: Callable[[bytes], Any], data: bytes) -> Any:
     try:
-        request = request_type.FromString(data)
+        request = deserialize(data)
+        if isinstance(request, PublishBatch):
+            return qualify_batch(host, request)
     except DecodeError:
         raise InvalidArgumentError("the request cannot be parsed: send the method's request message") from None
     qualify_request(host, request)
-    return request.SerializeToString()
+    return request
 
 
 def _write(host: str, serialize: Callable[[Any], bytes], response: Any) -> bytes:
@@ -56,15 +53,40 @@ def _write(host: str, serialize: Callable[[Any], bytes], response: Any) -> bytes
     return serialize(response)
 
 
+def qualify_batch(host: str, batch: PublishBatch) -> PublishBatch:
+    """Like `qualify_request`, but parse no message that the Store would not parse anyway. Raises `DecodeError`."""
+    if batch.migration is not None:
+        migration = pb.Migration.FromString(batch.migration.SerializeToString())
+        qualify_request(host, migration)
+        batch.migration.ParseFromString(migration.SerializeToString())
+    messages = batch.messages
+    if len(messages) > 1 and messages.plain_address is not None:
+        if host != DEFAULT_HOST:
+            messages.set_plain_exchange(qualify(host, TOPIC_EXCHANGE))
+    else:
+        _qualify_messages(host, messages.read)
+        messages.serialize_again()
+    return batch
+
+
+def _qualify_messages(host: str, messages: Iterable[pb.Message]) -> None:
+    default = "" if host == DEFAULT_HOST else qualify(host, TOPIC_EXCHANGE)
+    given, meant = None, ""
+    for message in messages:
+        if message.HasField("exchange"):
+            if (exchange := message.exchange) != given:
+                given, meant = exchange, _full_name(host, exchange)
+            message.exchange = meant
+        elif default:
+            message.exchange = default
+        if message.only_queue:
+            message.only_queue = _full_name(host, message.only_queue)
+
+
 def qualify_request(host: str, request: Any) -> None:
     """Put the names of a request into a virtual host, unless they state their own."""
     if isinstance(request, pb.Message):
-        if request.HasField("exchange"):
-            request.exchange = _full_name(host, request.exchange)
-        elif host != DEFAULT_HOST:
-            request.exchange = qualify(host, TOPIC_EXCHANGE)
-        if request.only_queue:
-            request.only_queue = _full_name(host, request.only_queue)
+        _qualify_messages(host, [request])
         return
     if isinstance(request, pb.DeleteRetainedRequest | pb.LoadMqttStateRequest):
         request.virtual_host = request.virtual_host or host
@@ -102,10 +124,24 @@ def _name_fields(descriptor: Descriptor) -> list[str]:
     return [each.name for each in descriptor.fields if each.name in names and each.type == FieldDescriptor.TYPE_STRING]
 
 
-def _parts(message: Message) -> Iterator[Message]:
-    """Yield the messages directly inside one."""
-    for field, value in message.ListFields():
-        if isinstance(value, Message):
-            yield value
-        elif field.message_type and not field.message_type.GetOptions().map_entry:
+@cache
+def _fields_with_names(descriptor: Descriptor) -> list[str]:
+    """Return the fields that hold messages in which there may be a name."""
+    nested = {each.name: each.message_type for each in descriptor.fields if each.message_type}
+    return [name for name, kind in nested.items() if not kind.GetOptions().map_entry and _has_names(kind, set())]
+
+
+def _has_names(descriptor: Descriptor, seen: set[Descriptor]) -> bool:
+    seen.add(descriptor)
+    inner = (each.message_type for each in descriptor.fields if each.message_type and each.message_type not in seen)
+    return bool(_name_fields(descriptor)) or any(_has_names(each, seen) for each in inner)
+
+
+def _parts(message: Any) -> Iterator[Message]:
+    """Yield the messages directly inside one that may have a name. Settlements and confirms are thus skipped."""
+    for field in _fields_with_names(message.DESCRIPTOR):
+        value = getattr(message, field)
+        if not isinstance(value, Message):
             yield from value
+        elif message.HasField(field):
+            yield value

@@ -117,8 +117,8 @@ class CheckedBatches:
         session = self._session
         restricted = self._session.principal.restricted
         if len(messages.contents) > 1 and messages.plain_address is not None:
-            if restricted:
-                session.check_publish(TOPIC_EXCHANGE, messages.plain_address)
+            if restricted or messages.plain_exchange:
+                session.check_publish(messages.plain_exchange or TOPIC_EXCHANGE, messages.plain_address)
             return False
         allowed: set[tuple[str, str]] = set()
         must_prepare = False

@@ -31,6 +31,8 @@ class Messages:
         self.publisher = GRPC_CLIENT
         self.targets: list[tuple[str, ...]] | None = None
         """The queues of each message, once it is routed. With a trusted publisher, `read` may omit bodies."""
+        self.plain_exchange: str | None = None
+        """The exchange of the messages, if they have a `plain_address`."""
         self.runs: Sequence[NumberedRun] = ()
         """The messages of named streams, in order. No name has two runs."""
         self.verified = False
@@ -92,6 +94,17 @@ class Messages:
         head = contents[0][: len(contents[0]) - len(first.body)]
         alike = all(map(bytes.startswith, contents, repeat(head)))
         return first.address if alike and len(set(map(len, contents))) == 1 else None
+
+    def set_plain_exchange(self, exchange: str) -> None:
+        """Add an exchange to messages that have a `plain_address`, before they are parsed. They keep that address."""
+        field = pb.Message(exchange=exchange).SerializeToString()
+        self.contents = contents = [content + field for content in self.contents]
+        self._read = lambda: map(pb.Message.FromString, contents)
+        self.plain_exchange = exchange
+
+    def serialize_again(self) -> None:
+        """Apply changes of the parsed messages to their contents."""
+        self.contents = [message.SerializeToString() for message in self.read]
 
 
 class PublishBatch(NamedTuple):

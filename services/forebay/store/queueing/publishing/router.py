@@ -126,7 +126,7 @@ class MessageRouter:
         if messages.targets:
             targets = messages.targets
         elif messages.plain_address is not None:
-            targets = [self.topology.route(None, messages.plain_address)]
+            targets = [self.topology.route(messages.plain_exchange, messages.plain_address)]
         else:
             targets = list(map(self.route, messages.read))
         shares: Mapping[str, Sequence[int]]
