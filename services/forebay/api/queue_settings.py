@@ -54,6 +54,8 @@ class QueueSetting:
     """Whether it forwards or drops messages without a client."""
     policy: Literal["", "limit", "default"] = ""
     """If a policy can set it: whether the lowest value applies, or the queue's own before the policy's."""
+    needs_upgraded_pods: bool = False
+    """Whether a pod before 0.6.0 would ignore it, and so break its promise after a failover."""
 
     @property
     def policy_key(self) -> str:
@@ -204,6 +206,7 @@ SETTINGS = (
         OrderingKey(),
         "Messages with the same key are handled one after another, and different keys in parallel",
         policy="default",
+        needs_upgraded_pods=True,
     ),
     QueueSetting(
         "deduplication_window_ms",
@@ -212,12 +215,14 @@ SETTINGS = (
         Milliseconds(1, 30 * DAY_MS),
         "Time in which a second message with the same ID is confirmed and not stored",
         policy="default",
+        needs_upgraded_pods=True,
     ),
     QueueSetting("implementation", "implementation", "", Name(), immutable=True),
 )
 BY_ARGUMENT = {setting.argument: setting for setting in SETTINGS if setting.argument}
 IMMUTABLE = tuple(setting for setting in SETTINGS if setting.immutable)
 POLICY_SETTINGS = tuple(setting for setting in SETTINGS if setting.policy)
+NEEDING_UPGRADED_PODS = tuple(setting for setting in SETTINGS if setting.needs_upgraded_pods)
 
 
 def from_arguments(arguments: Mapping[str, Any]) -> Settings:
@@ -266,6 +271,11 @@ def to_definition(settings: Settings) -> dict[str, Any]:
     """Return settings as the definition of a RabbitMQ policy."""
     stated = (each for each in POLICY_SETTINGS if each.attribute in settings)
     return {each.policy_key: each.value.to_argument(settings[each.attribute]) for each in stated}
+
+
+def describe_older_pods(pods: Iterable[str]) -> str:
+    """Return why a setting of `NEEDING_UPGRADED_PODS` is refused, to follow the setting's name."""
+    return f"would be ignored after a failover to {' or '.join(pods)}, whose release is older: upgrade every pod first"
 
 
 def complete(stated: Settings) -> Settings:

@@ -1,13 +1,13 @@
 """Selects a store's resources from a configuration document: the Store, and its children other than users."""
 
-from collections.abc import Container, Iterable
+from collections.abc import Container, Iterable, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from importlib.metadata import entry_points
 
 from forebay.api import read_objects
 from forebay.api.batch_cache import BatchCache
-from forebay.api.queue_settings import from_fields
+from forebay.api.queue_settings import NEEDING_UPGRADED_PODS, describe_older_pods, from_fields
 from forebay.api.v1alpha1 import (
     ExchangeBinding,
     Store,
@@ -55,8 +55,11 @@ class Selection(BaseSelection[Store]):
         return {queue.uid for queue in self.queues}
 
 
-def select(document: ConfigDocument, identity: NamespacedName) -> Selection:
-    """Select a store's resources. Each validation error is recorded in the result of its resource."""
+def select(document: ConfigDocument, identity: NamespacedName, older_pods: Sequence[str] = ()) -> Selection:
+    """Select a store's resources. Each validation error is recorded in the result of its resource.
+
+    `older_pods` are the mirrors that would ignore the settings of `NEEDING_UPGRADED_PODS`.
+    """
     selection = Selection(document)
     implementations = Implementations()
     accepted: list[StoreQueue] = []
@@ -66,6 +69,8 @@ def select(document: ConfigDocument, identity: NamespacedName) -> Selection:
             return
         if (child.metadata.namespace, child.spec.store_ref.name) != identity:
             return
+        if older_pods and isinstance(child, StoreQueue | StorePolicy):
+            _check_older_pods(child, older_pods)
         if isinstance(child, StorePolicy):  # The queues of a removed virtual host remain, and keep their policies.
             selection.policies[child.metadata.name] = Policy.of(child)
         _check_host(child.spec.virtual_host, selection.resource)
@@ -152,6 +157,12 @@ def _bindings(destination: str, wanted: Iterable[ExchangeBinding], *, to_exchang
 def _check_host(name: str, store: Store | None) -> None:
     if store and name != DEFAULT_HOST and all(host.name != name for host in store.spec.virtual_hosts):
         raise FieldError("spec.virtualHost", f"{name} does not exist: add it to spec.virtualHosts of the Store")
+
+
+def _check_older_pods(child: StoreQueue | StorePolicy, pods: Sequence[str]) -> None:
+    for setting in NEEDING_UPGRADED_PODS:
+        if from_fields(child.spec, [setting]):
+            raise FieldError(f"spec.{setting.field}", describe_older_pods(pods))
 
 
 def _check_name(child: StoreQueue | StoreExchange, reserved: Container[str]) -> None:

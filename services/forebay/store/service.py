@@ -114,6 +114,8 @@ class StoreService(BaseService[Store, Selection]):
         self._serving: ServingStore | None = None
         """Set once this pod has opened the queues."""
         self._recorder: LossRecorder
+        self._checked_older_pods: Sequence[str] = []
+        """The `_older_pods` against which the configuration was last checked."""
         self._has_recorder = asyncio.Event()
         self._desired: DesiredState
         self._backend = QueueBackend(directory, self._open)
@@ -167,7 +169,7 @@ class StoreService(BaseService[Store, Selection]):
         tasks.spawn("disk monitor", self._disk.run)
         tasks.spawn("slowness log", partial(log_degradations, self._slowness))
         tasks.spawn("stall monitor", self._watch_progress)
-        tasks.spawn("import monitor", self._watch_imports)
+        tasks.spawn("configuration monitor", self._watch_configuration)
         await super().start(tasks)
         await self._lifecycle.start(tasks)
         await self._backups.start()
@@ -178,15 +180,24 @@ class StoreService(BaseService[Store, Selection]):
             if self._serving:
                 self._serving.hub.check_progress()
 
-    async def _watch_imports(self) -> None:
-        """Act on the deletion of an object that differed from its entry. On Kubernetes, nobody would apply again."""
+    async def _watch_configuration(self) -> None:
+        """Apply the configuration again if it would have another result. On Kubernetes, nobody else would.
+
+        That is so after the deletion of an object that differed from its imported entry, or the upgrade of a mirror.
+        """
         while True:
             await self._clock.sleep(IMPORT_SECONDS)
-            if self._serving and not self._serving.broker.queues.stopping and self._serving.imports.is_outdated:
+            if not self._serving or self._serving.broker.queues.stopping:
+                continue
+            if self._serving.imports.is_outdated or self._older_pods() != self._checked_older_pods:
                 await self.data_changed()
 
+    def _older_pods(self) -> list[str]:
+        return self._pod.primary.connector.older_mirrors if self._pod and self._pod.primary else []
+
     def _select(self, document: ConfigDocument, *, dry_run: bool) -> Selection:
-        return select(document, self._identity)
+        self._checked_older_pods = self._older_pods()
+        return select(document, self._identity, self._checked_older_pods)
 
     def _read_users(self, selection: Selection) -> Users:
         """Return the users of a selection, and add their violations to its results."""
@@ -239,7 +250,7 @@ class StoreService(BaseService[Store, Selection]):
 
     async def plan(self, document: ConfigDocument) -> Plan:
         """Return the results that `apply` would give, and which queues it would detach or adopt."""
-        selection = select(document, self._identity)
+        selection = select(document, self._identity, self._older_pods())
         users = self._read_users(selection)
         store = selection.resource or self._applied
         if store is None or not selection.present:
@@ -362,6 +373,7 @@ class StoreService(BaseService[Store, Selection]):
         self._serving = ServingStore(
             self._identity[1], hub, self._lifecycle, self._connections, node, self._tasks, self._clock
         )
+        self._serving.broker.queues.older_pods = self._older_pods
         await self._serving.broker.set_policies(self._backend.policies)
         await self._serving.load()
         self._serving.review_routes(spec)
@@ -545,6 +557,8 @@ def _problems(queue: store_pb2.QueueStatus) -> Iterator[Degradation]:
         yield Degradation("DeadLettersBlocked", f"dead letters are retained: {queue.dead_letter_problem}", *subject)
     if queue.delivery_problem:
         yield Degradation("DeliveriesLimited", queue.delivery_problem, *subject)
+    if queue.deduplication_problem:
+        yield Degradation("DeduplicationShortened", queue.deduplication_problem, *subject)
     if queue.stall:
         yield Degradation("ConsumersStalled", queue.stall, *subject)
     if counters.dead_letters_dropped:

@@ -186,6 +186,7 @@ class Mirror:
             full_copy=replica is not self.volume.replica,
             accepts_pieces=True,
             accepts_moves=True,
+            applies_keys_and_windows=True,
             sync_seconds=self.volume.disk.worst_seconds,
         )
 

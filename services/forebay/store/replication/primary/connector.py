@@ -62,6 +62,7 @@ class Connector:
     def __init__(self, followers: Followers, source: Source, connect: Connect, clock: Clock) -> None:
         self.problems: dict[str, str] = {}
         """The last connection error of each mirror that is not connected."""
+        self._is_older: dict[str, bool] = {}
         self._followers = followers
         self._in_sync = followers.in_sync
         self._source = source
@@ -78,6 +79,11 @@ class Connector:
                 link.fail("the fsync mode has changed")
         self.mirrors, self._relaxed = mirrors, relaxed
         self._reconfigured.set()
+
+    @property
+    def older_mirrors(self) -> list[str]:
+        """The mirrors that, by their last handshake, would ignore the queues' ordering keys and windows."""
+        return sorted(name for name in self.mirrors if self._is_older.get(name))
 
     async def run(self) -> None:
         """Replicate to all configured mirrors. Raises `DeposedError`, in a group."""
@@ -125,11 +131,11 @@ class Connector:
         async with self._connect(name) as stub:
             call = cast("ReplicateCall", stub.Replicate())
             try:
-                await self._stream(name, call, await self._handshake(call))
+                await self._stream(name, call, await self._handshake(name, call))
             finally:
                 call.cancel()
 
-    async def _handshake(self, call: ReplicateCall) -> CatchUp:
+    async def _handshake(self, name: str, call: ReplicateCall) -> CatchUp:
         term, relaxed, ask = self._in_sync.term, self._relaxed, partial(_ask, call)
         begin = pb.FollowBegin(
             epoch=term.epoch,
@@ -140,6 +146,7 @@ class Connector:
             records_losses=True,
         )
         inventory = await ask(pb.FollowRequest(begin=begin))
+        self._is_older[name] = not inventory.applies_keys_and_windows
         if inventory.sync_seconds * STEP_SYNCS > answer_timeout(self._source.disk):
             # It would join, hold up every commit until it times out, and join again.
             raise LinkError("its disk is too slow")
