@@ -117,7 +117,7 @@ def _alarms(snapshot: StoreSnapshot) -> Iterable[Metric]:
     yield _gauge(
         "resident_limit_bytes", "Limit of the resident memory; 0 in a shared process.", snapshot.resident_limit
     )
-    yield _gauge("publisher_state_bytes", "Memory used to deduplicate named publishers.", snapshot.publisher_bytes)
+    yield _gauge("publisher_state_bytes", "Memory used for deduplication.", snapshot.publisher_bytes)
     yield _counter("publishers_forgotten", "Times that a queue forgot a publisher.", snapshot.publishers_forgotten)
     yield _gauge("disk_free_bytes", "Free space on the data volume.", snapshot.disk_free)
     yield _gauge("disk_limit_bytes", "Free space below which publishers are blocked.", snapshot.disk_limit)

@@ -35,19 +35,25 @@ async def show_queues(address: str, tls: Path | None, output: Output) -> None:
         rows = ((*queue_row(queue), queue_origin(queue), total_messages(queue)) for queue in queues)
         print_listing((*columns, "defined by", ">total"), rows)
     for queue in queues:
-        name = printable_line(queue.name)
-        if queue.reason:
-            echo_line(f"{name}: {queue.reason}")
-        if queue.stall:
-            echo_line(f"{name}: stalled: {queue.stall}")
-        if queue.delivery_problem not in ("", queue.stall):
-            echo_line(f"{name}: {queue.delivery_problem}")
-        if queue.delayed:
-            echo_line(f"{name}: {queue.delayed} waiting for redelivery")
-        if queue.dead_letter_problem:
-            echo_line(f"{name}: {queue.dead_letters_pending} dead letters retained: {queue.dead_letter_problem}")
-        if queue.counters.lost or queue.counters.index_damage:
-            echo_line(f"{name}: data is missing or damaged on disk; see `forebay store queue {shlex.quote(name)}`")
+        _print_problems(queue)
+
+
+def _print_problems(queue: pb.QueueStatus) -> None:
+    name = printable_line(queue.name)
+    if queue.reason:
+        echo_line(f"{name}: {queue.reason}")
+    if queue.stall:
+        echo_line(f"{name}: stalled: {queue.stall}")
+    if queue.delivery_problem not in ("", queue.stall):
+        echo_line(f"{name}: {queue.delivery_problem}")
+    if queue.deduplication_problem:
+        echo_line(f"{name}: {queue.deduplication_problem}")
+    if queue.delayed:
+        echo_line(f"{name}: {queue.delayed} waiting for redelivery")
+    if queue.dead_letter_problem:
+        echo_line(f"{name}: {queue.dead_letters_pending} dead letters retained: {queue.dead_letter_problem}")
+    if queue.counters.lost or queue.counters.index_damage:
+        echo_line(f"{name}: data is missing or damaged on disk; see `forebay store queue {shlex.quote(name)}`")
 
 
 def queue_row(queue: QueueStatus) -> tuple[object, ...]:

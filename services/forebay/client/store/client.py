@@ -201,7 +201,7 @@ class Store(TopologyCalls, Closing):
             content_encoding: MIME content encoding of the body.
             correlation_id: Relates a reply to its request. Text is encoded as UTF-8.
             reply_to: Name of the queue for replies.
-            message_id: The application's identifier. It is not used for deduplication.
+            message_id: The application's identifier, which a queue with a `deduplicationWindow` compares.
             retain: If true, MQTT clients that subscribe later receive it too. An empty body deletes the retained one.
             timeout: Seconds to wait. None means no limit of its own.
 

@@ -32,6 +32,7 @@ def replayed_message(
     """
     message = original_message(letter, "")
     message.ClearField("only_queue")
+    message.replayed = bool(message.message_id)
     if source.always_persistent:
         message.transient = False
     if not letter.deaths:

@@ -12,7 +12,7 @@ from forebay.store.queueing.spec import QueueSpec
 
 @dataclass(slots=True)
 class Admission:
-    """The positions of a batch's messages, divided into `kept`, `duplicates`, `expired`, `refused` and `reused`."""
+    """A batch's positions, divided into `kept`, `duplicates`, `repeated`, `expired`, `refused` and `reused`."""
 
     kept: Sequence[int]
     duplicates: Sequence[int] = ()
@@ -36,12 +36,22 @@ class Admission:
     """Those of `passing` that have such a subscriber. In a move, only an addressee counts."""
     reused: Sequence[int] = ()
     """Refused because the queue has stored a different message under their number."""
+    repeated: Mapping[int, int | None] | None = None
+    """Have the ID of an earlier message; see `MessageIds.repetitions`."""
 
     def refuse(self, reasons: Mapping[int, str]) -> None:
         """Refuse some of `kept` after all, given by their positions."""
         self.kept = [at for at in self.kept if at not in reasons]
         self.refused = sorted([*self.refused, *reasons])
         self.reason = next(iter(reasons.values()))
+
+    def refuse_repetitions(self) -> None:
+        """Refuse the messages that repeat the ID of one in `refused`. Call it once nothing else can be refused."""
+        if not (repeated := self.repeated):
+            return
+        refused = set(self.refused)
+        self.repeated = {at: first for at, first in repeated.items() if first not in refused}
+        self.refused = sorted(refused | (repeated.keys() - self.repeated.keys()))
 
 
 def admit(

@@ -4,6 +4,7 @@ from array import array
 from collections.abc import Iterator, Sequence, Set
 from copy import copy, deepcopy
 from functools import cached_property, lru_cache
+from hashlib import blake2b
 from itertools import groupby
 from operator import add, attrgetter, methodcaller
 from zlib import crc32
@@ -17,6 +18,10 @@ from forebay.store.queueing import expiry
 from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.publishing.numbering import NumberedRun
 
+ID_DIGEST_BYTES = 16
+"""Wide enough that no two message IDs ever have the same digest."""
+
+_MESSAGE_ID = attrgetter("message_id")
 _TRANSIENT = attrgetter("transient")
 _HAS_TTL = methodcaller("HasField", "ttl_ms")
 _TRACE_HEADERS = frozenset({"traceparent", "tracestate"})
@@ -112,6 +117,29 @@ class IncomingBatch:
         messages = self.messages
         is_canonical = not messages.targets and messages.plain_address is not None
         return list(map(crc32, messages.contents if is_canonical else map(_identifying_bytes, messages.read)))
+
+    @property
+    def has_ids(self) -> bool:
+        """Whether any message has an ID that a queue may compare. Those of dead letters and due messages are not."""
+        return not self.letters and self.messages.publisher.is_deduplicated_by_id and any(self._id_digests)
+
+    def id_digests(self, positions: Sequence[int]) -> Sequence[bytes]:
+        """Return the digest of each message's ID, which is empty if it has none."""
+        digests = self._id_digests
+        return digests if len(positions) == len(digests) else [digests[at] for at in positions]
+
+    @cached_property
+    def _id_digests(self) -> list[bytes]:
+        messages = self.messages
+        if not messages.targets and messages.plain_address is not None:
+            return [b""] * len(self)
+        whole = map(pb.Message.FromString, messages.contents) if messages.publisher.is_trusted else messages.read
+        ids = map(_MESSAGE_ID, whole)
+        return [blake2b(id.encode(), digest_size=ID_DIGEST_BYTES).digest() if id else b"" for id in ids]
+
+    def whole_message(self, position: int) -> pb.Message:
+        """Return a message with all fields that its publisher has set, which `messages.read` may lack."""
+        return pb.Message.FromString(self.messages.contents[position])
 
     def with_messages(self, messages: Messages) -> "IncomingBatch":
         """Return a batch with edited copies of `contents`."""

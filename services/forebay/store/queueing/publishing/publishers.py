@@ -14,6 +14,8 @@ class PublisherRules(NamedTuple):
     """Whether its confirms tell a message that was only passed on to MQTT subscribers from one that was stored."""
     keeps_refused: bool = False
     """Whether a refused message remains in another broker, which sends it again. It is then no dead letter."""
+    is_deduplicated_by_id: bool = True
+    """Whether a queue's `deduplicationWindow` applies. A backlog that moves here arrives as it was."""
 
 
 GRPC_CLIENT = PublisherRules(is_trusted=False, refused_if_host_full=True, learns_if_unstored=True)
@@ -21,5 +23,5 @@ ADAPTER = PublisherRules(is_trusted=True, refused_if_host_full=False, learns_if_
 """The AMQP and MQTT listeners, which make the clients of a full virtual host wait."""
 STORE = ADAPTER
 """The Store itself, with its dead letters and its records."""
-MIGRATION = ADAPTER._replace(refused_if_host_full=True, keeps_refused=True)
+MIGRATION = ADAPTER._replace(refused_if_host_full=True, keeps_refused=True, is_deduplicated_by_id=False)
 """Messages from another broker. They arrive on a gRPC stream, so nothing makes them wait."""
