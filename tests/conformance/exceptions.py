@@ -7,7 +7,6 @@ EXCEPTIONS = {
     "amqp091-go": {
         "TestTLSHandshake": "uses no broker, and allows its own fake server only 10 ms",
         "TestChannelCounterShouldNotPanicIssue136": "opens 80,000 channels to test a counter in the client; too slow",
-        "TestIntegrationRecoverNotImplemented": "only leaks its connection unless the product is named RabbitMQ",
         "TestConnection_Close_WhenMemoryAlarmIsActive": "needs rabbitmqctl",
     },
     "py-amqp": {

@@ -21,6 +21,7 @@ from forebay.api.setting_values import (
     OrderingKey,
     Redeliveries,
     SettingValue,
+    Timeout,
 )
 
 DAY_MS = 86_400_000
@@ -171,7 +172,7 @@ SETTINGS = (
         "ack_timeout_ms",
         "ackTimeout",
         "x-consumer-timeout",
-        Milliseconds(1, MAX_DELAY_MS),
+        Timeout(1, MAX_DELAY_MS),
         "Time to acknowledge a delivery before the channel is closed; no limit by default",
         policy="limit",
     ),

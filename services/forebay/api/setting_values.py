@@ -152,9 +152,26 @@ class Milliseconds(Count):
         """See `SettingValue`."""
         return value // _MILLISECOND
 
-    def to_field(self, value: int) -> str:
+    def to_field(self, value: int) -> str | None:
         """See `SettingValue`."""
         return format_duration(value * _MILLISECOND)
+
+
+class Timeout(Milliseconds):
+    """A duration, or 0 for none. RabbitMQ takes any integer, so an argument outside the range means none."""
+
+    def describe(self) -> str:
+        """See `SettingValue`."""
+        return f"{super().describe()}; any other integer means no limit"
+
+    def from_argument(self, name: str, value: Any) -> int:
+        """See `SettingValue`."""
+        timeout = _integer(name, value, -MAX_INTEGER - 1, MAX_INTEGER)
+        return timeout if self.low <= timeout <= self.high else 0
+
+    def to_field(self, value: int) -> str | None:
+        """See `SettingValue`."""
+        return super().to_field(value) if value else None
 
 
 class Limit(Count):

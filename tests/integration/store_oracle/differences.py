@@ -1,6 +1,7 @@
 """The allowed differences between a Store and RabbitMQ 4.2, in the words of the manual. Any other is a bug.
 
-None may lose, withhold or misroute a message. Code that avoids one in the comparison names it.
+None may lose, withhold or misroute a message, or stall an application. Code that avoids one in the comparison
+names it.
 """
 
 from enum import StrEnum
@@ -54,7 +55,6 @@ class Difference(StrEnum):
     )
     HASH = "A consistent-hash exchange may assign a key to another queue than RabbitMQ did."
     SIZE_LIMIT = "`x-max-length-bytes` is approximate if the properties of messages vary in size."
-    PY_AMQP = "The prefetch of a py-amqp client applies to its whole channel, as kombu expects."
     ONE_METHOD = "A connection handles one synchronous method at a time, on all of its channels."
 
 

@@ -78,7 +78,7 @@ def _create(factory: Callable, syncs: FakeSyncs):
     os.fsync = os.fdatasync = syncs.sync
     disk.can_sync_file_system = lambda _: False
     # It is also the fake RabbitMQ of the migration, which refuses to read from a Store.
-    SERVER_PROPERTIES.update(product="Fake RabbitMQ", cluster_name=IDENTITY[1])
+    SERVER_PROPERTIES.update(cluster_name=IDENTITY[1])
     return factory()
 
 

@@ -184,8 +184,7 @@ class Channel:
         if size:
             raise AmqpError(Code.NOT_IMPLEMENTED, f"prefetch_size is {size}: use 0, and limit the count")
         self._send((Method.BASIC_QOS_OK,))  # before the deliveries that it allows
-        # kombu, which uses py-amqp, expects the specification's meaning from any product but RabbitMQ.
-        if whole_channel or self._link.product == "py-amqp":
+        if whole_channel:
             self.consuming.limit_channel(count)
         else:
             self.consuming.prefetch = count

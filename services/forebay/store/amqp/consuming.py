@@ -73,7 +73,12 @@ class Consuming:
             shared=None if no_ack else self._shared,
         )
         subscription = self._subscribe(queue, consumer, self)
-        subscription.start(immediate=True)
+        try:
+            subscription.start(immediate=True)
+        except ServiceError as error:
+            if error.reason == "EXCLUSIVE":
+                raise AmqpError.in_exclusive_use(queue.spec.name, error) from None
+            raise
         self.consumers[tag] = subscription
         self._has_priorities |= priority != 0
         self._encoders[subscription] = DeliveryEncoder(self._channel, self._link.frame_max, tag)
@@ -109,7 +114,9 @@ class Consuming:
             self._count(len(self.consumers))
         self._close(subscription)
         self._shared.take_turns(self._request)
-        if not isinstance(error, NotFoundError):
+        if error.reason == "ACK_TIMEOUT":
+            self._fail(AmqpError.acknowledgement_timeout(self._channel, subscription.queue.spec.ack_timeout_ms, error))
+        elif not isinstance(error, NotFoundError):
             self._fail(AmqpError.of(error))
         elif consuming and "consumer_cancel_notify" in self._link.capabilities:
             self._link.notify(frames.method_frame(self._channel, Method.BASIC_CANCEL, tag, True))

@@ -1,6 +1,5 @@
 """The opening of an AMQP connection: login, limits and virtual host."""
 
-from importlib.metadata import version
 from typing import Any
 
 from forebay.runtime.errors import ServiceError
@@ -10,6 +9,7 @@ from forebay.store.amqp_codec.fields import Reader, long_string
 from forebay.store.amqp_codec.frames import FRAME_MAX, MIN_FRAME_MAX, Method
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
+from forebay.store.product import PRODUCT, RABBITMQ_VERSION
 
 CHANNEL_MAX = 2047
 HEARTBEAT_SECONDS = 60
@@ -20,9 +20,12 @@ CAPABILITIES = (
     *("authentication_failure_close", "per_consumer_qos", "direct_reply_to"),
 )
 SERVER_PROPERTIES = {
-    "product": "Forebay",
-    "version": version("forebay"),
-    "platform": "Python",
+    # Clients choose their behavior by these two. Celery, for example, shares its prefetch only with RabbitMQ 3.
+    "product": "RabbitMQ",
+    "version": RABBITMQ_VERSION,
+    **PRODUCT,
+    "platform": f"Forebay {PRODUCT['product_version']}",
+    "information": f"This is Forebay, which is compatible with RabbitMQ {RABBITMQ_VERSION}",
     "capabilities": dict.fromkeys(CAPABILITIES, True),
 }
 
@@ -56,10 +59,10 @@ class Handshake:
 
     async def _log_in(self, properties: dict[str, Any], mechanism: str, response: bytes) -> None:
         link = self._link
-        link.product, release, self.name = (
+        product, release, self.name = (
             str(properties.get(key) or "")[:255] for key in ("product", "version", "connection_name")
         )
-        self.client = f"{link.product} {release}".strip()
+        self.client = f"{product} {release}".strip()
         if isinstance(capabilities := properties.get("capabilities"), dict):
             link.capabilities = frozenset(filter(capabilities.get, CLIENT_CAPABILITIES))
         try:

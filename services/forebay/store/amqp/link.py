@@ -30,7 +30,6 @@ class Link:
         self.session: Session
         self.virtual_host = ""
         self.frame_max = FRAME_MAX
-        self.product = ""
         self.capabilities: frozenset[str] = frozenset()
         self.has_written = False
         self.unread_replies = 0

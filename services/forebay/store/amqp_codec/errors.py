@@ -1,4 +1,4 @@
-"""AMQP's reply codes, and the translation of the broker's errors to them."""
+"""AMQP's reply codes, and the translation of the broker's errors to them and to the words that frameworks look for."""
 
 from enum import IntEnum
 
@@ -43,8 +43,22 @@ class AmqpError(Exception):
             return cls(Code.NOT_FOUND, error.message if queue is None else f"no {describe('queue', queue)}")
         if isinstance(error, PermissionDeniedError) or error.reason in ("EXCLUSIVE", "CLAIMED"):
             return cls(Code.ACCESS_REFUSED, error.message)
-        if isinstance(error, UnavailableError) and error.reason != "ACK_TIMEOUT":
+        if isinstance(error, UnavailableError):
             # Clients recover from a closed connection by themselves, but not from a closed channel.
             return cls(Code.CONNECTION_FORCED, error.message, error.reason)
         code = Code.RESOURCE_LOCKED if error.reason == "RESOURCE_LOCKED" else Code.PRECONDITION_FAILED
         return cls(code, error.message, error.reason)
+
+    @classmethod
+    def in_exclusive_use(cls, queue: str, error: ServiceError) -> "AmqpError":
+        """Translate a conflict over exclusive access. Standby consumers recognize it, and try again later."""
+        return cls(Code.ACCESS_REFUSED, f"{describe('queue', queue)} in exclusive use: {error.message}")
+
+    @classmethod
+    def acknowledgement_timeout(cls, channel: int, timeout_ms: int, error: ServiceError) -> "AmqpError":
+        """Translate `ACK_TIMEOUT`. NServiceBus compares all of RabbitMQ's text before the Store's own."""
+        expected = (
+            f"delivery acknowledgement on channel {channel} timed out. Timeout value used: {timeout_ms} ms. "
+            "This timeout value can be configured, see consumers doc guide to learn more"
+        )
+        return cls(Code.PRECONDITION_FAILED, f"{expected}; {error.message}", error.reason)

@@ -26,6 +26,8 @@ MAX_HASHES = 8
 DELAYED_TYPE = "x-delayed-message"
 FORMERLY_IGNORED = ("x-dead-letter-strategy", "x-ordering-key", "x-deduplication-window")
 """Arguments that an earlier release stored without validating them."""
+NOT_COMPARED = "x-consumer-timeout"
+"""As in RabbitMQ, a queue may be declared again with another value of it, and keeps its own."""
 HIGH_PRIORITY = "x-forebay-high-priority"
 QUORUM_HIGH_PRIORITY = 5
 """The lowest priority that a quorum queue of RabbitMQ 4 treats as high."""
@@ -139,7 +141,7 @@ def check_same_queue(new: pb.QueueDeclaration, old: pb.QueueDeclaration) -> None
     def facts(queue: pb.QueueDeclaration) -> dict[str, Any]:
         stated = {"x-queue-type": "classic"} | parse(queue.arguments)
         flags = {"durable": queue.durable and not queue.exclusive, "auto_delete": queue.auto_delete}
-        return flags | {name: stated.get(name) for name in BY_ARGUMENT}
+        return flags | {name: stated.get(name) for name in BY_ARGUMENT if name != NOT_COMPARED}
 
     _check_same("queue", new.name, facts(new), facts(old))
 
@@ -151,6 +153,7 @@ def check_fits_resource(new: pb.QueueDeclaration, spec: QueueSpec) -> None:
         current["dead_letter_exchange"] = split(spec.dead_letter_exchange)[1]
     current["dead_letter_strategy"] = "at-least-once" if spec.retains_dead_letters else "at-most-once"
     stated = _stated_settings(new)
+    stated.pop(BY_ARGUMENT[NOT_COMPARED].attribute, None)
     if stated.get("dead_letter_strategy") == "at-most-once":  # Either strategy gives it that much.
         del stated["dead_letter_strategy"]
     # An application may repeat the resource's own value, whatever a policy makes of it.

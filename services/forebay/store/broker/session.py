@@ -113,7 +113,7 @@ class Session:
             self.check(permission, "queue", name)
         declared = self.broker.queues.by_name.get(name)
         if declared and declared.owned is not None and declared.owned is not self._owned:
-            raise _locked(name, "is exclusive to another connection: use another name")
+            raise _locked(name, "another connection owns it, so use another name")
         return self.broker.queue(name)
 
     def claimable(self, name: str) -> Queue:
@@ -197,7 +197,7 @@ class Session:
         process = self.queue(declaration.name, None)
         declared = self.broker.queues.by_name.get(declaration.name)
         if declaration.exclusive != bool(declared and declared.declaration.exclusive):
-            raise _locked(declaration.name, "was declared with another value of exclusive: declare the same")
+            raise _locked(declaration.name, "it has another value of exclusive, so declare the same")
         if declared:
             self.broker.queues.add_defaults(declaration)
             arguments.check_same_queue(declaration, declared.declaration)
@@ -230,9 +230,9 @@ class Session:
         if name not in queues.by_name or queues.by_name[name].handing_over:
             raise PermissionDeniedError(f"{subject} is a StoreQueue: delete that resource", reason="CONFIGURED")
         if status.claimed_by or (if_unused and status.consumers):
-            raise FailedPreconditionError(f"{subject} is in use: stop its consumers first", reason="IN_USE")
+            raise FailedPreconditionError(f"{subject} in use: stop its consumers first", reason="IN_USE")
         if if_empty and status.ready:
-            raise FailedPreconditionError(f"{subject} is not empty: consume or purge it first", reason="NOT_EMPTY")
+            raise FailedPreconditionError(f"{subject} not empty: consume or purge it first", reason="NOT_EMPTY")
         if status.durable and self.broker.disk_full:
             problem = f"the disk is full, and deleting {subject} would retain its messages: purge it first"
             raise FailedPreconditionError(problem, reason="DISK_FULL")
@@ -288,7 +288,7 @@ class Session:
             if self.broker.exchanges.is_configured(name):
                 raise PermissionDeniedError(f"{subject} is a StoreExchange: delete that resource", reason="CONFIGURED")
             if if_unused and self.broker.topology.bindings_from(name):
-                raise FailedPreconditionError(f"{subject} is in use: remove its bindings first", reason="IN_USE")
+                raise FailedPreconditionError(f"{subject} in use: remove its bindings first", reason="IN_USE")
             self.broker.exchanges.delete(name)
             self.record("exchange deleted", exchange=name)
         await self.broker.table.flush()
@@ -374,4 +374,6 @@ def _check_not_reserved(kind: str, name: str) -> None:
 
 
 def _locked(queue: str, problem: str) -> FailedPreconditionError:
-    return FailedPreconditionError(f"{describe('queue', queue)} {problem}", reason="RESOURCE_LOCKED")
+    # Frameworks look for RabbitMQ's words here, as in the errors for what is in use or not empty.
+    refusal = f"cannot obtain exclusive access to locked {describe('queue', queue)}"
+    return FailedPreconditionError(f"{refusal}: {problem}", reason="RESOURCE_LOCKED")

@@ -9,6 +9,7 @@ from forebay.store.management.overview import Overview, covered_hosts, describe_
 from forebay.store.management.policies import list_policies
 from forebay.store.management.queues import QueueReports
 from forebay.store.management.routes import Json, Request, Route
+from forebay.store.product import PRODUCT
 from forebay.store.queueing.publishing.topology import BUILT_IN_EXCHANGES
 
 QUEUE_KEYS = ("name", "vhost", "type", "durable", "auto_delete", "arguments")
@@ -34,7 +35,7 @@ class Definitions:
 
     async def _of_store(self, request: Request) -> Json:
         return {
-            **self._overview.product,
+            **PRODUCT,
             "vhosts": [describe_host(request, host) for host in covered_hosts(request)],
             "users": await self._clients.users(request),
             "permissions": await self._clients.permissions(request),
@@ -47,7 +48,7 @@ class Definitions:
         for items in objects.values():
             for item in items:
                 del item["vhost"]
-        return {**self._overview.product, **objects}
+        return {**PRODUCT, **objects}
 
     async def _parameters(self, request: Request) -> list[Json]:
         limits = await self._overview.limits(request)

@@ -2,7 +2,6 @@
 
 from collections import defaultdict
 from collections.abc import Sequence
-from importlib.metadata import version
 
 from forebay.api.v1alpha1.store import VirtualHostLimits
 from forebay.runtime.errors import NotFoundError
@@ -12,9 +11,11 @@ from forebay.store.management.node import NODE, Node, describe_listeners
 from forebay.store.management.queues import QueueReports
 from forebay.store.management.rates import total_stats
 from forebay.store.management.routes import Json, Request, Route
+from forebay.store.product import PRODUCT, RABBITMQ_VERSION
 
 FEATURES = {
     "quorum_queue": "Queues of the type quorum",
+    "stream_queue": "Dead letters with the strategy at-least-once, for which clients check this. There are no streams",
     "implicit_default_bindings": "Every queue is bound to the default exchange",
     "user_limits": "Limits on the connections and channels of a user",
 }
@@ -27,7 +28,6 @@ class Overview:
     """Totals cover what the user may see."""
 
     def __init__(self, store: str, broker: Broker, node: Node, queues: QueueReports, clients: ClientReports) -> None:
-        self.product = {"product_name": "Forebay", "product_version": version("forebay")}
         self._store = store
         self._node = node
         self._broker = broker
@@ -58,7 +58,9 @@ class Overview:
         queues = await self._queues.counted(request)
         connections = await self._clients.connections(request)
         return {
-            **self.product,
+            **PRODUCT,
+            "rabbitmq_version": RABBITMQ_VERSION,
+            "disable_stats": False,
             "cluster_name": self._store,
             "node": NODE,
             "listeners": describe_listeners(self._node),

@@ -30,7 +30,7 @@ def resolve(own: Source, policies: Sequence[Source], defaults: Source, *, quorum
 
 def is_unlimited(attribute: str, value: Any) -> bool:
     """Return whether the value of a limit lifts it."""
-    return value is None or (attribute == "delivery_limit" and not value)
+    return value is None or (attribute in ("delivery_limit", "ack_timeout_ms") and not value)
 
 
 def _strictest(setting: QueueSetting, candidates: Sequence[Source]) -> Source:
