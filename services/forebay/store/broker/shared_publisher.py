@@ -3,7 +3,7 @@
 import asyncio
 from collections import defaultdict, deque
 from collections.abc import Callable, Hashable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from functools import cached_property, partial
 from itertools import chain
@@ -162,6 +162,25 @@ class SharedPublisher:
         if self._pending_bytes >= MAX_BATCH_BYTES:
             self.flush()
 
+    async def publish_call(self, messages: Messages) -> PendingConfirm:
+        """Like `publish_request`, for a caller without other requests. Returns outcomes that may be reported."""
+        done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        size = sum(map(len, messages.contents))
+        confirm = PendingConfirm(0, len(messages.contents), size, partial(_resolve, done))
+        self.publish_request(Request(messages, confirm, None), done)
+        await done
+        if not self._session.may_confirm:
+            await self._wait_for_replicas(confirm.count)
+        return confirm
+
+    async def _wait_for_replicas(self, count: int) -> None:
+        changed = asyncio.Event()
+        with closing(self._hub.publisher(changed.set)) as session:
+            session.unconfirmed = count
+            while not session.check_may_confirm():
+                await changed.wait()
+                changed.clear()
+
     def _route_if_mergeable(self, request: Request) -> bool:
         """Return whether a request is small and waits for the disk anyway, so that sharing a batch delays nothing."""
         messages = request.messages
@@ -284,3 +303,8 @@ class SharedPublisher:
             self._reporting = False
         if self._waiting:
             asyncio.get_running_loop().call_soon(self.resume)
+
+
+def _resolve(done: asyncio.Future[None], _: PendingConfirm) -> None:
+    if not done.cancelled():
+        done.set_result(None)

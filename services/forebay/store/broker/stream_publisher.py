@@ -3,7 +3,7 @@
 from operator import lt
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError, invalid_field
+from forebay.runtime.errors import FieldViolation, InvalidArgumentError, invalid_field
 from forebay.store.broker.requests import Request
 from forebay.store.broker.shared_publisher import SharedPublisher
 from forebay.store.queueing.publishing.messages import Messages
@@ -95,21 +95,20 @@ class StreamPublisher:
 
     def take(self) -> list[pb.Confirm]:
         """See `PublisherSession`. Outcomes are held back while too few replicas are in sync."""
-        if self._session.may_confirm:
-            before = self._window.count
-            runs = self._window.take()
-            self._session.unconfirmed -= before - self._window.count
-            return list(map(_confirm, runs))
-        if self._session.has_ended:
-            raise UnavailableError("the store is shutting down: republish the unconfirmed messages", retry_after=0.1)
-        return []
+        if not self._session.check_may_confirm():
+            return []
+        before = self._window.count
+        runs = self._window.take()
+        self._session.unconfirmed -= before - self._window.count
+        return list(map(to_confirm, runs))
 
     def close(self) -> None:
         """See `PublisherSession`."""
         self._session.close()
 
 
-def _confirm(run: OutcomeRange) -> pb.Confirm:
+def to_confirm(run: OutcomeRange) -> pb.Confirm:
+    """Convert outcomes to the message that reports them."""
     confirm = pb.Confirm(first=run.first, count=run.count, outcome=_OUTCOMES[run.outcome])
     if run.outcome != CONFIRMED:
         confirm.reason = run.reason

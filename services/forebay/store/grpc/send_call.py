@@ -1,38 +1,32 @@
 """Server side of a Send call: publishes one request, and returns an outcome for each message."""
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Iterable
-from contextlib import closing
+from collections.abc import AsyncIterator, Callable
 
 from google.protobuf.message import DecodeError
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import InvalidArgumentError, ServiceError, UnavailableError, invalid_field
 from forebay.store.broker.publisher_owners import PublisherOwners
-from forebay.store.broker.stream_publisher import MAX_PUBLISHER_LENGTH, MAX_SEQUENCE_NUMBER
+from forebay.store.broker.shared_publisher import SharedPublisher
+from forebay.store.broker.stream_publisher import MAX_PUBLISHER_LENGTH, MAX_SEQUENCE_NUMBER, to_confirm
 from forebay.store.budgets.intake import Intake
 from forebay.store.grpc.publish_stream import SIZE_OF, out_of_memory, shutting_down
-from forebay.store.grpc.sessions import PublisherSession
 from forebay.store.queueing.publishing.messages import PublishBatch
+from forebay.store.queueing.publishing.pending_confirm import PendingConfirm
 
 MAX_MESSAGES = 1000
 """It keeps the response within gRPC's default receive limit."""
 BLOCKED_RETRY_SECONDS = 1.0
+ONE_CONFIRMED = pb.SendResponse(results=[pb.SendResult(outcome=pb.OUTCOME_CONFIRMED)]).SerializeToString()
 
 
 class SendCall:
     """Refuses its request instead of holding it during an alarm, so the caller knows that nothing was stored."""
 
-    def __init__(
-        self,
-        open_session: Callable[[Callable[[], None]], PublisherSession],
-        blocked: str,
-        intake: Intake,
-        owners: PublisherOwners,
-    ) -> None:
-        """`open_session` is given the function that wakes the call. `blocked` is as for `block`."""
-        self._wakeup = asyncio.Event()
-        self._session = open_session(self._wakeup.set)
+    def __init__(self, publisher: SharedPublisher, blocked: str, intake: Intake, owners: PublisherOwners) -> None:
+        """`blocked` is as for `block`."""
+        self._publisher = publisher
         self._intake = intake
         self._owners = owners
         self._reading: asyncio.Timeout | None = None
@@ -59,16 +53,18 @@ class SendCall:
 
         `authorize` raises if the caller has lost its access while the request was awaited.
         """
-        response = pb.SendResponse()
-        with closing(self._session):
-            count = self._publish(await self._read(requests), authorize)
-            while len(response.results) < count:
-                self._wakeup.clear()
-                if confirms := self._session.take():
-                    _add_results(response, confirms)
-                else:
-                    await self._wakeup.wait()
-        return response
+        request = await self._read(requests)
+        authorize()
+        _check(request)
+        messages = request.messages
+        messages.origin = None
+        if request.publisher:
+            self._owners.check_unused(request.publisher)
+            # Concurrent calls overtake each other, so every number that a queue has not stored may still arrive.
+            numbers = range(request.first, request.first + len(messages))
+            messages.origin = pb.Origin(publisher=request.publisher, numbers=numbers, ordered=False)
+            messages.verified = True
+        return _response(await self._publisher.publish_call(messages))
 
     async def _read(self, requests: AsyncIterator[PublishBatch]) -> PublishBatch:
         request = None
@@ -92,22 +88,6 @@ class SendCall:
     def _shed(self) -> None:
         self._refuse(out_of_memory())
 
-    def _publish(self, request: PublishBatch, authorize: Callable[[], object]) -> int:
-        """Return the number of messages."""
-        authorize()
-        messages = request.messages
-        count = len(messages)
-        _check(request)
-        messages.origin = None
-        if request.publisher:
-            self._owners.check_unused(request.publisher)
-            # Concurrent calls overtake each other, so every number that a queue has not stored may still arrive.
-            numbers = range(request.first, request.first + count)
-            messages.origin = pb.Origin(publisher=request.publisher, numbers=numbers, ordered=False)
-            messages.verified = True
-        self._session.publish(0, messages)
-        return count
-
 
 def _check(request: PublishBatch) -> None:
     count = len(request.messages)
@@ -122,8 +102,12 @@ def _check(request: PublishBatch) -> None:
         raise invalid_field("first", f"{request.first} is too high: no number may exceed {MAX_SEQUENCE_NUMBER}")
 
 
-def _add_results(response: pb.SendResponse, confirms: Iterable[pb.Confirm]) -> None:
-    for each in confirms:
+def _response(outcomes: PendingConfirm) -> pb.SendResponse:
+    if outcomes.is_confirmed:
+        return pb.SendResponse.FromString(ONE_CONFIRMED * outcomes.count)
+    response = pb.SendResponse()
+    for each in map(to_confirm, outcomes.outcomes()):
         outcome = pb.OUTCOME_FORWARDED if each.forwarded else each.outcome
         result = pb.SendResult(outcome=outcome, reason=each.reason, too_large=each.too_large, code=each.code)
         response.results.extend([result] * each.count)
+    return response

@@ -120,7 +120,7 @@ class StoreServicer(GeneratedServicer):
         if self._ending.is_set():
             raise shutdown_error()
         broker = session.broker
-        call = SendCall(broker.open_publisher, self._blocked, broker.intake, broker.publisher_owners)
+        call = SendCall(broker.publisher, self._blocked, broker.intake, broker.publisher_owners)
         with _registered(self._publishing, call):
             batches = CheckedBatches(requests, session, self._record_refusal, isolates_faults=True)
             return await call.run(batches, partial(self._principal, context))

@@ -212,3 +212,48 @@ async def test_outcome_says_whether_a_connected_subscriber_got_the_message(store
     device.transport.close()
     await store.flush()
     assert await outcomes(store, on) == [UNROUTED]
+
+
+@pytest.mark.parametrize(
+    ("fields", "reason"),
+    [
+        ({}, "exchange 'amq.topic' in vhost '/' routes it to no queue: bind one, or use the exchange ''"),
+        ({"exchange": "amq.direct"}, "exchange 'amq.direct' in vhost '/' routes it to no queue: bind one"),
+        ({"exchange": ""}, "the default exchange of vhost '/' has no queue of that name: declare it"),
+        ({"address": "jobs", "only_queue": "other"}, "does not route it to the queue in only_queue: bind that"),
+    ],
+)
+async def test_unrouted_outcome_names_the_exchange_and_the_remedy(store, fields, reason):
+    lost = pb.Message(**{"address": "nowhere"} | fields)
+    stored, unrouted = await store.send(job(1), lost)
+    [confirm] = await publish(store, serialized(lost, lost))
+    assert (stored.outcome, stored.reason, unrouted.outcome, confirm.count) == (CONFIRMED, "", UNROUTED, 2)
+    assert reason in unrouted.reason == confirm.reason
+    assert reason in str(not_stored(1, confirm))
+
+
+async def test_call_that_is_cancelled_during_its_commit_affects_no_other(store):
+    cancelled, other = (asyncio.ensure_future(outcomes(store, job(number))) for number in (1, 2))
+    await asyncio.sleep(0)
+    cancelled.cancel()
+    assert await other == [CONFIRMED]
+    assert await store.bodies("jobs") == [b"1", b"2"]
+
+
+@pytest.mark.parametrize("stops", [False, True])
+async def test_outcome_is_held_back_while_too_few_replicas_are_in_sync(store, stops):
+    minimum, hub = store.service._minimum, store.session().broker._hub
+    call = asyncio.ensure_future(outcomes(store, job(1)))
+    await asyncio.sleep(0)
+    minimum.problem = "too few replicas"
+    await store.flush()
+    await settle()
+    assert (call.done(), hub.snapshot().unconfirmed) == (False, 1)
+    if stops:
+        minimum.end()
+        with pytest.raises(UnavailableError, match="shutting down"):
+            await call
+    else:
+        minimum.problem = ""
+        hub.minimum_changed()
+        assert await call == [CONFIRMED]

@@ -62,6 +62,16 @@ class PendingConfirm:
         """Whether a queue has refused any message so far."""
         return self._highest >= REFUSED
 
+    @property
+    def is_confirmed(self) -> bool:
+        """Whether all messages have the outcome `CONFIRMED`."""
+        return self._codes.count(CONFIRMED) == self.count
+
+    def unrouted(self) -> Sequence[int]:
+        """Return the positions of the messages that no queue has taken or refused so far."""
+        codes = self._codes
+        return [at for at, code in enumerate(codes) if code == UNROUTED] if UNROUTED in codes else ()
+
     def note(self, positions: Sequence[int], outcome: int, reason: str = "") -> None:
         """Record one queue's outcome for the messages at these positions."""
         codes = self._codes

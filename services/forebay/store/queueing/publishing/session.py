@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 
+from forebay.runtime.errors import UnavailableError
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.publishing.pending_confirm import PendingConfirm
@@ -28,7 +29,7 @@ class HubPublisher:
         `pin` is called with the memory of each batch, and with its negative once the batch has its outcomes.
         """
         self.wake = wake
-        """Called when `may_confirm` or `has_ended` changes."""
+        """Called when the result of `check_may_confirm` changes."""
         self.unconfirmed = 0
         """Number of its messages that await their confirm."""
         self._publish = publish
@@ -42,10 +43,11 @@ class HubPublisher:
         """Whether enough replicas are in sync to report outcomes."""
         return not self._minimum.problem
 
-    @property
-    def has_ended(self) -> bool:
-        """Whether the service is stopping, so that outcomes which are held back will never be reported."""
-        return self._minimum.ended
+    def check_may_confirm(self) -> bool:
+        """Return `may_confirm`. Raises `UnavailableError` if outcomes are held back and the service is stopping."""
+        if self._minimum.problem and self._minimum.ended:
+            raise UnavailableError("the store is shutting down: republish the unconfirmed messages", retry_after=0.1)
+        return self.may_confirm
 
     def submit(self, messages: Messages, done: Callable[[PendingConfirm], None]) -> PendingConfirm:
         """Route a batch, and return its outcomes, which `done` gets once all are known.

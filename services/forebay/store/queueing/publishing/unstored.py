@@ -1,0 +1,29 @@
+"""Tells a publisher why a message that no queue has refused is not on disk. No I/O."""
+
+from collections import defaultdict
+
+from forebay.store.queueing.publishing.messages import Messages
+from forebay.store.queueing.publishing.pending_confirm import UNROUTED, PendingConfirm
+from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
+from forebay.util.qualified_names import describe, split
+
+
+def explain_unrouted(messages: Messages, confirm: PendingConfirm) -> None:
+    """Give each unrouted message a reason. It omits the address, so that consecutive messages share a confirm."""
+    routes: dict[tuple[str, str], list[int]] = defaultdict(list)
+    for at in confirm.unrouted():
+        message = messages.read[at]
+        routes[message.exchange if message.HasField("exchange") else TOPIC_EXCHANGE, message.only_queue].append(at)
+    for route, positions in routes.items():
+        confirm.note(positions, UNROUTED, _reason(*route))
+
+
+def _reason(exchange: str, only_queue: str) -> str:
+    host, name = split(exchange)
+    if only_queue:
+        problem = f"{describe('exchange', exchange)} does not route it to the queue in only_queue"
+        return f"{problem}: bind that queue, or omit the field"
+    if not name:
+        return f"the default exchange of vhost '{host}' has no queue of that name: declare it, or correct the address"
+    remedy = "bind one, or use the exchange '' to publish to a queue by its name"
+    return f"{describe('exchange', exchange)} routes it to no queue: {remedy}"
