@@ -230,6 +230,14 @@ class VariableQueue:
         """See `BackingQueue`."""
         return [run for span in spans for run in self._pending.find(span)]
 
+    def all_held(self) -> list[Run]:
+        """Return the held messages that are not parked, possibly without contents."""
+        return list(self._pending)
+
+    def is_held(self, seq: int) -> bool:
+        """Return whether a message is held, parked or not."""
+        return any(self._pending.overlapping(range(seq, seq + 1)))
+
     def park(self, span: Span) -> None:
         """Free the memory of held messages. They cannot be settled before `unpark`."""
         for run in self._pending.park(span):

@@ -232,6 +232,7 @@ class LiveQueue:
         self.core.spec = replace(spec, **changes) if changes else spec
         # A stored expiry does not tell which TTL it came from.
         self.core.defers_expiry = "ttl_ms" in changes and self.claim.has_earlier_messages
+        self.dispatcher.apply_ordering_key(claimed=bool(self.claim.owner))
 
     # Publishing
     def admit(self, incoming: IncomingBatch, positions: Sequence[int]) -> Admission:
@@ -520,6 +521,8 @@ class LiveQueue:
         """Page out all messages, and free the memory that paging leaves in use."""
         for level in get_levels(self.core.backing):
             self._guarded(level.shrink)
+        if self.dispatcher.order is not None:
+            self.dispatcher.order.shrink()
         self._guarded(self.core.request_commit)
 
     def forget_publishers(self, max_bytes: int) -> None:
@@ -568,7 +571,7 @@ class LiveQueue:
         self.dispatcher.redelivery.offer_oversized(receive_limit)
         core, taken = self.core, list[Run]()
         try:
-            while total(taken) < count and size_bytes > 0 and len(core.backing):
+            while total(taken) < count and size_bytes > 0 and self.dispatcher.deliverable:
                 self.dispatcher.expire()
                 if core.backing.cold:
                     await core.backing.warm()
@@ -622,6 +625,7 @@ class LiveQueue:
             await self._expire_deep()
             await self._limiter.trim_deep()
             await self.dead_letters.send()
+            await self._change_order()
             await self._warm()
             await self._empty_unused()
             self._memory.changed(self)
@@ -635,6 +639,16 @@ class LiveQueue:
             runs = await core.backing.expire_deep(now)
             core.counters.expired += total(runs)
             self.dead_letters.discard(runs, deaths.EXPIRED)
+            self._wakeup.set()
+
+    async def _change_order(self) -> None:
+        """Take one step in a change of the ordering key, which cannot wait for a consumer."""
+        order = self.dispatcher.order
+        if order is not None and (order.is_changing or order.is_off):
+            await order.warm()
+            self._grew(LOAD_BYTES)
+            self.dispatcher.apply_ordering_key(claimed=bool(self.claim.owner))
+            self.dispatcher.serve()
             self._wakeup.set()
 
     async def _warm(self) -> None:

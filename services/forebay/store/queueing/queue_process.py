@@ -24,6 +24,7 @@ from forebay.store.errors import UnknownDeliveryError
 from forebay.store.queueing import prequeue, queue_status
 from forebay.store.queueing.commit.group_committer import GroupCommitter
 from forebay.store.queueing.dead_letters.resending import Resend
+from forebay.store.queueing.delivery import ordering_keys
 from forebay.store.queueing.delivery.consumers import Consumer, Settlement
 from forebay.store.queueing.delivery.responses import deliveries
 from forebay.store.queueing.live_queue import HubLinks, LiveQueue
@@ -366,6 +367,7 @@ class QueueProcess:
         async with self._reading_call(count) as live:
             live.claim.check_unclaimed()
             live.dispatcher.consumers.check(exclusive=False)
+            live.dispatcher.check_unordered(ordering_keys.NO_ACK)
             runs = await live.get(count, receive_limit(max_response_bytes))
             response = pb.GetResponse.FromString(deliveries(runs, 1, live.core.backing.position))
             response.left = len(live.core.backing)
@@ -428,6 +430,11 @@ class QueueProcess:
         """Claim the queue and return the token; the claim is durable on return."""
         earlier_calls = set(self._calls)
         with self._call() as live:
+            live.dispatcher.check_unordered(ordering_keys.CLAIM)
+            if live.dispatcher.order is not None:
+                raise UnavailableError(
+                    "the queue's ordering key is being removed: try again", retry_after=RETRY_SECONDS
+                )
             live.dispatcher.consumers.check(exclusive=True)
             if any(holder.outstanding.count for holder in live.dispatcher.holders):
                 problem = "an AMQP client holds unacknowledged messages of the queue: let it finish first"
@@ -598,7 +605,9 @@ class QueueProcess:
         status.counters.index_damage += damage.index_parts
         if live := self.live:
             count_messages(status, live.core, live.dispatcher.redelivery)
-            queue_status.fill_head_time(status, live.core.backing)
+            order = live.dispatcher.order
+            queue_status.fill_head_time(status, live.core.backing.head() if order is None else order.oldest())
+            status.waiting_for_key = live.dispatcher.waiting_for_key
             status.dead_letter_problem = live.dead_letters.problem
             status.delivery_problem = live.dispatcher.problem
             status.stall = live.dispatcher.stall
@@ -617,6 +626,7 @@ class QueueProcess:
             response.now_ms = live.core.now_ms
             response.insides.extend(map(queue_status.level_stats_to_proto, live.core.backing.insides()))
             response.consumers.extend(map(queue_status.consumer_to_proto, live.dispatcher.consumers.all()))
+            response.blocked_keys.extend(live.dispatcher.blocked_keys())
         return response
 
 

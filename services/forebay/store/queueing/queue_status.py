@@ -3,7 +3,8 @@
 from dataclasses import dataclass
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.backing.protocol import BackingQueue, LevelStats
+from forebay.store.backing.protocol import LevelStats
+from forebay.store.backing.run import Run
 from forebay.store.queueing.delivery.consumers import Consumer
 
 MAX_REPORTED_CREDIT = (1 << 32) - 1
@@ -40,9 +41,8 @@ class QueueCounters:
         return pb.QueueCounters(**{name: value for name in self.__slots__ if (value := getattr(self, name))})
 
 
-def fill_head_time(status: pb.QueueStatus, backing: BackingQueue) -> None:
+def fill_head_time(status: pb.QueueStatus, head: Run | None) -> None:
     """Set the time of the first message in a status, if that is in memory."""
-    head = backing.head()
     if head and head.contents:
         status.head_time.FromMilliseconds(pb.Message.FromString(head.contents[0]).taken_ms)
 

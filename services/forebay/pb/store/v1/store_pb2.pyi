@@ -42,6 +42,14 @@ class RequeueMode(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     REQUEUE_MODE_DELAYED: _ClassVar[RequeueMode]
     REQUEUE_MODE_ORDERED: _ClassVar[RequeueMode]
 
+class BlockedCause(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    BLOCKED_CAUSE_UNSPECIFIED: _ClassVar[BlockedCause]
+    BLOCKED_CAUSE_UNACKED: _ClassVar[BlockedCause]
+    BLOCKED_CAUSE_DELAYED: _ClassVar[BlockedCause]
+    BLOCKED_CAUSE_DEAD_LETTER: _ClassVar[BlockedCause]
+    BLOCKED_CAUSE_READY: _ClassVar[BlockedCause]
+
 class QueueState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
     QUEUE_STATE_UNSPECIFIED: _ClassVar[QueueState]
@@ -76,6 +84,11 @@ REQUEUE_MODE_UNSPECIFIED: RequeueMode
 REQUEUE_MODE_IMMEDIATE: RequeueMode
 REQUEUE_MODE_DELAYED: RequeueMode
 REQUEUE_MODE_ORDERED: RequeueMode
+BLOCKED_CAUSE_UNSPECIFIED: BlockedCause
+BLOCKED_CAUSE_UNACKED: BlockedCause
+BLOCKED_CAUSE_DELAYED: BlockedCause
+BLOCKED_CAUSE_DEAD_LETTER: BlockedCause
+BLOCKED_CAUSE_READY: BlockedCause
 QUEUE_STATE_UNSPECIFIED: QueueState
 QUEUE_STATE_RECOVERING: QueueState
 QUEUE_STATE_RUNNING: QueueState
@@ -647,21 +660,39 @@ class GetQueueRequest(_message.Message):
     def __init__(self, queue: _Optional[str] = ...) -> None: ...
 
 class GetQueueResponse(_message.Message):
-    __slots__ = ("status", "insides", "consumers", "ttl_ms", "now_ms")
+    __slots__ = ("status", "insides", "consumers", "ttl_ms", "now_ms", "blocked_keys")
     STATUS_FIELD_NUMBER: _ClassVar[int]
     INSIDES_FIELD_NUMBER: _ClassVar[int]
     CONSUMERS_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     NOW_MS_FIELD_NUMBER: _ClassVar[int]
+    BLOCKED_KEYS_FIELD_NUMBER: _ClassVar[int]
     status: QueueStatus
     insides: _containers.RepeatedCompositeFieldContainer[QueueInsides]
     consumers: _containers.RepeatedCompositeFieldContainer[ConsumerStatus]
     ttl_ms: int
     now_ms: int
-    def __init__(self, status: _Optional[_Union[QueueStatus, _Mapping]] = ..., insides: _Optional[_Iterable[_Union[QueueInsides, _Mapping]]] = ..., consumers: _Optional[_Iterable[_Union[ConsumerStatus, _Mapping]]] = ..., ttl_ms: _Optional[int] = ..., now_ms: _Optional[int] = ...) -> None: ...
+    blocked_keys: _containers.RepeatedCompositeFieldContainer[BlockedKey]
+    def __init__(self, status: _Optional[_Union[QueueStatus, _Mapping]] = ..., insides: _Optional[_Iterable[_Union[QueueInsides, _Mapping]]] = ..., consumers: _Optional[_Iterable[_Union[ConsumerStatus, _Mapping]]] = ..., ttl_ms: _Optional[int] = ..., now_ms: _Optional[int] = ..., blocked_keys: _Optional[_Iterable[_Union[BlockedKey, _Mapping]]] = ...) -> None: ...
+
+class BlockedKey(_message.Message):
+    __slots__ = ("key", "waiting", "seconds", "cause", "consumer", "position")
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    WAITING_FIELD_NUMBER: _ClassVar[int]
+    SECONDS_FIELD_NUMBER: _ClassVar[int]
+    CAUSE_FIELD_NUMBER: _ClassVar[int]
+    CONSUMER_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    key: str
+    waiting: int
+    seconds: float
+    cause: BlockedCause
+    consumer: str
+    position: int
+    def __init__(self, key: _Optional[str] = ..., waiting: _Optional[int] = ..., seconds: _Optional[float] = ..., cause: _Optional[_Union[BlockedCause, str]] = ..., consumer: _Optional[str] = ..., position: _Optional[int] = ...) -> None: ...
 
 class QueueStatus(_message.Message):
-    __slots__ = ("name", "uid", "state", "reason", "ready", "unacked", "ready_bytes", "unacked_bytes", "consumers", "consumer_capacity", "head_time", "counters", "durable", "delayed", "dead_letters_pending", "dead_letter_problem", "claimed_by", "delivery_problem", "resource", "declaration", "internal", "always_persistent", "policy", "operator_policy", "settings", "stall", "arriving", "messages", "message_bytes", "remembered_ids", "deduplication_problem")
+    __slots__ = ("name", "uid", "state", "reason", "ready", "unacked", "ready_bytes", "unacked_bytes", "consumers", "consumer_capacity", "head_time", "counters", "durable", "delayed", "dead_letters_pending", "dead_letter_problem", "claimed_by", "delivery_problem", "resource", "declaration", "internal", "always_persistent", "policy", "operator_policy", "settings", "stall", "arriving", "messages", "message_bytes", "waiting_for_key", "remembered_ids", "deduplication_problem")
     NAME_FIELD_NUMBER: _ClassVar[int]
     UID_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
@@ -691,6 +722,7 @@ class QueueStatus(_message.Message):
     ARRIVING_FIELD_NUMBER: _ClassVar[int]
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    WAITING_FOR_KEY_FIELD_NUMBER: _ClassVar[int]
     REMEMBERED_IDS_FIELD_NUMBER: _ClassVar[int]
     DEDUPLICATION_PROBLEM_FIELD_NUMBER: _ClassVar[int]
     name: str
@@ -722,9 +754,10 @@ class QueueStatus(_message.Message):
     arriving: int
     messages: int
     message_bytes: int
+    waiting_for_key: int
     remembered_ids: int
     deduplication_problem: str
-    def __init__(self, name: _Optional[str] = ..., uid: _Optional[str] = ..., state: _Optional[_Union[QueueState, str]] = ..., reason: _Optional[str] = ..., ready: _Optional[int] = ..., unacked: _Optional[int] = ..., ready_bytes: _Optional[int] = ..., unacked_bytes: _Optional[int] = ..., consumers: _Optional[int] = ..., consumer_capacity: _Optional[float] = ..., head_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., counters: _Optional[_Union[QueueCounters, _Mapping]] = ..., durable: _Optional[bool] = ..., delayed: _Optional[int] = ..., dead_letters_pending: _Optional[int] = ..., dead_letter_problem: _Optional[str] = ..., claimed_by: _Optional[str] = ..., delivery_problem: _Optional[str] = ..., resource: _Optional[str] = ..., declaration: _Optional[_Union[QueueDeclaration, _Mapping]] = ..., internal: _Optional[bool] = ..., always_persistent: _Optional[bool] = ..., policy: _Optional[str] = ..., operator_policy: _Optional[str] = ..., settings: _Optional[_Iterable[_Union[EffectiveSetting, _Mapping]]] = ..., stall: _Optional[str] = ..., arriving: _Optional[int] = ..., messages: _Optional[int] = ..., message_bytes: _Optional[int] = ..., remembered_ids: _Optional[int] = ..., deduplication_problem: _Optional[str] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., uid: _Optional[str] = ..., state: _Optional[_Union[QueueState, str]] = ..., reason: _Optional[str] = ..., ready: _Optional[int] = ..., unacked: _Optional[int] = ..., ready_bytes: _Optional[int] = ..., unacked_bytes: _Optional[int] = ..., consumers: _Optional[int] = ..., consumer_capacity: _Optional[float] = ..., head_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., counters: _Optional[_Union[QueueCounters, _Mapping]] = ..., durable: _Optional[bool] = ..., delayed: _Optional[int] = ..., dead_letters_pending: _Optional[int] = ..., dead_letter_problem: _Optional[str] = ..., claimed_by: _Optional[str] = ..., delivery_problem: _Optional[str] = ..., resource: _Optional[str] = ..., declaration: _Optional[_Union[QueueDeclaration, _Mapping]] = ..., internal: _Optional[bool] = ..., always_persistent: _Optional[bool] = ..., policy: _Optional[str] = ..., operator_policy: _Optional[str] = ..., settings: _Optional[_Iterable[_Union[EffectiveSetting, _Mapping]]] = ..., stall: _Optional[str] = ..., arriving: _Optional[int] = ..., messages: _Optional[int] = ..., message_bytes: _Optional[int] = ..., waiting_for_key: _Optional[int] = ..., remembered_ids: _Optional[int] = ..., deduplication_problem: _Optional[str] = ...) -> None: ...
 
 class EffectiveSetting(_message.Message):
     __slots__ = ("name", "value", "source")

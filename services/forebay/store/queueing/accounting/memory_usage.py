@@ -43,13 +43,15 @@ class QueueMemory(NamedTuple):
         """Measure a queue."""
         backing = queue.core.backing
         levels = get_levels(backing)
-        in_memory = len(backing) - sum(level.delta for level in backing.insides())
+        order = queue.dispatcher.order
+        in_memory = len(backing) - queue.dispatcher.waiting_for_key - sum(level.delta for level in backing.insides())
         held_runs = sum(level.held_runs for level in levels)
         # Parked messages, and those on a `Shelf`, have no metadata here.
         held = backing.unacked - queue.core.parked if held_runs or not levels else 0
+        keys = 0 if order is None else order.memory_bytes
         return cls(
             backing.ram_octets + MESSAGE_OVERHEAD * in_memory + RUN_OVERHEAD * sum(level.runs for level in levels),
-            MESSAGE_OVERHEAD * held + HELD_RUN_OVERHEAD * held_runs + queue.dead_letters.memory_bytes,
+            MESSAGE_OVERHEAD * held + HELD_RUN_OVERHEAD * held_runs + queue.dead_letters.memory_bytes + keys,
             queue.sequences.memory_bytes,
             queue.core.uncommitted_bytes,
         )

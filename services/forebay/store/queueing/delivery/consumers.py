@@ -23,6 +23,8 @@ MAX_OUTSTANDING = 65_535
 """Upper limit on a consumer's unsettled deliveries."""
 SENDING_SECONDS = 1.0
 """Time for which a consumer keeps its claim on further messages while its batch is being sent."""
+LOAD_WEIGHT = 1 << 40
+"""Makes one unsettled delivery count for more than any time of waiting; see `ConsumerSet.prefer_idle`."""
 
 Settlement = tuple[range, int, int]
 """Delivery numbers, their `Disposition`, and the delay of a requeue in milliseconds."""
@@ -167,6 +169,7 @@ class ConsumerSet:
         self._heap: list[tuple[int, int, Consumer]] = []
         """Negated priority and order. An entry that `_able` does not match is outdated."""
         self._order = count()
+        self._load_weight = 0
         self._sending: dict[int, dict[Consumer, float]] = {}
         """By priority, the consumers that are about to ask for a batch, with the time since when."""
         self.top_priority = 0
@@ -209,6 +212,9 @@ class ConsumerSet:
         self._set_active(consumer, False)
         if self._yielding in (None, consumer):
             self._activate_next()
+        self._drop_outdated()
+
+    def _drop_outdated(self) -> None:
         if len(self._heap) > 2 * len(self._all):
             self._heap = sorted((-each.priority, order, each) for each, order in self._able.items())
 
@@ -243,14 +249,31 @@ class ConsumerSet:
         """Mark a consumer as waiting for its next batch."""
         if consumer in self._all and consumer not in self._waiting and not consumer.batch:
             self._sending[consumer.priority].pop(consumer, None)
-            self._waiting[consumer] = next(self._order)
+            self._waiting[consumer] = next(self._order) + self._load_weight * consumer.outstanding.count
         self.refresh(consumer)
+
+    def prefer_idle(self, preferred: bool) -> None:
+        """Serve the consumer with the fewest unsettled deliveries first, or else the one that has waited longest."""
+        self._load_weight = LOAD_WEIGHT if preferred else 0
+        for consumer in list(self._waiting):
+            self._line_up_again(consumer)
+            self.refresh(consumer)
+
+    def _line_up_again(self, consumer: Consumer) -> None:
+        """Give a waiting consumer the place that matches its unsettled deliveries."""
+        self.served(consumer)
+        self._waiting[consumer] = next(self._order) + self._load_weight * consumer.outstanding.count
+        self._drop_outdated()
 
     def refresh(self, consumer: Consumer) -> None:
         """Note that a consumer may have gained capacity."""
         if consumer is self._yielding and not consumer.outstanding.count:
             self._activate_next()
-        if consumer not in self._waiting or consumer in self._able:
+        if consumer not in self._waiting:
+            return
+        if self._load_weight and self._waiting[consumer] // LOAD_WEIGHT != consumer.outstanding.count:
+            self._line_up_again(consumer)
+        if consumer in self._able:
             return
         if consumer.shared and len(consumer.shared.waiting) == 1:  # If it waits alone, the next turn is its own.
             consumer.shared.waiting.pop(consumer.name, None)
@@ -280,7 +303,7 @@ class ConsumerSet:
 
     def rotate(self, consumer: Consumer) -> None:
         """Let the consumer that `next` has returned wait again, behind the others."""
-        self._waiting[consumer] = order = next(self._order)
+        self._waiting[consumer] = order = next(self._order) + self._load_weight * consumer.outstanding.count
         if consumer.capacity:
             self._able[consumer] = order
             heapq.heapreplace(self._heap, (-consumer.priority, order, consumer))

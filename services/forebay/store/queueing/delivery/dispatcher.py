@@ -16,6 +16,8 @@ from forebay.store.backing.run import Run, Span, total
 from forebay.store.queueing.commit.group_committer import Followers
 from forebay.store.queueing.dead_letters import deaths
 from forebay.store.queueing.dead_letters.publisher import DeadLetterPublisher
+from forebay.store.queueing.delivery import ordering_keys
+from forebay.store.queueing.delivery.blocked_keys import list_blocked_keys
 from forebay.store.queueing.delivery.consumers import (
     SENDING_SECONDS,
     SOLE_CONSUMER_TURNS,
@@ -23,11 +25,13 @@ from forebay.store.queueing.delivery.consumers import (
     ConsumerCapacity,
     ConsumerSet,
 )
+from forebay.store.queueing.delivery.key_order import KeyOrderedQueue
 from forebay.store.queueing.delivery.oversized import fits
 from forebay.store.queueing.delivery.redelivery import Redelivery
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
 from forebay.store.queueing.delivery.stall import Sample, StallDetector
 from forebay.store.queueing.delivery.uncertainty import HANDOVER_MARK, restore_bounds
+from forebay.store.queueing.limits import has_limit
 from forebay.store.queueing.queue_core import MESSAGE_OVERHEAD, RUN_OVERHEAD, QueueCore
 from forebay.store.queueing.queue_moves import QueueMoves
 
@@ -113,7 +117,11 @@ class DeliveryDispatcher:
         """Whether the queue holds more messages than its share of memory allows."""
         preempts = core.spec.rules.preempts_active_consumer
         self.consumers = ConsumerSet(single=core.spec.single_active_consumer, preempts=preempts)
-        self.redelivery = Redelivery(core, dead_letters, returned, lambda: bool(self.consumers) and not self.limited)
+        self.redelivery = Redelivery(core, dead_letters, returned, self._is_delivering)
+        self.order: KeyOrderedQueue | None = None
+        """The backing queue, while there is an ordering key."""
+        self._key_conflict = ""
+        self._serves_soon = False
         self.holders: dict[Consumer, None] = {}
         """Consumers that get no more batches, but may still settle what they have."""
         self._on_unused = on_unused
@@ -135,9 +143,68 @@ class DeliveryDispatcher:
             self._guarded(lambda: core.backing.mark(HANDOVER_MARK, epoch))
             core.request_commit()
 
+    # Ordering keys
+    def apply_ordering_key(self, *, claimed: bool) -> None:
+        """Follow the queue's setting. Call it again once `order` has finished a change."""
+        core = self._core
+        self._key_conflict = ordering_keys.find_conflict(core.spec, claimed=claimed)
+        setting = "" if self._key_conflict else core.spec.ordering_key
+        if setting and self.order is None:
+            self.order = KeyOrderedQueue(core.backing, core.clock, on_turn=self._serve_soon, on_growth=core.grew)
+            self.order.is_full = self.limited
+            core.backing = self.order
+            self.consumers.prefer_idle(True)
+        if self.order is None:
+            return
+        self.order.change(setting)
+        if self.order.is_off:
+            core.backing = self.order.inner
+            self.order = None
+            self.consumers.prefer_idle(False)
+        for consumer in self.consumers.all() if setting else ():
+            if consumer.no_ack:
+                self._dismiss(consumer, ordering_keys.refusal(core.spec, ordering_keys.NO_ACK))
+
+    def check_unordered(self, problem: str) -> None:
+        """Raise `FailedPreconditionError` with this reason if the queue orders its messages by a key."""
+        if self.order is not None and self._core.spec.ordering_key:
+            raise ordering_keys.refusal(self._core.spec, problem)
+
+    def _serve_soon(self) -> None:
+        """Dispatch after the present call. Turns also end where no dispatch follows, such as with a dead letter."""
+        if not self._serves_soon:
+            self._serves_soon = True
+            asyncio.get_running_loop().call_soon(self._guarded, self._serve_if_due)
+
+    def _serve_if_due(self) -> None:
+        self._serves_soon = False
+        self.serve()
+
+    @property
+    def deliverable(self) -> int:
+        """The number of ready messages, except those that are known to wait for their key."""
+        return len(self._core.backing) if self.order is None else self.order.deliverable
+
+    @property
+    def waiting_for_key(self) -> int:
+        """The number of ready messages that are known to wait for their key."""
+        return 0 if self.order is None else self.order.waiting
+
+    def blocked_keys(self) -> list[pb.BlockedKey]:
+        """See `list_blocked_keys`."""
+        if self.order is None:
+            return []
+        consumers = [*self.consumers.all(), *self.holders]
+        return list_blocked_keys(self.order, consumers, self.redelivery.delayed_spans(), self._core.clock.monotonic())
+
     # Delivery
+    def _is_delivering(self) -> bool:
+        return bool(self.consumers) and not self.limited and self.deliverable > 0
+
     def attach(self, consumer: Consumer) -> None:
-        """Add a consumer, which then calls `want`. Raises like `ConsumerSet.add`."""
+        """Add a consumer, which then calls `want`. Raises like `ConsumerSet.add` and `check_unordered`."""
+        if consumer.no_ack:
+            self.check_unordered(ordering_keys.NO_ACK)
         self.consumers.add(consumer)
         consumer.uncertain_below = self._uncertain_below
         self.consumers.expect(consumer, self._core.clock.monotonic())
@@ -150,6 +217,8 @@ class DeliveryDispatcher:
         # A size limit may be exceeded by one batch of each consumer only.
         message_bytes = 1 if self._core.spec.max_bytes is None else max(1, size_bytes // max(count, 1))
         demand = self.consumers.demand(count, self._core.clock.monotonic(), message_bytes)
+        if demand and self.waiting_for_key and has_limit(self._core.spec):
+            demand = min(demand, self.deliverable)  # New messages may have to wait too, and would pass the limit.
         if demand:
             self._review_later()
         return demand
@@ -167,15 +236,22 @@ class DeliveryDispatcher:
     def limit(self, limited: bool) -> None:
         """Start or end the limitation of deliveries."""
         self.limited = limited
+        if self.order is not None:
+            self.order.is_full = limited
         for consumer in self.consumers.all():
             consumer.wake()
 
     @property
     def problem(self) -> str:
         """Why deliveries are limited, with the remedy; empty if they are not."""
+        if self._key_conflict:
+            return f"the ordering key {self._core.spec.ordering_key!r} is not in effect, because {self._key_conflict}"
         if not self.limited:
             return self.redelivery.oversized.problem
         remedy = "or raise spec.memory.limit of the Store"
+        if self.order is not None and self.order.waiting_bytes > RUN_OVERHEAD * self._core.backing.unacked:
+            waiting = "messages wait for their ordering keys and fill the queue's memory, so other keys may wait too"
+            return f"{self.order.waiting} {waiting}: fix the cause of the blocked keys, {remedy}"
         if self._mostly_waiting:
             waiting = "messages wait for their redelivery delay, so no others are delivered"
             return f"{self.redelivery.delayed} {waiting}: fix their cause, {remedy}"
@@ -196,7 +272,7 @@ class DeliveryDispatcher:
     def check_progress(self) -> None:
         """Update `stall`. Call it every `stall.SAMPLE_SECONDS`."""
         core = self._core
-        if core.spec.internal or not (len(core.backing) or self._oldest):
+        if core.spec.internal or not (self.deliverable or self._oldest):
             self._stall.clear()
             return
         now = core.clock.monotonic()
@@ -209,7 +285,9 @@ class DeliveryDispatcher:
     def _mostly_waiting(self) -> bool:
         """Whether most held messages are with no consumer, so that even one delivery at a time would add to them."""
         core = self._core
-        return 2 * self.redelivery.delayed > core.backing.unacked - core.dead_lettering
+        # Messages that wait for their key count by their memory, because only deliveries can free that.
+        in_lines = 0 if self.order is None else self.order.waiting_bytes // RUN_OVERHEAD
+        return 2 * self.redelivery.delayed > core.backing.unacked - core.dead_lettering + in_lines
 
     def serve(self, *, has_turn: bool = False) -> int:
         """Dispatch ready messages to the waiting consumers, and return how many are left at most.
@@ -219,7 +297,8 @@ class DeliveryDispatcher:
         core = self._core
         consumers = self.consumers
         backing = core.backing
-        ready = len(backing)
+        order = self.order
+        ready = len(backing) if order is None else order.deliverable
         turns = 0  # Left in this round, in which the consumers of one priority get equal parts.
         while (consumer := consumers.next()) and ready:
             may_wait = self._followers or self.limited or consumer.priority < consumers.top_priority
@@ -241,12 +320,12 @@ class DeliveryDispatcher:
             has_turn = False
             if not self._deliver(consumer, count):
                 break
-            ready = len(backing)
+            ready = len(backing) if order is None else order.deliverable
         if ready and (backing.cooling or backing.cold):
             core.wake()
         if self.capacity.available is (consumer is None):
             self.capacity.record(consumer is not None)
-        return ready
+        return ready if order is None else len(backing)
 
     def _must_wait(self, consumer: Consumer) -> bool:
         """Return whether the next consumer, and so every other, gets nothing for now."""
@@ -290,20 +369,27 @@ class DeliveryDispatcher:
 
     async def deliver_one(self, holder: Consumer) -> None:
         """Assign the first message to a consumer that does not wait, unless those that wait take them all."""
-        backing = self._core.backing
+        core = self._core
+        if holder.no_ack:
+            self.check_unordered(ordering_keys.NO_ACK)
         self.holders[holder] = None
         holder.uncertain_below = self._uncertain_below
         self.redelivery.offer_oversized(holder.receive_limit)
         self.serve()
-        while not (holder.batch or holder.left) and len(backing) > self.demand(len(backing), backing.octets):
+        while not (holder.batch or holder.left) and self._exceeds_demand:
             leading = asyncio.Event()
             if self._followers and not self._followers.leads(leading.set):
                 await leading.wait()
             elif not self._deliver(holder, 1):
-                await backing.warm()
+                await core.backing.warm()
         if holder.batch and not holder.no_ack:
             self._core.counters.polled += 1
         self._core.wake()
+
+    @property
+    def _exceeds_demand(self) -> bool:
+        ready = self.deliverable
+        return ready > self.demand(ready, self._core.backing.octets)
 
     def _deliver(self, consumer: Consumer, count: int) -> bool:
         """Fetch one batch for a consumer, and return whether the queue had one in memory."""

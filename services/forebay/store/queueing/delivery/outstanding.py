@@ -1,6 +1,7 @@
 """Maps a consumer's unsettled delivery numbers to messages in the queue."""
 
 from bisect import bisect_right
+from collections.abc import Sequence
 
 from forebay.store.backing.run import Run, Span, make_span
 from forebay.store.errors import UnknownDeliveryError
@@ -70,6 +71,11 @@ class OutstandingDeliveries:
         self._firsts[start:stop] = firsts
         self._spans[start:stop] = remaining
         return taken
+
+    @property
+    def spans(self) -> Sequence[Span]:
+        """The messages of all deliveries."""
+        return self._spans
 
     @property
     def oldest(self) -> int:

@@ -45,7 +45,7 @@ class Redelivery:
         returned: Callable[[], None],
         is_delivering: Callable[[], bool],
     ) -> None:
-        """`is_delivering` returns whether ready messages can get a turn while others are delayed."""
+        """`is_delivering` returns whether there are ready messages that can get a turn while others are delayed."""
         self.delayed = 0
         """Messages that stay held until their delay has passed."""
         self.delayed_bytes = 0
@@ -212,6 +212,11 @@ class Redelivery:
             times.append(self.oversized.due)
         return min(times) - now if times else None
 
+    def delayed_spans(self) -> list[Span]:
+        """Return the messages that count as `delayed`."""
+        scheduled = [span for heap in (self._schedule, self._backing_off, self._postponed) for _, span, _ in heap]
+        return [*scheduled, *self.oversized.sizes]
+
     def release(self, until: float) -> bool:
         """Make the messages ready that are due by that monotonic time; return whether there were any."""
         spans = self.take_delayed(until)
@@ -236,8 +241,7 @@ class Redelivery:
         return spans
 
     def _retries_yield(self, now: float) -> bool:
-        core = self._core
-        return len(core.backing) > 0 and self._is_delivering() and self.backoff.yields(now, core.counters.delivered)
+        return self._is_delivering() and self.backoff.yields(now, self._core.counters.delivered)
 
     def _pop(self, heap: list[tuple[float, Span, int]], until: float) -> list[Span]:
         spans = []

@@ -215,7 +215,7 @@ class MessageRouter:
                 embedded,
                 ttl_ms=spec.ttl_ms,
                 durable=spec.durable,
-                priorities=spec.max_priority > 0,
+                priorities=spec.max_priority > 0 and not (spec.high_priority and spec.ordering_key),
                 overdue=admission.overdue,
                 always_persistent=1 in incoming.transients and _stores_transients(queue),
                 delays=spec.delays,

@@ -1,0 +1,432 @@
+"""Delivers the messages of one ordering key one after another, and different keys in parallel.
+
+The rule: the first message of a key has the key's turn, and keeps it until it leaves the queue. A later message that
+reaches the head meanwhile is parked in the key's line. When the turn ends, the first message of the line returns to
+the head and has the next turn. None of this is stored: a restart finds the messages in their order, and applies the
+rule again.
+"""
+
+import asyncio
+from bisect import bisect_right
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import islice, takewhile
+
+from forebay.runtime.clock import Clock
+from forebay.store.backing.protocol import BackingQueue
+from forebay.store.backing.proxy import QueueProxy
+from forebay.store.backing.queue_reader import LOAD_BYTES, LOAD_MESSAGES, split_by_size
+from forebay.store.backing.run import Run, Span, spans_of, total
+from forebay.store.queueing.delivery.ordering_keys import key_reader
+from forebay.store.queueing.delivery.parked_messages import ParkedMessages, number_of, span_of
+from forebay.store.queueing.delivery.waiting_messages import MESSAGE_BYTES, KeyLine
+
+KEY_BYTES = 500
+"""Estimated memory for a key that has a turn."""
+MAX_PARKED_AT_ONCE = 4096
+"""Messages that one fetch parks before the Store's other work continues."""
+VICTIMS = 256
+"""Waiting messages that are loaded at a time for a length limit."""
+SEARCHED_PER_MS = 100
+"""After a search for expired waiting messages, the next is postponed by a millisecond for each this many."""
+_ANY_SIZE = 1 << 62
+
+
+class KeyOrderedQueue(QueueProxy):
+    """A backing queue whose `fetch` returns only messages that have their key's turn, or no key.
+
+    For everything else, a waiting message is a ready one: it is counted, expired, dropped and purged like them.
+
+    Args:
+        on_turn: Called when the end of a turn may have made a message deliverable.
+        on_growth: Called with the bytes by which its memory has grown.
+    """
+
+    def __init__(
+        self, inner: BackingQueue, clock: Clock, *, on_turn: Callable[[], None], on_growth: Callable[[int], None]
+    ) -> None:
+        super().__init__(inner)
+        self.inner = inner
+        self.lines: dict[str, KeyLine] = {}
+        self.turns: dict[int, KeyLine] = {}
+        """The messages that have a turn, by number."""
+        self.is_full = False
+        """Whether the memory allows no further message to be parked."""
+        self._clock = clock
+        self._on_turn = on_turn
+        self._on_growth = on_growth
+        self._parked = ParkedMessages(inner)
+        self._table = self._parked.table
+        self._wanted = ""
+        self._setting: str | None = ""
+        """The setting by which the lines were formed; None while they are being dissolved."""
+        self._key_of = key_reader("")
+        self._unread: dict[int, Run] = {}
+        """Paged-out messages that were held before the key was set. Nothing is fetched until their keys are known."""
+        self._due: dict[KeyLine, None] = {}
+        """Lines whose turn has ended, and whose first message has to be loaded."""
+        self._soon_due: dict[KeyLine, None] = {}
+        """Lines that will be due after their present turn. They are loaded with the others, in larger reads."""
+        self._stopped_at: int | None = None
+        """The message at the head, if it has to wait and `is_full`."""
+        self._interrupted = False
+        self._purging = False
+        self._next_search_ms = 0
+        self._loading = asyncio.Lock()
+
+    # State
+    @property
+    def waiting(self) -> int:
+        """The number of messages in the lines."""
+        return self._table.count
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether a lack of memory keeps the messages behind a waiting one from being examined."""
+        if not self.is_full or (head := self._inner.head()) is None:
+            return False
+        return number_of(head.level, head.first) == self._stopped_at
+
+    @property
+    def deliverable(self) -> int:
+        """Upper bound on the ready messages that can be fetched before another turn ends."""
+        if self.is_changing:
+            return len(self)
+        return len(self._due) + (0 if self.is_stopped else len(self._inner))
+
+    @property
+    def waiting_bytes(self) -> int:
+        """Estimated memory for the bookkeeping of the waiting messages."""
+        return MESSAGE_BYTES * self._table.count
+
+    @property
+    def memory_bytes(self) -> int:
+        """Estimated memory that cannot be paged out."""
+        return self.waiting_bytes + KEY_BYTES * len(self.lines)
+
+    def is_held(self, message: Span) -> bool:
+        """Return whether a message that has a turn is held rather than ready."""
+        return self._parked.levels[message.level].is_held(message.first)
+
+    def oldest(self) -> Run | None:
+        """Return the first ready message, waiting or not; None if it is only on disk."""
+        return self._parked.cache.get(next(self._table.oldest())) if self._waits_longest else self._inner.head()
+
+    @property
+    def _waits_longest(self) -> bool:
+        """Whether the first ready message is a waiting one."""
+        if not self._table.count:
+            return False
+        head = self._inner.head()
+        return head is None or next(self._table.oldest()) < number_of(head.level, head.first)
+
+    def __len__(self) -> int:
+        return len(self._inner) + self._table.count
+
+    @property
+    def octets(self) -> int:
+        """See `BackingQueue`."""
+        return self._inner.octets + self._table.size_bytes
+
+    @property
+    def unacked(self) -> int:
+        """See `BackingQueue`."""
+        return self._inner.unacked - self._table.count
+
+    @property
+    def unacked_octets(self) -> int:
+        """See `BackingQueue`."""
+        return self._inner.unacked_octets - self._table.size_bytes
+
+    @property
+    def ram_octets(self) -> int:
+        """See `BackingQueue`."""
+        return self._inner.ram_octets + self._parked.cache_bytes
+
+    def shrink(self) -> None:
+        """Free the contents of the waiting messages."""
+        self._parked.clear_cache()
+
+    # Delivery
+    def fetch(self, count: int, octets: int, *, counted: bool = True) -> list[Run]:
+        """See `BackingQueue`. It also returns nothing if all ready messages wait."""
+        if self._unread or self._setting != self._wanted:
+            return []
+        fetched: list[Run] = []
+        may_park = MAX_PARKED_AT_ONCE
+        while count > 0 and (head := self._inner.head()) and head.contents:
+            if fetched and head.sizes[0] > octets:
+                break
+            first = number_of(head.level, head.first)
+            if passing := self._grant_turns(first, head.contents[:count]):
+                (run,) = self._parked.levels[head.level].fetch(passing, octets, counted=counted)
+                fetched.append(run.at_level(head.level) if head.level else run)
+                count -= len(run.ids)
+                octets -= run.size_bytes
+            elif self.is_full and first not in self.turns:
+                self._stopped_at = first
+                break
+            elif may_park <= 0:
+                self._interrupted = True
+                break
+            else:
+                may_park -= self._park(head.level, first, head.contents)
+        return fetched
+
+    def _grant_turns(self, first: int, contents: Sequence[bytes]) -> int:
+        """Give these messages their turns up to the first that has to wait, and return how many may be delivered."""
+        for number, content in enumerate(contents, first):
+            if line := self.turns.get(number):
+                if line.holders > 1 or (line.waiting and line.waiting[0] < number):
+                    return number - first
+            elif key := self._key_of(content):
+                if key in self.lines:
+                    return number - first
+                self._share_turn(number, key)
+        return len(contents)
+
+    def _share_turn(self, number: int, key: str) -> None:
+        if not (line := self.lines.get(key)):
+            line = self.lines[key] = KeyLine(key, self._clock.monotonic())
+        line.holders += 1
+        self.turns[number] = line
+
+    def _park(self, level: int, first: int, contents: Sequence[bytes]) -> int:
+        """Park the message at the head, and the following ones that have to wait too. Return their number."""
+        shared = self.turns.pop(first, None)
+        lines = [shared] if shared else list(self._leading_lines(first, contents))
+        (run,) = self._parked.levels[level].fetch(len(lines), _ANY_SIZE, counted=False)
+        before = self._parked.cache_bytes
+        self._parked.add(level, run, lines, len(self.lines))
+        self._on_growth(MESSAGE_BYTES * len(lines) + self._parked.cache_bytes - before)
+        if shared:
+            self._end_turn(shared)
+        return len(lines)
+
+    def _leading_lines(self, first: int, contents: Sequence[bytes]) -> Iterator[KeyLine]:
+        for number, content in enumerate(contents, first):
+            if number in self.turns or not (line := self.lines.get(self._key_of(content))):
+                return
+            yield line
+
+    def ack(self, spans: Sequence[Span]) -> None:
+        """See `BackingQueue`."""
+        self._inner.ack(spans)
+        for level, seq, count in spans:
+            first = number_of(level, seq)
+            for number in range(first, first + count):
+                if line := self.turns.pop(number, None):
+                    self._end_turn(line)
+                elif number in self._unread:
+                    del self._unread[number]
+                    self._on_turn()
+
+    def _end_turn(self, line: KeyLine) -> None:
+        line.holders -= 1
+        if not line.holders:
+            if line.waiting or self.is_full:
+                self._on_turn()
+            self._stopped_at = None
+            self._advance(line)
+
+    def _advance(self, line: KeyLine, *, even_expired: bool = False) -> None:
+        """Give the turn to the first message of a line if it is in memory, and otherwise have it loaded."""
+        if not line.waiting:
+            del self.lines[line.key]
+            self._due.pop(line, None)
+            self._soon_due.pop(line, None)
+            return
+        number = line.waiting[0]
+        run = self._parked.cache.get(number)
+        # The dispatcher removes expired messages before a fetch, and that may have ended this turn.
+        if run is None or self._purging or (run.soonest and not even_expired and run.soonest <= self._now_ms):
+            self._due[line] = None
+            return
+        self._due.pop(line, None)
+        self._inner.requeue([self._parked.take(number)[0].span])
+        line.holders = 1
+        line.since = self._clock.monotonic()
+        self.turns[number] = line
+        if line.waiting and line.waiting[0] not in self._parked.cache:
+            self._soon_due[line] = None
+
+    @property
+    def _now_ms(self) -> int:
+        return int(self._clock.wall() * 1000)
+
+    @property
+    def cold(self) -> bool:
+        """See `BackingQueue`."""
+        return bool(self._due or self._interrupted or self.is_changing or self._inner.cold)
+
+    async def warm(self) -> None:
+        """See `BackingQueue`."""
+        if self._interrupted:
+            await asyncio.sleep(0)
+            self._interrupted = False
+        async with self._loading:
+            if self.is_changing:
+                await self._continue_change()
+                return
+            if self._due:
+                await self._load(self._needed_next(), contents=True)
+                for line in list(self._due):
+                    self._advance(line, even_expired=True)
+        if self._inner.cold or self._inner.cooling:
+            damage = self.damage
+            await self._inner.warm()
+            if self.damage != damage:
+                self._end_missing_turns()
+
+    def _needed_next(self) -> Iterator[int]:
+        yield from (line.waiting[0] for line in self._due)
+        lines = [*self._due, *self._soon_due]
+        self._soon_due.clear()
+        for at in range(self._parked.read_ahead(len(self.lines))):
+            yield from (line.waiting[at] for line in lines if at < len(line.waiting))
+
+    async def _load(self, numbers: Iterable[int], *, contents: bool = False) -> None:
+        for line in await self._parked.load(numbers, contents=contents):
+            self._note_removal(line)
+
+    def _end_missing_turns(self) -> None:
+        """End the turns of messages that the inner queue has removed by itself."""
+        present = [level.occupied(range(level.next_seq)) for level in self._parked.levels]
+        for number in list(self.turns):
+            level, seq, _ = span_of(number)
+            if not _covers(present[level], seq):
+                self._end_turn(self.turns.pop(number))
+
+    # Removal of waiting messages
+    def _hold(self, numbers: Iterable[int]) -> list[Run]:
+        """Take the leading messages that are in the cache out of their lines, and return them as held ones."""
+        runs = []
+        for number in list(takewhile(self._parked.cache.__contains__, numbers)):
+            run, line = self._parked.take(number)
+            runs.append(run)
+            self._note_removal(line)
+        return runs
+
+    def _note_removal(self, line: KeyLine) -> None:
+        if not (line.holders or line.waiting) and self.lines.get(line.key) is line:
+            self._stopped_at = None
+            self._advance(line)
+            self._on_turn()
+
+    def drop(self, count: int) -> list[Run]:
+        """See `BackingQueue`."""
+        dropped: list[Run] = []
+        while len(dropped) < count and self._table.count:
+            runs = self._hold(islice(self._table.oldest(), 1)) if self._waits_longest else self._inner.drop(1)
+            if not runs:
+                return dropped
+            dropped += runs
+        return dropped + self._inner.drop(count - len(dropped))
+
+    async def warm_victims(self) -> None:
+        """See `BackingQueue`."""
+        await self._inner.warm_victims()
+        async with self._loading:
+            await self._load(islice(self._table.oldest(), VICTIMS))
+
+    def next_expiry(self) -> int:
+        """See `BackingQueue`."""
+        inner = self._inner.next_expiry()
+        if not self._table.soonest:
+            return inner
+        waiting = max(self._table.soonest, self._next_search_ms)
+        return min(inner or waiting, waiting)
+
+    async def expire_deep(self, now_ms: int) -> list[Run]:
+        """See `BackingQueue`."""
+        runs: list[Run] = []
+        if 0 < self._table.soonest <= now_ms and self._next_search_ms <= now_ms:
+            async with self._loading:
+                numbers = list(islice(self._table.expired(now_ms), LOAD_MESSAGES))
+                await self._load(numbers)
+                runs = self._hold(filter(self._parked.cache.__contains__, numbers))
+            if len(runs) == len(numbers) < LOAD_MESSAGES:
+                self._table.refresh_soonest()
+                self._next_search_ms = now_ms + self._table.count // SEARCHED_PER_MS
+        return runs or await self._inner.expire_deep(now_ms)
+
+    async def purge(self) -> int:
+        """See `BackingQueue`."""
+        async with self._loading:
+            self._purging = True
+            try:
+                ends = [number_of(at, level.next_seq) for at, level in enumerate(self._parked.levels)]
+                removed = await self._inner.purge()
+                while numbers := list(islice(self._waiting_before(ends), LOAD_MESSAGES)):
+                    await self._load(numbers)
+                    runs = self._hold(numbers)
+                    self._inner.ack(spans_of(runs))
+                    removed += total(runs)
+                return removed
+            finally:
+                self._purging = False
+                self._end_missing_turns()
+                self._on_turn()
+
+    def _waiting_before(self, ends: Sequence[int]) -> Iterator[int]:
+        return (number for number in self._table.oldest() if number < ends[span_of(number).level])
+
+    # Changes of the setting
+    def change(self, setting: str) -> None:
+        """Order by another key, or by none if it is empty. Await `warm` for as long as `is_changing`."""
+        self._wanted = setting
+        if setting != self._setting and not (self._table.count or self._loading.locked()):
+            self._start_over()
+
+    @property
+    def is_changing(self) -> bool:
+        """Whether a new setting still needs something from the disk."""
+        return bool(self._unread) or self._setting != self._wanted
+
+    @property
+    def is_off(self) -> bool:
+        """Whether it has no key and no waiting messages, so that `inner` can take its place."""
+        return self._setting == self._wanted == ""
+
+    def _start_over(self) -> None:
+        """Forget all turns, and give one to each held message under the new key."""
+        self._setting = self._wanted
+        self._key_of = key_reader(self._wanted)
+        self._stopped_at = None
+        for state in (self.lines, self.turns, self._due, self._soon_due, self._unread):
+            state.clear()
+        for at, level in enumerate(self._parked.levels if self._setting else ()):
+            for run in level.all_held():
+                self._adopt(run.at_level(at))
+
+    def _adopt(self, run: Run) -> None:
+        for at in range(len(run)):
+            number = number_of(run.level, run.first + at)
+            if run.contents is None:
+                self._unread[number] = run.part(at, at + 1)
+            elif key := self._key_of(run.contents[at]):
+                self._share_turn(number, key)
+
+    async def _continue_change(self) -> None:
+        if self._setting == self._wanted:
+            await self._read_keys()
+            return
+        self._setting = None
+        numbers = list(islice(self._table.newest(), LOAD_MESSAGES))
+        await self._load(numbers)
+        self._inner.requeue([run.span for run in self._hold(numbers)])
+        if not self._table.count:
+            self._start_over()
+
+    async def _read_keys(self) -> None:
+        runs, _ = split_by_size(list(islice(self._unread.values(), LOAD_MESSAGES)), LOAD_BYTES, at_least_one=True)
+        loaded = await self._inner.contents_of(runs)
+        asked = (number_of(run.level, run.first) for run in runs)
+        unsettled = {number for number in asked if self._unread.pop(number, None)}
+        for run in loaded:
+            if number_of(run.level, run.first) in unsettled:
+                self._adopt(run)
+
+
+def _covers(ranges: Sequence[range], seq: int) -> bool:
+    at = bisect_right(ranges, seq, key=lambda seqs: seqs.stop)
+    return at < len(ranges) and seq in ranges[at]

@@ -1,0 +1,52 @@
+"""What the ordering key of a message is, and what cannot be combined with one. No I/O."""
+
+from collections.abc import Callable
+from hashlib import sha256
+
+from forebay.api.setting_values import OrderingKey
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import FailedPreconditionError
+from forebay.store.backing.registry import BUILT_IN
+from forebay.store.queueing.spec import QueueSpec
+
+MAX_KEY_LENGTH = 200
+"""The rest of a longer key is replaced with a digest, which bounds its memory."""
+DIGEST_LENGTH = 32
+
+NO_ACK = "a client that does not acknowledge cannot tell it when a message is finished: consume with acknowledgements"
+CLAIM = (
+    "a reader with a claim, such as an archive or Spark, takes messages by position and not by key: "
+    "bind another queue to the same addresses for that reader"
+)
+
+
+def key_reader(setting: str) -> Callable[[bytes], str]:
+    """Return a function that finds the key in a stored message. It returns an empty key if there is none."""
+    name = setting.removeprefix(OrderingKey.HEADER)
+    is_address = setting == OrderingKey.ADDRESS
+    parse = pb.Message.FromString
+
+    def read_key(content: bytes) -> str:
+        key: str = parse(content).address if is_address else parse(content).headers.get(name, "")
+        if len(key) > MAX_KEY_LENGTH:
+            return f"{key[:MAX_KEY_LENGTH]}...{sha256(key.encode()).hexdigest()[:DIGEST_LENGTH]}"
+        return key
+
+    return read_key
+
+
+def find_conflict(spec: QueueSpec, *, claimed: bool = False) -> str:
+    """Return why a queue cannot have its ordering key, with the remedy; empty if it can, or has none."""
+    if not spec.ordering_key:
+        return ""
+    if spec.max_priority and not spec.high_priority:
+        return "a message with a higher priority would overtake earlier ones of its key: use a queue without priorities"
+    if spec.implementation != BUILT_IN:
+        return f"the implementation {spec.implementation!r} cannot keep waiting messages on disk: use {BUILT_IN!r}"
+    return CLAIM if claimed else ""
+
+
+def refusal(spec: QueueSpec, problem: str) -> FailedPreconditionError:
+    """Return the error for a client that a queue with an ordering key cannot serve."""
+    text = f"queue {spec.name} has the ordering key {spec.ordering_key!r}, and {problem}"
+    return FailedPreconditionError(text, reason="ORDERING_KEY")

@@ -1,0 +1,124 @@
+"""Keeps the messages that wait for their ordering key on disk, with a small cache of those that are needed next."""
+
+from collections.abc import Iterable, Sequence
+from itertools import groupby
+from typing import TYPE_CHECKING, cast
+
+from forebay.msgstore.queue_index.records import ranges
+from forebay.store.backing.positions import get_levels
+from forebay.store.backing.priority_queue import RANK
+from forebay.store.backing.protocol import BackingQueue
+from forebay.store.backing.queue_reader import LOAD_BYTES, LOAD_MESSAGES
+from forebay.store.backing.run import Run, Span, make_span
+from forebay.store.queueing.delivery.waiting_messages import KeyLine, WaitingMessages
+from forebay.store.queueing.queue_core import RUN_OVERHEAD
+
+if TYPE_CHECKING:
+    from forebay.store.backing.variable_queue import VariableQueue
+
+CACHE_BYTES = 4 << 20
+MAX_READ_AHEAD = 64
+"""Messages of one key in the cache."""
+
+
+def number_of(level: int, seq: int) -> int:
+    """Return the number by which a message is ordered. Only a quorum queue's backlog can have a higher level."""
+    return seq - (level << RANK)
+
+
+def span_of(number: int) -> Span:
+    """Return the message with a number."""
+    return make_span((-(number >> RANK), number & ((1 << RANK) - 1), 1))
+
+
+class ParkedMessages:
+    """The waiting messages of one queue. To its backing queue they are held, and parked.
+
+    A message can be taken out only while it is in `cache`, so `load` it first. Run one `load` at a time.
+    """
+
+    def __init__(self, backing: BackingQueue) -> None:
+        self.levels = cast("Sequence[VariableQueue]", get_levels(backing))
+        self.table = WaitingMessages()
+        self.cache: dict[int, Run] = {}
+        """Single messages by number, usually with their contents."""
+        self.cache_bytes = 0
+
+    def read_ahead(self, keys: int) -> int:
+        """Return how many messages of each key may be cached."""
+        if self.cache_bytes >= CACHE_BYTES:
+            return 0
+        each = RUN_OVERHEAD + self.table.size_bytes // (self.table.count or 1)
+        return max(1, min(MAX_READ_AHEAD, CACHE_BYTES // each // (keys or 1)))
+
+    def add(self, level: int, run: Run, lines: Sequence[KeyLine], keys: int) -> None:
+        """Park held messages, each in its line. `keys` is the number of keys that share the cache."""
+        self.levels[level].park(run.span)
+        run = run.in_index()
+        first = number_of(level, run.first)
+        ahead = self.read_ahead(keys)
+        for at, line in enumerate(lines):
+            self.table.add(first + at, run.sizes[at], run.expiries[at] if run.expiries else 0, line)
+            if len(line.waiting) <= ahead and self.cache_bytes + run.sizes[at] < CACHE_BYTES:
+                self._remember(first + at, run.part(at, at + 1))
+
+    def take(self, number: int) -> tuple[Run, KeyLine]:
+        """Make a cached message an ordinary held one, and return it with its line."""
+        run = self.cache.pop(number)
+        self.cache_bytes -= _memory_of(run)
+        level = -(number >> RANK)
+        self.levels[level].unpark(run.seqs, run.size_bytes, [run])
+        return run.at_level(level) if level else run, self.table.remove(number)
+
+    async def load(self, numbers: Iterable[int], *, contents: bool) -> list[KeyLine]:
+        """Bring the first few thousand of these messages into the cache, or as many as fit in one read.
+
+        Removes the messages that are damaged, and returns their lines.
+        """
+        damaged: list[KeyLine] = []
+        for level, group in groupby(sorted(self._select(numbers)), lambda number: span_of(number).level):
+            wanted = list(group)
+            found = await self._read(level, wanted, contents=contents)
+            for number in wanted:
+                if number in found:
+                    self._remember(number, found[number])
+                else:
+                    seq = span_of(number).first
+                    self.levels[level].unpark(range(seq, seq + 1), self.table.size_of(number), [])
+                    damaged.append(self.table.remove(number))
+        return damaged
+
+    def _select(self, numbers: Iterable[int]) -> set[int]:
+        selected: set[int] = set()
+        size = 0
+        for count, number in enumerate(numbers):
+            size += self.table.size_of(number)
+            if count and (count >= LOAD_MESSAGES or size > LOAD_BYTES):
+                break
+            if number not in self.cache:
+                selected.add(number)
+        return selected
+
+    async def _read(self, level: int, numbers: Sequence[int], *, contents: bool) -> dict[int, Run]:
+        queue = self.levels[level]
+        parts = await queue.read_parked(list(ranges(span_of(number).first for number in numbers)))
+        runs = [run for part in parts for run in part]
+        if contents:
+            # A message without its body stays, so that the backing queue counts it as lost.
+            runs += await queue.contents_of([run for run in runs if run.contents is None])
+        else:
+            runs = [run.with_contents(None) for run in runs]
+        return {number_of(level, run.first + at): run.part(at, at + 1) for run in runs for at in range(len(run))}
+
+    def _remember(self, number: int, run: Run) -> None:
+        self.cache[number] = run
+        self.cache_bytes += _memory_of(run)
+
+    def clear_cache(self) -> None:
+        """Free the memory of the cache."""
+        self.cache = {}
+        self.cache_bytes = 0
+
+
+def _memory_of(run: Run) -> int:
+    return RUN_OVERHEAD + (run.size_bytes if run.contents else 0)

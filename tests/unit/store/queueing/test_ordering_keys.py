@@ -1,0 +1,369 @@
+"""A queue with an ordering key delivers each key in order, and lets no key hold up another."""
+
+import pytest
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import FailedPreconditionError
+from forebay.store.queueing.accounting.memory_usage import QueueMemory
+from forebay.store.queueing.delivery import ordering_keys, parked_messages, stall
+from support.common.fake_clock import FakeClock
+from support.common.power_loss import PowerLossDisk
+from support.store.hub import (
+    CONFIRMED,
+    REFUSED,
+    REJECT,
+    REQUEUE,
+    HubHarness,
+    RecordingConsumer,
+    RecordingPublisher,
+    message,
+    queue,
+)
+
+
+def jobs(**spec):
+    return queue("jobs", **{"bindings": ("key.*",), "ordering_key": "address", **spec})
+
+
+class Queues(HubHarness):
+    """A message is named by its body, such as `a1`, whose first letter is its key."""
+
+    async def send(self, names, **fields):
+        publisher = RecordingPublisher(self.hub)
+        publisher.send([message(f"key.{name[0]}", name.encode(), **fields) for name in names.split()])
+        return await publisher.outcomes(len(names.split()))
+
+    def worker(self, **start):
+        return Worker(self.hub, "jobs", **start)
+
+    @property
+    def jobs(self):
+        return self.hub.queue("jobs")
+
+    def blocked(self):
+        return [(each.key, each.waiting, each.cause) for each in self.jobs.describe().blocked_keys]
+
+
+class Worker(RecordingConsumer):
+    seen = 0
+
+    async def expect(self, names):
+        """Assert that these are the next deliveries, and that there are no others for now."""
+        await self.deliveries(self.seen + len(names.split()))
+        self.poll()
+        assert [each.message.body.decode() for each in self.received[self.seen :]] == names.split()
+        self.seen = len(self.received)
+
+    def number(self, name):
+        return next(each.number for each in reversed(self.received) if each.message.body == name.encode())
+
+    def finish(self, name, disposition=pb.DISPOSITION_ACK):
+        self.settle(self.number(name), 1, disposition)
+
+
+@pytest.fixture
+async def queues():
+    queues = Queues(PowerLossDisk(), FakeClock())
+    yield queues
+    await queues.close()
+
+
+@pytest.fixture(params=["cached", "on disk"])
+def anywhere(request, monkeypatch):
+    if request.param == "on disk":
+        monkeypatch.setattr(parked_messages, "CACHE_BYTES", 0)
+
+
+@pytest.mark.usefixtures("anywhere")
+@pytest.mark.parametrize("transient", [False, True])
+async def test_key_goes_on_when_its_message_is_acknowledged(queues, transient):
+    await queues.open(jobs())
+    worker = queues.worker()
+    await queues.send("a1 a2 b1 a3 b2 c1", transient=transient)
+    await worker.expect("a1 b1 c1")
+    status = queues.status("jobs")
+    assert (status.messages, status.ready, status.waiting_for_key, status.unacked) == (6, 3, 3, 3)
+    worker.finish("b1")
+    await worker.expect("b2")
+    worker.finish("a1")
+    await worker.expect("a2")
+    assert [each.deliveries for each in worker.received] == [0] * 5
+
+
+async def test_message_without_the_header_waits_for_no_other(queues):
+    await queues.open(jobs(ordering_key="header:account"))
+    await queues.send("a1 b1", headers={"account": "7"})
+    await queues.send("a2 a3")
+    await queues.worker().expect("a1 a2 a3")
+
+
+def test_long_keys_stay_distinct_in_bounded_memory():
+    read_key = ordering_keys.key_reader("header:k")
+    keys = {read_key(pb.Message(headers={"k": "x" * 10_000 + end}).SerializeToString()) for end in "ab"}
+    assert len(keys) == 2
+    assert max(map(len, keys)) < 300
+
+
+async def test_busy_worker_gets_nothing_while_another_is_idle(queues):
+    await queues.open(jobs())
+    slow, fast = queues.worker(), queues.worker()
+    await queues.send("a1")
+    await slow.expect("a1")
+    await queues.send("b1 b2 b3 b4")
+    for name in ("b1", "b2", "b3", "b4"):
+        await fast.expect(name)
+        fast.finish(name)
+
+
+@pytest.mark.parametrize(
+    ("spec", "start"),
+    [
+        ({"redelivery_delay_ms": 1000, "max_redelivery_delay_ms": 1000}, {}),
+        ({"requeue_delay_ms": 1000}, {}),
+        ({}, {"backoff": True}),
+    ],
+)
+async def test_retry_delay_holds_up_only_its_key(queues, spec, start):
+    await queues.open(jobs(**spec))
+    worker = queues.worker(**start)
+    await queues.send("a1 a2")
+    await worker.expect("a1")
+    for name in ("b1", "c1", "d1"):
+        worker.finish("a1", REQUEUE)
+        await queues.send(name)
+        await worker.expect(name)
+        assert queues.blocked() == [("key.a", 1, pb.BLOCKED_CAUSE_DELAYED)]
+        await queues.pass_time(10)
+        await worker.expect("a1")
+    worker.finish("a1")
+    await worker.expect("a2")
+
+
+async def test_queue_whose_messages_all_wait_for_a_retry_is_not_stalled(queues):
+    await queues.open(jobs(requeue_delay_ms=3_600_000))
+    worker = queues.worker()
+    await queues.send("a1 a2")
+    await worker.expect("a1")
+    worker.finish("a1", REQUEUE)
+    for _ in range(10):
+        await queues.pass_time(stall.SAMPLE_SECONDS)
+        queues.jobs.live.dispatcher.check_progress()
+    assert not queues.status("jobs").stall
+
+
+async def test_lost_consumer_is_replaced_in_order(queues):
+    await queues.open(jobs())
+    first = queues.worker()
+    await queues.send("a1 a2")
+    await first.expect("a1")
+    first.close()
+    assert queues.blocked() == [("key.a", 1, pb.BLOCKED_CAUSE_READY)]
+    await queues.worker().expect("a1")
+
+
+@pytest.mark.parametrize("clean", [False, True])
+async def test_restart_continues_each_key_with_its_first_message(queues, clean):
+    await queues.open(jobs())
+    worker = queues.worker()
+    await queues.send("a1 a2 a3 b1 b2")
+    await worker.expect("a1 b1")
+    await worker.settle_safely(worker.number("a1"))
+    await queues.restart(clean=clean)
+    await queues.worker().expect("a2 b1")
+
+
+async def test_key_goes_on_when_its_dead_letter_has_left(queues):
+    source = jobs(dead_letter_address="failed")
+    await queues.open(source)
+    worker = queues.worker()
+    await queues.send("a1 a2")
+    await worker.expect("a1")
+    worker.finish("a1", REJECT)
+    await queues.until(lambda: queues.status("jobs").dead_letter_problem)
+    assert queues.blocked() == [("key.a", 1, pb.BLOCKED_CAUSE_DEAD_LETTER)]
+    await queues.apply(source, queue("failed"))
+    await worker.expect("a2")
+    assert await queues.contents("failed") == [b"a1"]
+
+
+async def test_key_goes_on_at_the_delivery_limit(queues):
+    await queues.open(jobs(delivery_limit=1))
+    worker = queues.worker()
+    await queues.send("a1 a2")
+    await worker.expect("a1")
+    worker.finish("a1", REQUEUE)
+    await worker.expect("a2")
+
+
+@pytest.mark.usefixtures("anywhere")
+async def test_waiting_messages_expire_behind_a_blocked_one(queues):
+    await queues.open(jobs(dead_letter_address="failed"), queue("failed"))
+    worker = queues.worker()
+    await queues.send("a1 a2")
+    await queues.send("a3 a4", ttl_ms=1000)
+    await queues.send("a5")
+    await worker.expect("a1")
+    await queues.pass_time(2)
+    await queues.until(lambda: queues.status("failed").ready == 2)
+    assert await queues.contents("failed") == [b"a3", b"a4"]
+    for name, following in (("a1", "a2"), ("a2", "a5")):
+        worker.finish(name)
+        await worker.expect(following)
+
+
+async def test_expired_message_is_not_delivered_when_its_turn_comes(queues):
+    await queues.open(jobs())
+    worker = queues.worker()
+    await queues.send("a1")
+    await queues.send("a2 a3", ttl_ms=1000)
+    await queues.send("a4")
+    await worker.expect("a1")
+    queues.clock.advance(2)
+    worker.finish("a1")
+    await worker.expect("a4")
+
+
+@pytest.mark.usefixtures("anywhere")
+async def test_length_limit_drops_the_oldest_waiting_messages(queues):
+    await queues.open(jobs(max_length=2))
+    worker = queues.worker()
+    for name in ("a1", "a2", "a3", "a4", "a5"):
+        await queues.send(name)
+    await queues.until(lambda: queues.status("jobs").counters.dropped == 2)
+    assert await queues.contents("jobs") == [b"a1", b"a4", b"a5"]
+    await worker.expect("a1")
+
+
+async def test_idle_consumer_does_not_let_waiting_messages_pass_the_length_limit(queues):
+    await queues.open(jobs(max_length=2, overflow="reject-publish"))
+    queues.worker()
+    outcomes = [(await queues.send(f"a{number}"))[0] for number in range(5)]
+    assert outcomes == [CONFIRMED] * 3 + [REFUSED] * 2
+
+
+@pytest.mark.usefixtures("anywhere")
+async def test_purge_removes_waiting_messages_and_frees_their_keys(queues):
+    await queues.open(jobs(requeue_delay_ms=60_000))
+    worker = queues.worker()
+    await queues.send("a1 a2 b1 b2")
+    await worker.expect("a1 b1")
+    worker.finish("b1", REQUEUE)
+    assert await queues.jobs.purge() == 3
+    await queues.send("a3 b3")
+    await worker.expect("b3")
+
+
+@pytest.mark.parametrize("paged_out", [False, True])
+async def test_new_key_waits_for_the_deliveries_in_flight(queues, paged_out):
+    await queues.open(jobs(ordering_key=""))
+    early = queues.worker(credit=2)
+    await queues.send("a1 a2 a3 b1")
+    await early.expect("a1 a2")
+    if paged_out:
+        queues.jobs.live.shrink()
+    await queues.apply(jobs())
+    worker = queues.worker()
+    await worker.expect("b1")
+    early.finish("a1", REQUEUE)
+    await worker.expect("")
+    early.finish("a2")
+    await worker.expect("a1")
+    worker.finish("a1")
+    await worker.expect("a3")
+
+
+async def test_removing_the_key_delivers_the_waiting_messages_in_order(queues):
+    await queues.open(jobs())
+    worker = queues.worker()
+    await queues.send("a1 b1 a2 b2 a3")
+    await worker.expect("a1 b1")
+    await queues.apply(jobs(ordering_key=""))
+    await worker.expect("a2 b2 a3")
+    assert queues.jobs.live.core.backing is queues.jobs.backing
+
+
+async def test_quorum_queue_orders_a_backlog_of_both_priorities(queues):
+    quorum = {"max_priority": 1, "high_priority": 5}
+    await queues.open(jobs(ordering_key="", **quorum))
+    await queues.send("a1 a2", priority=9)
+    await queues.send("a3 b1")
+    await queues.apply(jobs(**quorum))
+    await queues.send("a4", priority=9)
+    worker = queues.worker()
+    await worker.expect("a1 b1")
+    for name, following in (("a1", "a2"), ("a2", "a3"), ("a3", "a4")):
+        worker.finish(name)
+        await worker.expect(following)
+
+
+@pytest.mark.slow
+async def test_blocked_key_with_100_000_messages_holds_up_no_other(queues):
+    queues.checked = False
+    await queues.open(jobs())
+    worker = queues.worker()
+    for _ in range(20):
+        await queues.publish("key.a", *[bytes(200)] * 5000)
+    await queues.send("b1")
+    assert (await worker.bodies(2))[1] == b"b1"
+    live = queues.jobs.live
+    assert live.core.backing.inner.insides()[0].ram_count == 2
+    assert 5_000_000 < QueueMemory.of(live).held <= queues.hub.memory.queues.used()
+    assert queues.blocked() == [("key.a", 99_999, pb.BLOCKED_CAUSE_UNACKED)]
+    assert not queues.status("jobs").delivery_problem
+
+
+async def test_memory_bound_stops_the_lines_from_growing_and_is_reported(queues):
+    await queues.open(jobs())
+    worker = queues.worker()
+    await queues.send(" ".join(f"a{number}" for number in range(20)))
+    await worker.expect("a0")
+    queues.jobs.live.limit_deliveries(True)
+    other = queues.worker()
+    await queues.send("a20 b1")
+    await other.expect("")
+    assert queues.status("jobs").delivery_problem.startswith("19 messages wait for their ordering keys")
+    assert ("DeliveriesLimited", "jobs") in queues.problems()
+    worker.finish("a0")
+    await other.expect("a1")
+    queues.jobs.live.limit_deliveries(False)
+    await worker.expect("b1")
+
+
+async def test_keys_that_have_been_blocked_longest_are_listed_first(queues):
+    await queues.open(jobs())
+    queues.worker(consumer="billing")
+    await queues.send("b1 b2 c1")
+    await queues.pass_time(5)
+    await queues.send("a1 a2 a3")
+    listed = [(each.key, each.waiting, each.seconds, each.consumer) for each in queues.jobs.describe().blocked_keys]
+    assert listed == [("key.b", 1, pytest.approx(5), "billing"), ("key.a", 2, 0, "billing")]
+
+
+async def test_clients_that_cannot_keep_the_order_are_refused(queues):
+    await queues.open(jobs(ordering_key=""))
+    earlier = queues.worker(no_ack=True)
+    await queues.apply(jobs())
+    assert earlier.session.failure.reason == "ORDERING_KEY"
+    with pytest.raises(FailedPreconditionError, match="consume with acknowledgements"):
+        queues.worker(no_ack=True)
+    with pytest.raises(FailedPreconditionError, match="consume with acknowledgements"):
+        await queues.jobs.get(1)
+    with pytest.raises(FailedPreconditionError, match="bind another queue"):
+        await queues.jobs.claim("archive")
+
+
+async def test_key_of_a_claimed_queue_is_reported_until_the_claim_ends(queues):
+    await queues.open(jobs(ordering_key=""))
+    await queues.jobs.claim("archive")
+    await queues.apply(jobs())
+    assert "is not in effect, because a reader with a claim" in queues.status("jobs").delivery_problem
+    await queues.jobs.release()
+    await queues.send("a1 a2 b1")
+    await queues.worker().expect("a1 b1")
+    assert not queues.problems()
+
+
+async def test_key_from_a_policy_on_a_queue_with_priorities_is_reported(queues):
+    await queues.open(jobs(max_priority=3))
+    assert "is not in effect, because a message with a higher priority" in queues.status("jobs").delivery_problem
+    assert ("DeliveriesLimited", "jobs") in queues.problems()
