@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Sequence, Set
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from math import inf
@@ -37,6 +38,7 @@ from forebay.store.queueing.publishing import admission
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.dedup import NUMBER_REUSED, PublisherSequences
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
+from forebay.store.queueing.publishing.message_ids import MessageIds
 from forebay.store.queueing.publishing.pending_confirm import (
     CONFIRMED,
     DUPLICATE,
@@ -58,6 +60,8 @@ log = structlog.stdlib.get_logger(__name__)
 MAX_GET_BYTES = 16 << 20
 """Bytes of a response to Get, whatever the client accepts; a single message may be larger."""
 MIN_RESPONSE_BYTES = 1 << 20
+ID_EXPIRY_SECONDS = 1.0
+"""Time by which expired message IDs may be freed late, so that a busy queue frees many at once."""
 MAX_READY_WITHOUT_COMMIT = 256
 """Behind more messages than this, transient ones wait for a commit too, which paces their publishers while paging."""
 
@@ -127,8 +131,9 @@ class LiveQueue:
         """Whether the queue has crashed and is about to stop."""
         self._ended = False
         self.sequences = PublisherSequences(backing.mark)
+        self.message_ids = MessageIds()
         self._has_marks = False
-        """Whether `sequences` may have marks to write."""
+        """Whether `sequences` or `message_ids` may have marks to write."""
         self._letters_arrived = self.has_letters = False
         """Dead letters are synced in every fsync mode, because their source deletes the originals."""
         self._publishes_arrived = self.has_publishes = False
@@ -175,6 +180,7 @@ class LiveQueue:
         self.claim.restore()
         self._set_spec(self._unclaimed_spec)
         self.sequences.restore(backing.marks(), await self._unmarked_origins())
+        self.message_ids.restore(backing.marks())
         self._has_marks = True
         self._limiter.largest = backing.octets
         self._memory.changed(self)
@@ -228,6 +234,7 @@ class LiveQueue:
 
     def _set_spec(self, spec: QueueSpec) -> None:
         self._unclaimed_spec = spec
+        self.message_ids.window_ms = spec.deduplication_window_ms
         changes = spec.while_claimed if self.claim.owner else {}
         self.core.spec = replace(spec, **changes) if changes else spec
         # A stored expiry does not tell which TTL it came from.
@@ -243,11 +250,16 @@ class LiveQueue:
         if known and incoming.messages.verified:
             known, reused = self.sequences.verify(incoming, known)
         spec = core.spec
+        repeated = None
+        if spec.deduplication_window_ms and incoming.has_ids:
+            new = [at for at in positions if at not in known and at not in reused] if known or reused else positions
+            if repeated := self.message_ids.repetitions(incoming, new):
+                positions = [at for at in positions if at not in repeated]
         if spec.max_bytes is not None and spec.rules.counts_bodies_only:
             self._limiter.measure([incoming.contents[position] for position in positions])
         needs_consumer = spec.ttl_ms == 0 or (incoming.ttls is not None and 0 in incoming.ttls)
         if not (known or reused or needs_consumer or spec.overflow != "drop-head"):
-            return Admission(positions)
+            return Admission(positions, repeated=repeated)
         if reused:
             positions = [at for at in positions if at not in reused]
         depth = self._limiter.depth
@@ -255,6 +267,7 @@ class LiveQueue:
         demand = self.dispatcher.demand(depth.ready + len(positions), depth.ready_bytes + size)
         admitted = admission.admit(spec, incoming, positions, known=known, depth=depth, demand=demand)
         admitted.reused = sorted(reused)
+        admitted.repeated = repeated
         return admitted
 
     def enter(self, arrivals: Arrivals, admitted: Admission, incoming: IncomingBatch, confirm: PendingConfirm) -> None:
@@ -268,16 +281,16 @@ class LiveQueue:
             counters.published += count
             if incoming.largest > self._limiter.largest:
                 self._limiter.largest = incoming.largest
-            if arrivals.expiries:
-                core.may_expire = True
+            core.may_expire |= bool(arrivals.expiries)
             if arrivals.persistent or not self._enter_without_commit(arrivals, incoming):
                 self._enter_uncommitted(arrivals, incoming)
                 self._confirm_after_commit(confirm, admitted.kept, CONFIRMED)
             else:
                 confirm.note(admitted.kept, CONFIRMED)
-        if admitted.duplicates:
-            counters.duplicates += len(admitted.duplicates)
-            self._confirm_after_commit(confirm, admitted.duplicates, DUPLICATE)
+            if core.spec.deduplication_window_ms and incoming.has_ids:
+                self._remember_ids(incoming, admitted.kept, arrivals)
+        if admitted.duplicates or admitted.repeated:
+            self._confirm_duplicates(admitted, confirm)
         if admitted.expired:
             counters.published += len(admitted.expired)
             counters.expired += len(admitted.expired)
@@ -287,6 +300,21 @@ class LiveQueue:
             confirm.note(admitted.reused, REFUSED, NUMBER_REUSED)
         if admitted.refused:
             self._refuse(admitted, incoming, confirm)
+
+    def _remember_ids(self, incoming: IncomingBatch, positions: Sequence[int], arrivals: Arrivals) -> None:
+        self._has_marks = True
+        before = self.message_ids.memory_bytes
+        self.message_ids.add(incoming, positions, arrivals.persistent)
+        self._grew(max(0, self.message_ids.memory_bytes - before))
+        if not before:
+            self._arm()
+
+    def _confirm_duplicates(self, admitted: Admission, confirm: PendingConfirm) -> None:
+        # For a repeated ID, DUPLICATE would tell a publisher that has resumed that another one is using its name.
+        for positions, outcome in ((admitted.duplicates, DUPLICATE), (list(admitted.repeated or ()), CONFIRMED)):
+            if positions:
+                self.core.counters.duplicates += len(positions)
+                self._confirm_after_commit(confirm, positions, outcome)
 
     def _refuse(self, admitted: Admission, incoming: IncomingBatch, confirm: PendingConfirm) -> None:
         core = self.core
@@ -338,6 +366,8 @@ class LiveQueue:
         """Note which messages of named publishers were admitted, before they enter; see `PublisherSequences.record`."""
         self._has_marks = True
         before = self.sequences.memory_bytes
+        if admitted.repeated:  # They are confirmed, so a publisher that resumes continues after them.
+            admitted = replace(admitted, kept=sorted([*admitted.kept, *admitted.repeated]))
         self.sequences.record(admitted, incoming, origin_first)
         self._grew(max(0, self.sequences.memory_bytes - before))
         self.core.request_commit()
@@ -396,7 +426,7 @@ class LiveQueue:
 
     def _mark_sequences(self) -> None:
         self._has_marks = False
-        for name, number in self.sequences.take_marks().items():
+        for name, number in (self.sequences.take_marks() | self.message_ids.take_marks()).items():
             self.core.backing.mark(name, number)
 
     def write(self, batch: Batch, *, sync: bool) -> None:
@@ -490,6 +520,9 @@ class LiveQueue:
     def end(self, reason: str) -> None:
         """Stop the queue and fail all commit waiters."""
         self._ended = True
+        with suppress(Exception):  # It may have crashed. Closing it writes the uncommitted messages if it can.
+            for name, time_ms in self.message_ids.take_marks().items():
+                self.core.backing.mark(name, time_ms)
         self._memory.changed(self)
         self._timer.cancel()
         self._committer.leave(self)
@@ -526,10 +559,15 @@ class LiveQueue:
         self._guarded(self.core.request_commit)
 
     def forget_publishers(self, max_bytes: int) -> None:
-        """Reduce the deduplication state to a size."""
+        """Reduce the deduplication state to a size. Message IDs and publishers' numbers may each keep half of it."""
+        self._guarded(lambda: self._forget_publishers(max_bytes))
+
+    def _forget_publishers(self, max_bytes: int) -> None:
         self._has_marks = True
-        self._guarded(lambda: self.sequences.forget_oldest(max_bytes))
-        self._guarded(self.core.request_commit)
+        self.message_ids.shrink(max(max_bytes - self.sequences.memory_bytes, max_bytes // 2))
+        if self.sequences.memory_bytes > (left := max_bytes - self.message_ids.memory_bytes):
+            self.sequences.forget_oldest(left)
+        self.core.request_commit()
 
     def limit_deliveries(self, limited: bool) -> None:
         """Start or end the limitation of deliveries that keeps the queue from holding more messages."""
@@ -622,6 +660,7 @@ class LiveQueue:
             if self._failure:
                 raise self._failure
             self.dispatcher.run_timers()
+            self._expire_ids()
             await self._expire_deep()
             await self._limiter.trim_deep()
             await self.dead_letters.send()
@@ -630,6 +669,12 @@ class LiveQueue:
             await self._empty_unused()
             self._memory.changed(self)
             self._arm()
+
+    def _expire_ids(self) -> None:
+        if self.message_ids.next_expiry_ms <= (now := self.core.now_ms):
+            self._has_marks = True
+            self.message_ids.expire(now)
+            self.core.request_lazy_commit()
 
     async def _expire_deep(self) -> None:
         core = self.core
@@ -690,6 +735,8 @@ class LiveQueue:
         core = self.core
         if (next_expiry := core.backing.next_expiry()) and not (self.dead_letters.busy or core.defers_expiry):
             self._timer.set((next_expiry + 1) / 1000 - core.clock.wall())
+        if (next_ids := self.message_ids.next_expiry_ms) < inf:
+            self._timer.set(next_ids / 1000 + ID_EXPIRY_SECONDS - core.clock.wall())
         for seconds in (self.dead_letters.retry_in(), self.dispatcher.due_in()):
             if seconds is not None:
                 self._timer.set(seconds)

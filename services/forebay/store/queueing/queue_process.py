@@ -288,6 +288,7 @@ class QueueProcess:
             except Exception as error:  # noqa: BLE001 - only this queue crashes
                 self._crash(live, error)
         lost = [*admitted.kept, *admitted.duplicates, *admitted.expired, *admitted.refused, *admitted.reused]
+        lost += admitted.repeated or ()
         confirm.note(lost, REFUSED, self._unavailable().message)
         return confirm.broken.update(lost)
 
@@ -581,6 +582,7 @@ class QueueProcess:
             or counters.dead_letters_dropped
             or (self.live and (self.live.dead_letters.problem or self.live.dispatcher.problem))
             or (self.live and self.live.dispatcher.stall)
+            or (self.live and self.live.message_ids.problem(self.live.core.now_ms))
             or (self.backing is not None and any(get_damage(self.backing)))
         )
 
@@ -611,6 +613,8 @@ class QueueProcess:
             status.dead_letter_problem = live.dead_letters.problem
             status.delivery_problem = live.dispatcher.problem
             status.stall = live.dispatcher.stall
+            status.remembered_ids = len(live.message_ids)
+            status.deduplication_problem = live.message_ids.problem(live.core.now_ms)
             status.claimed_by = live.claim.owner
             status.consumers = len(live.dispatcher.consumers)
             status.consumer_capacity = live.dispatcher.capacity.fraction()

@@ -52,7 +52,7 @@ class QueueMemory(NamedTuple):
         return cls(
             backing.ram_octets + MESSAGE_OVERHEAD * in_memory + RUN_OVERHEAD * sum(level.runs for level in levels),
             MESSAGE_OVERHEAD * held + HELD_RUN_OVERHEAD * held_runs + queue.dead_letters.memory_bytes + keys,
-            queue.sequences.memory_bytes,
+            queue.sequences.memory_bytes + queue.message_ids.memory_bytes,
             queue.core.uncommitted_bytes,
         )
 

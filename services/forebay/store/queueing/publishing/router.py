@@ -76,8 +76,8 @@ class MessageRouter:
         for _, admission in admitted:
             passing += admission.passing
             has_refusals |= bool(admission.refused)
-        if has_refusals and incoming.messages.targets:
-            withdraw_refused(incoming.messages.targets, admitted, confirm)
+        if has_refusals:
+            _extend_refusals(incoming, admitted, confirm)
         targets = fanouts(shares, len(incoming.contents))
         if incoming.numbers or incoming.runs:
             self._record_numbers(incoming, admitted, _takers(targets, admitted, passing))
@@ -275,6 +275,14 @@ def _without_refused(shares: Shares, reasons: Mapping[int, str], outcome: int, c
     for at, reason in reasons.items():
         confirm.note([at], outcome, reason)
     return [(queue, [at for at in positions if at not in reasons]) for queue, positions in shares]
+
+
+def _extend_refusals(incoming: IncomingBatch, admitted: Admitted, confirm: PendingConfirm) -> None:
+    """Apply each refusal to the messages that repeat its ID, and to the queues that must not take a message alone."""
+    for _, admission in admitted:
+        admission.refuse_repetitions()
+    if incoming.messages.targets:
+        withdraw_refused(incoming.messages.targets, admitted, confirm)
 
 
 def _withhold_untaken(admitted: Admitted, targets: Sequence[int]) -> None:
