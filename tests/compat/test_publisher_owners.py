@@ -44,3 +44,26 @@ async def test_recorded_checksums_distinguish_a_repetition_from_another_message(
     finally:
         await server.close()
     assert [(each.outcome, each.count) for each in confirms] == [(pb.OUTCOME_DUPLICATE, 2), (pb.OUTCOME_REFUSED, 1)]
+
+
+async def publish_numbers(server, numbers):
+    """Publish a message with each of these unordered numbers, and return the outcomes of all."""
+    origin = pb.Origin(publisher="billing", numbers=numbers)
+    request = pb.PublishRequest(first=1, origin=origin, messages=[{"address": "invoices"}] * len(numbers))
+    async with stub_of(server) as stub:
+        return {each.outcome async for response in stub.Publish(once(request)) for each in response.confirms}
+
+
+async def test_recorded_order_of_numbers_decides_which_are_forgotten(tmp_path):
+    """Never record the file again. `billing` has sent the 600 even numbers from 1000 on, and then 10."""
+    server = StoreServer(tmp_path)
+    server.queue("invoices")
+    extract("gap-turns-v1.tar.xz", server.data)
+    try:
+        await server.start()
+        assert await publish_numbers(server, [10, 1000]) == {pb.OUTCOME_DUPLICATE}
+        assert await publish_numbers(server, range(10_000, 14_000, 2)) == {pb.OUTCOME_CONFIRMED}
+        assert await publish_numbers(server, [10]) == {pb.OUTCOME_DUPLICATE}
+        assert await publish_numbers(server, [1000]) == {pb.OUTCOME_CONFIRMED}
+    finally:
+        await server.close()

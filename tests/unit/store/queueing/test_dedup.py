@@ -99,6 +99,26 @@ def test_sparse_numbers_leave_a_bounded_number_of_marks(ordered, max_marks):
     assert len(restarted(marks).known_numbers(b"p", latest, range(2048))) == 2048
 
 
+@pytest.mark.parametrize("limit", [(dedup, "REMEMBERED_RUNS", 20), (gaps, "MAX_GAPS", 44)])
+@pytest.mark.parametrize("span", [600, 1 << 60])
+@pytest.mark.parametrize("seed", range(3))
+def test_the_latest_numbers_are_remembered_whatever_their_values(monkeypatch, seed, span, limit):
+    monkeypatch.setattr(*limit)
+    rng, marks, sent = random.Random(seed), QueueMarks(), []
+    sequences = restarted(marks)
+    for number in rng.sample(range(1, span), 300):
+        sequences.take_numbers(b"p", [number], ordered=False)
+        commit(sequences, marks)
+        sent.append(number)
+        if rng.random() < 0.1:
+            before = marks.values()
+            sequences = restarted(marks)
+            commit(sequences, marks)
+            assert marks.values() == before
+        assert len(sequences.known(b"p", 0, sorted(sent[-20:]))) == len(sent[-20:])
+    assert len(marks.values()) <= 46
+
+
 def test_a_publisher_with_many_gaps_does_not_merge_the_few_of_another(monkeypatch):
     monkeypatch.setattr(gaps, "MAX_GAPS", 100)
     marks = QueueMarks()

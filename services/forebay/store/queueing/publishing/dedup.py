@@ -14,7 +14,7 @@ from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.pending_confirm import Fault
 
 REMEMBERED_RUNS = 2048
-"""Runs of consecutive numbers that stay apart for a publisher that numbers its messages itself."""
+"""The latest runs of consecutive numbers that stay apart for a publisher that numbers its messages itself."""
 NAME_BYTES, GAP_BYTES = 200, 350
 """Estimated memory, in the queue and its index, of each entry for a publisher and of each gap, without the name."""
 
@@ -165,8 +165,13 @@ class PublisherSequences:
         self, name: bytes, numbers: Sequence[int], stream_first: int = 0, untaken: Sequence[int] = (), *, ordered: bool
     ) -> None:
         """Like `take`, for ascending numbers. Unless they are `ordered`, every skipped number may still arrive."""
-        self.take(name, 0, numbers, stream_first if ordered or not numbers else numbers[-1], untaken)
-        self._gaps.merge_older(name, REMEMBERED_RUNS)
+        if ordered or not numbers:
+            self.take(name, 0, numbers, stream_first, untaken)
+        else:
+            self._gaps.next_turn()
+            self.take(name, 0, numbers, numbers[-1], untaken)
+            self._gaps.renew(name, (run.start for run in ranges(numbers)))
+        self._gaps.keep_latest(name, REMEMBERED_RUNS)
 
     def interrupt(self) -> None:
         """Note that the queue may have missed messages that it would take now."""

@@ -1,9 +1,10 @@
 """Tracks the sequence numbers that a queue is missing below each publisher's highest, as marks in its index."""
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from operator import attrgetter
 from struct import Struct
+from typing import NamedTuple
 
 from forebay.msgstore.queue_index.marks import PINNED, REMOVED
 from forebay.store.backing.incarnation import NOT_A_GAP
@@ -16,6 +17,15 @@ _KEY = Struct(">cQQ")
 _START, _STOP = attrgetter("start"), attrgetter("stop")
 
 
+class _Gap(NamedTuple):
+    """Missing numbers, which a run of stored ones follows."""
+
+    start: int
+    stop: int
+    turn: int
+    """The value of its mark: higher if that run has received a number more recently. Release 0.5.0 writes 1."""
+
+
 class SequenceGaps:
     """Sorted, disjoint ranges by publisher.
 
@@ -25,11 +35,13 @@ class SequenceGaps:
 
     def __init__(self, mark: Callable[[bytes, int], None]) -> None:
         self._mark = mark
-        self._gaps: dict[bytes, list[range]] = {}
+        self._gaps: dict[bytes, list[_Gap]] = {}
         self._count = 0
         self._fragmented: dict[bytes, None] = {}
         """Publishers with several gaps, least recently changed first."""
         self._removals: dict[bytes, int] = {}
+        """The marks that are no longer needed, with their values."""
+        self._turn = 1
 
     def __len__(self) -> int:
         return self._count
@@ -41,36 +53,63 @@ class SequenceGaps:
                 continue
             _, start, stop = _KEY.unpack_from(key)
             name = key[_KEY.size :]
-            self._removals[key] = REMOVED
+            self._removals[key] = marks[key]
+            self._turn = max(self._turn, marks[key])
             if stop <= highest.get(name, -1):
-                self.add(name, range(start, stop))
+                self._add(name, _Gap(start, stop, marks[key]))
 
     def contains(self, name: bytes, number: int) -> bool:
         """Return whether the number is in a gap."""
         gaps = self._gaps.get(name, [])
         at = bisect_right(gaps, number, key=_STOP)
-        return at < len(gaps) and number in gaps[at]
+        return at < len(gaps) and gaps[at].start <= number
 
     def add(self, name: bytes, numbers: range) -> None:
         """Record that these numbers are missing."""
-        where, found = self._overlapping(name, numbers)
-        found.append(numbers)
-        self._replace(name, where, [range(min(map(_START, found)), max(map(_STOP, found)))])
+        self._add(name, _Gap(numbers.start, numbers.stop, self._turn))
+
+    def _add(self, name: bytes, gap: _Gap) -> None:
+        where, found = self._overlapping(name, range(gap.start, gap.stop))
+        found.append(gap)
+        stop, turn = max((each.stop, each.turn) for each in found)
+        self._replace(name, where, [_Gap(min(map(_START, found)), stop, turn)])
         self._trim()
 
     def fill(self, name: bytes, numbers: range) -> None:
         """Record that these numbers have arrived."""
         where, found = self._overlapping(name, numbers)
         if found:
-            rest = range(found[0].start, numbers.start), range(numbers.stop, found[-1].stop)
-            self._replace(name, where, [gap for gap in rest if gap])
+            rest = _Gap(found[0].start, numbers.start, self._turn), found[-1]._replace(start=numbers.stop)
+            self._replace(name, where, [gap for gap in rest if gap.start < gap.stop])
             self._trim()
 
-    def merge_older(self, name: bytes, keep: int) -> None:
-        """Merge all but the highest `keep` gaps of a publisher, so that it does not displace those of others."""
+    def next_turn(self) -> None:
+        """Let the numbers that arrive from now on count as later than all others."""
+        self._turn += 1
+
+    def renew(self, name: bytes, numbers: Iterable[int]) -> None:
+        """Record that the runs with these numbers have grown in this turn."""
         gaps = self._gaps.get(name, [])
-        if len(gaps) > keep + keep // 4:
-            self._replace(name, slice(len(gaps) - keep), [range(gaps[0].start, gaps[-keep - 1].stop)])
+        for number in numbers:
+            at = bisect_right(gaps, number, key=_STOP) - 1
+            if at >= 0 and gaps[at].turn != self._turn:
+                gaps[at] = gaps[at]._replace(turn=self._turn)
+                self._mark(_key(name, gaps[at]), self._turn)
+
+    def keep_latest(self, name: bytes, keep: int) -> None:
+        """Forget the runs of a publisher beyond its latest `keep`, so that it does not displace those of others."""
+        count = len(self._gaps.get(name, []))
+        if count > keep + keep // 4:
+            self._forget_runs(name, count - keep - 1)
+
+    def _forget_runs(self, name: bytes, count: int) -> None:
+        """Merge the gaps around the oldest runs. The highest run stays, because no gap follows it."""
+        gaps = self._gaps[name]
+        oldest = set(sorted(range(len(gaps) - 1), key=lambda at: gaps[at].turn)[:count])
+        merged: list[_Gap] = []
+        for at, gap in enumerate(gaps):
+            merged.append(gap._replace(start=merged.pop().start) if at - 1 in oldest else gap)
+        self._replace(name, slice(None), merged)
 
     def forget(self, name: bytes) -> None:
         """Remove all gaps of a publisher."""
@@ -79,19 +118,20 @@ class SequenceGaps:
     def take_removals(self) -> dict[bytes, int]:
         """Return the marks that remove filled gaps, once."""
         removals, self._removals = self._removals, {}
-        return removals
+        return dict.fromkeys(removals, REMOVED)
 
-    def _overlapping(self, name: bytes, numbers: range) -> tuple[slice, list[range]]:
+    def _overlapping(self, name: bytes, numbers: range) -> tuple[slice, list[_Gap]]:
         gaps = self._gaps.get(name, [])
         where = slice(bisect_right(gaps, numbers.start, key=_STOP), bisect_left(gaps, numbers.stop, key=_START))
         return where, gaps[where]
 
-    def _replace(self, name: bytes, where: slice, new: list[range]) -> None:
+    def _replace(self, name: bytes, where: slice, new: list[_Gap]) -> None:
         gaps = self._gaps.pop(name, [])
-        self._removals.update((_key(name, gap), REMOVED) for gap in gaps[where])
-        for key in (_key(name, gap) for gap in new):
-            if self._removals.pop(key, None) is None:
-                self._mark(key, 1)
+        self._removals.update((_key(name, gap), gap.turn) for gap in gaps[where])
+        for gap in new:
+            key = _key(name, gap)
+            if self._removals.pop(key, None) != gap.turn:
+                self._mark(key, gap.turn)
         self._count += len(new) - len(gaps[where])
         gaps[where] = new
         self._fragmented.pop(name, None)
@@ -105,9 +145,8 @@ class SequenceGaps:
             # A publisher with few gaps must not pay for one that keeps adding them.
             half_average = MAX_GAPS // (2 * len(self._fragmented))
             name = next(name for name in self._fragmented if len(self._gaps[name]) > half_average)
-            older = self._gaps[name][: len(self._gaps[name]) // 2 + 1]
-            self._replace(name, slice(len(older)), [range(older[0].start, older[-1].stop)])
+            self._forget_runs(name, len(self._gaps[name]) // 2)
 
 
-def _key(name: bytes, gap: range) -> bytes:
+def _key(name: bytes, gap: _Gap) -> bytes:
     return _KEY.pack(PINNED, gap.start, gap.stop) + name
