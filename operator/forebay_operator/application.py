@@ -18,6 +18,7 @@ from forebay_operator.errors import KubeError, LeadershipLostError
 from forebay_operator.handlers import watch
 from forebay_operator.health import HealthServer, Heartbeat
 from forebay_operator.kube import Kind, KubeClient, connect
+from forebay_operator.kube.index import ALL_NAMESPACES
 from forebay_operator.kube.kinds import RESOURCES
 from forebay_operator.leadership import leadership
 from forebay_operator.metrics import (
@@ -58,6 +59,7 @@ class Application:
         self._reconciler = Reconciler(context)
         self._child_statuses = context.child_statuses
         self._index = context.index
+        self._secret_watch = context.secret_watch
         self.registry.register(RunCollector(self._reconciler.compactions.counts))
         self.registry.register(BackupCollector(self._reconciler.backups.health))
         self.registry.register(ArchiveCollector(self._reconciler.compactions.archives))
@@ -101,7 +103,18 @@ class Application:
             changed.clear()
             self._index.doubt()
             scope = None if self._settings.watches_cluster else namespaces.accessible
-            await until(changed, watch(scope, self._handle_event, heartbeat.beat, kinds.watched))
+            await until(changed, watch(scope, self._handle_event, heartbeat.beat, kinds.watched), self._watch_secrets())
+
+    async def _watch_secrets(self) -> None:
+        """Watch the Secrets until cancelled. Even with `clusterWide`, only a namespace's Role allows that."""
+        namespaces = self._reconciler.namespaces
+
+        async def is_accessible(namespace: str) -> bool:
+            await namespaces.probe(namespace)
+            return namespace not in namespaces.denied
+
+        scope = [ALL_NAMESPACES] if self._settings.all_namespaces else namespaces.accessible
+        await self._secret_watch.run(scope, is_accessible)
 
     async def _watch_problem(self) -> str:
         """Return why the watches cannot start, or an empty string."""
@@ -124,7 +137,7 @@ async def operate(settings: Settings, namespace: str, http: Address) -> None:
     """
     clock = SystemClock()
     heartbeat = Heartbeat(clock)
-    async with Signals() as signals, connected(heartbeat) as (kube, pods):
+    async with Signals() as signals, connected(heartbeat, len(settings.namespaces) or 1) as (kube, pods):
         application = Application(settings, namespace, kube, pods)
         application.heartbeats["API server"] = heartbeat
         server = HealthServer(application.heartbeats, application.registry)
@@ -137,10 +150,10 @@ async def operate(settings: Settings, namespace: str, http: Address) -> None:
 
 
 @asynccontextmanager
-async def connected(heartbeat: Heartbeat) -> AsyncIterator[tuple[KubeClient, PodClients]]:
+async def connected(heartbeat: Heartbeat, watches: int) -> AsyncIterator[tuple[KubeClient, PodClients]]:
     """Open the clients for the API server and for service pods."""
     with TemporaryDirectory(prefix="forebay-") as directory:
-        kube, pods = KubeClient(await connect(), heartbeat.beat), PodClients(Path(directory))
+        kube, pods = KubeClient(await connect(watches), heartbeat.beat), PodClients(Path(directory))
         try:
             yield kube, pods
         finally:
@@ -161,14 +174,14 @@ async def lead(application: Application, kube: KubeClient, namespace: str) -> No
         await lease.release()
 
 
-async def until(event: asyncio.Event, work: Coroutine[Any, Any, None]) -> None:
-    """Run `work` until it finishes or `event` is set, and propagate its exception."""
-    waiting, working = asyncio.ensure_future(event.wait()), asyncio.ensure_future(work)
+async def until(event: asyncio.Event, *work: Coroutine[Any, Any, None]) -> None:
+    """Run all of `work` until one part finishes or `event` is set, and propagate its exception."""
+    tasks = [asyncio.ensure_future(each) for each in (event.wait(), *work)]
     try:
-        await asyncio.wait({waiting, working}, return_when=asyncio.FIRST_COMPLETED)
-        if working.done():
-            working.result()
+        done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        for task in done:
+            task.result()
     finally:
-        for task in (waiting, working):
+        for task in tasks:
             task.cancel()
-        await asyncio.gather(waiting, working, return_exceptions=True)
+        await asyncio.gather(*tasks, return_exceptions=True)

@@ -71,7 +71,8 @@ PERMISSIONS = (
     permission(Scope.LISTED, EVENT, "list"),
     # To replace the pods of a Store with mirrors in a safe order.
     permission(Scope.LISTED, POD, "delete"),
-    permission(Scope.LISTED, SECRET, "get", "create", "patch", "delete"),
+    # It lists and watches only their metadata, which RBAC cannot express.
+    permission(Scope.LISTED, SECRET, "get", "list", "watch", "create", "patch", "delete"),
     permission(Scope.LISTED, SERVICE, "get", "create", "patch", "delete"),
     permission(Scope.LISTED, SERVICE_ACCOUNT, "get", "create", "patch"),
     permission(Scope.LISTED, ROLE, "get", "create", "patch"),

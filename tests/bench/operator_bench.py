@@ -1,4 +1,4 @@
-"""The operator with many Peerfeeds at once, and with a Store that many teams share: `make bench-operator` (root).
+"""The operator with many Peerfeeds at once, with a Store that many teams share, and idle: `make bench-operator` (root).
 
 A real API server with its controllers; pods are run by the tests' stand-in for a node. Requests are counted in the API
 server's audit log. SCALE=10 selects the full size.
@@ -21,11 +21,23 @@ from support.common.eventually import eventually
 from support.kube import pod_network
 from support.kube.apiserver import ApiServer, missing_prerequisites
 from support.kube.client import KubeClient
-from support.kube.operator_namespace import OperatorNamespace, is_ready, outfeed_with_spill, peerfeed, start_node
+from support.kube.operator_namespace import (
+    OperatorNamespace,
+    is_ready,
+    outfeed_with_spill,
+    peerfeed,
+    resource,
+    secret,
+    start_node,
+    store_manifest,
+)
 
 SCALE = int(os.environ.get("SCALE", "1"))
 PEERS = 50 * SCALE
-ROWS = ("peerfeeds", "teams")
+ROWS = ("peerfeeds", "teams", "idle")
+IDLE_USERS = 10, 100 * SCALE
+IDLE_SECONDS = 120
+"""A multiple of the periods of the verification and of the watches."""
 GOAL_SECONDS, GOAL_REQUESTS, GOAL_MIB = 60, 6, 200
 WRITERS = 32
 
@@ -48,7 +60,7 @@ async def main() -> None:
         await SharedStore(cluster, Population.of(options.size), line).measure(cluster_wide=not options.roles_only)
 
     for row in options.rows:
-        await on_new_cluster(measure_teams if row == "teams" else measure_peerfeeds)
+        await on_new_cluster({"peerfeeds": measure_peerfeeds, "teams": measure_teams, "idle": measure_idle}[row])
 
 
 async def on_new_cluster(measure: Callable[[OperatorNamespace], Awaitable[None]]) -> None:
@@ -83,6 +95,30 @@ async def measure_peerfeeds(cluster: OperatorNamespace) -> None:
         cluster.operator.kill()
 
 
+async def measure_idle(cluster: OperatorNamespace) -> None:
+    """Compare the requests of an idle operator with few and with many users, each of which has a Secret."""
+    cluster.install()
+    cluster.operator.start()
+    try:
+        await cluster.apply(store_manifest())
+        await cluster.until_ready()
+        counts = []
+        for users in IDLE_USERS:
+            for number in range(users):
+                name = f"user-{number}"
+                source = {"secretRef": {"name": name, "key": "password"}}
+                user = resource("StoreUser", name, storeRef={"name": "shop"}, passwordFrom=source)
+                await cluster.apply(secret(name, password=name), user)
+            await eventually(lambda: all_ready(cluster, "StoreUser"), within=900, every=5)
+            before = requests(cluster)
+            await asyncio.sleep(IDLE_SECONDS)
+            counts.append(requests(cluster) - before)
+            print(f"  {users} users: {counts[-1]} requests in {IDLE_SECONDS} s", flush=True)
+        line("operator_idle_requests_ratio", counts[-1] / counts[0], 2)
+    finally:
+        cluster.operator.kill()
+
+
 def line(name: str, value: float, goal: float) -> None:
     print(f"{name} ours={value:.1f} goal={goal}", flush=True)
 
@@ -98,12 +134,12 @@ async def timed(cluster: OperatorNamespace) -> float:
 
     await asyncio.gather(*map(apply, range(PEERS)))
     print(f"  applied after {time.perf_counter() - started:.1f} s", flush=True)
-    await eventually(lambda: all_ready(cluster), within=600, every=0.2)
+    await eventually(lambda: all_ready(cluster, "Peerfeed"), within=600, every=0.2)
     return time.perf_counter() - started
 
 
-async def all_ready(cluster: OperatorNamespace) -> bool:
-    return all(map(is_ready, await cluster.client.list("Peerfeed", cluster.namespace)))
+async def all_ready(cluster: OperatorNamespace, kind: str) -> bool:
+    return all(map(is_ready, await cluster.client.list(kind, cluster.namespace)))
 
 
 def requests(cluster: OperatorNamespace) -> int:

@@ -63,9 +63,10 @@
 - apiGroups: [""]
   resources: [pods]
   verbs: [delete]
+# It lists and watches only their metadata, which RBAC cannot express.
 - apiGroups: [""]
   resources: [secrets]
-  verbs: [get, create, patch, delete]
+  verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [""]
   resources: [services]
   verbs: [get, create, patch, delete]

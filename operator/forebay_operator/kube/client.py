@@ -1,8 +1,10 @@
 """A thin layer over the Kubernetes client: plain dictionaries, bounded retries and the operator's exceptions."""
 
 import asyncio
+import json
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
+from contextlib import closing
 from typing import Any, Literal
 
 import aiohttp
@@ -24,10 +26,14 @@ MAX_RETRY_SECONDS = 10.0
 MERGE_PATCH = "application/merge-patch+json"
 APPLY_PATCH = "application/apply-patch+yaml"
 METADATA_ONLY = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
+METADATA_LIST = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
+WATCH_SECONDS = 40
+"""The API server ends a watch after this time. One that lasts much longer has lost its connection."""
+WATCH_TIMEOUT = aiohttp.ClientTimeout(total=WATCH_SECONDS + 20, sock_connect=10.0)
 ANY_VERSION = "0"
 EXPIRED = 410
 
-Verb = Literal["get", "list", "create", "patch", "delete"]
+Verb = Literal["get", "list", "watch", "create", "patch", "delete"]
 _METHODS: dict[Verb, str] = {"get": "GET", "list": "GET", "create": "POST", "patch": "PATCH", "delete": "DELETE"}
 
 
@@ -85,12 +91,22 @@ class KubeClient:
         return items
 
     async def snapshot(
-        self, kind: Kind, namespace: str, reduce: Callable[[Body], Body], labels: str = "", fields: str = ""
+        self,
+        kind: Kind,
+        namespace: str,
+        reduce: Callable[[Body], Body],
+        labels: str = "",
+        fields: str = "",
+        *,
+        metadata_only: bool = False,
     ) -> tuple[list[Body], str]:
         """Like `list_all`, with the list's resourceVersion. `reduce` selects what is kept of each object."""
+        options: dict[str, Any] = {"label_selector": labels or None, "field_selector": fields or None}
+        if metadata_only:
+            options["header_params"] = {"Accept": METADATA_LIST}
         while True:
             try:
-                return await self._pages(kind, namespace, reduce, labels, fields)
+                return await self._pages(kind, namespace, reduce, options)
             except KubeError as error:
                 # The continue token expired. Start over: pages from two snapshots could miss an object.
                 if error.status != EXPIRED:
@@ -103,25 +119,44 @@ class KubeClient:
         return None if remaining is None else len(page["items"]) + remaining
 
     async def _pages(
-        self, kind: Kind, namespace: str, reduce: Callable[[Body], Body], labels: str, fields: str
+        self, kind: Kind, namespace: str, reduce: Callable[[Body], Body], options: dict[str, Any]
     ) -> tuple[list[Body], str]:
         items: list[Body] = []
         more: str | None = None
         while True:
-            page = await self._send(
-                "list",
-                kind,
-                namespace,
-                limit=PAGE_SIZE,
-                label_selector=labels or None,
-                field_selector=fields or None,
-                _continue=more or None,
-            )
+            page = await self._send("list", kind, namespace, limit=PAGE_SIZE, _continue=more or None, **options)
             # List items omit apiVersion and kind.
             items += (reduce({"apiVersion": kind.api_version, "kind": kind.kind, **item}) for item in page["items"])
             more = page["metadata"].get("continue")
             if not more:
                 return items, page["metadata"]["resourceVersion"]
+
+    async def watch_metadata(self, kind: Kind, namespace: str, version: str) -> AsyncIterator[tuple[str, Body]]:
+        """Yield the type and the object, without its content, of each event after a resourceVersion.
+
+        It ends after `WATCH_SECONDS`, and is not retried.
+        """
+        self.requests["watch", kind.plural] += 1
+        path = kind.path(namespace)
+        try:
+            response = await self._dynamic.request(
+                "GET",
+                path,
+                serialize=False,
+                query_params=[("watch", "true"), ("allowWatchBookmarks", "true")],
+                header_params={"Accept": METADATA_ONLY},
+                resource_version=version,
+                timeout_seconds=WATCH_SECONDS,
+                _request_timeout=WATCH_TIMEOUT,
+            )
+            with closing(response):
+                async for event in _json_lines(response.content):
+                    found = event["object"]
+                    if event["type"] == "ERROR":
+                        raise KubeError(f"watch {path}", found.get("code", 0), found.get("message", ""))
+                    yield event["type"], found
+        except FAILURES as failure:
+            raise to_kube_error(f"watch {path}", failure) from None
 
     async def create(self, body: Body) -> Body:
         """Create an object and return it. Raises `ConflictError` if the name exists."""
@@ -215,6 +250,15 @@ class KubeClient:
             raise error from None
         self._answered()
         return body
+
+
+async def _json_lines(stream: aiohttp.StreamReader) -> AsyncIterator[Body]:
+    """Parse a stream line by line. Annotations can make a line longer than aiohttp's own reader allows."""
+    rest = b""
+    async for data in stream.iter_any():
+        *lines, rest = (rest + data).split(b"\n")
+        for line in lines:
+            yield json.loads(line)
 
 
 _backoff = wait_random_exponential(multiplier=0.25, max=MAX_RETRY_SECONDS)

@@ -35,6 +35,8 @@ async def configuration() -> Configuration:
     return loaded
 
 
-async def connect() -> ApiClient:
-    """Return an API client. Raises `SettingsFileError`."""
-    return ApiClient(await configuration())
+async def connect(watches: int = 0) -> ApiClient:
+    """Return an API client that has a further connection for each of its `watches`. Raises `SettingsFileError`."""
+    loaded = await configuration()
+    loaded.connection_pool_maxsize += watches
+    return ApiClient(loaded)

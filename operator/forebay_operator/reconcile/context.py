@@ -8,6 +8,7 @@ from typing import Protocol
 from forebay_operator.body import Identity
 from forebay_operator.kube import KubeClient
 from forebay_operator.kube.index import ChildIndex
+from forebay_operator.kube.secret_watch import SecretWatch
 from forebay_operator.pods import PodClients
 from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.authority_store import AuthorityStore
@@ -42,6 +43,7 @@ class ReconcileContext:
     now: Callable[[], datetime]
     objects: OwnedObjects
     secrets: SecretStore
+    secret_watch: SecretWatch
     secret_cache: SecretCache
     referenced: ReferencedSecrets
     configurations: ConfigStore
@@ -89,7 +91,8 @@ def make_context(
 ) -> ReconcileContext:
     """Create a context with empty caches. `namespace` is the namespace that the operator runs in."""
     secrets = SecretStore(kube)
-    secret_cache = SecretCache(secrets, now)
+    secret_watch = SecretWatch(kube)
+    secret_cache = SecretCache(secrets, secret_watch, now)
     return ReconcileContext(
         kube=kube,
         pods=pods,
@@ -98,6 +101,7 @@ def make_context(
         now=now,
         objects=OwnedObjects(kube),
         secrets=secrets,
+        secret_watch=secret_watch,
         secret_cache=secret_cache,
         referenced=ReferencedSecrets(secret_cache),
         configurations=ConfigStore(secrets),

@@ -35,7 +35,6 @@ from forebay_operator.reconcile.secret_polls import SecretPolls
 from forebay_operator.reconcile.service import ServiceReconciler
 from forebay_operator.reconcile.service_kinds import ANNOUNCERS, CONDUIT_NODES, OUTFEEDS, ROUTERS, SHOVELS, STORES
 from forebay_operator.reconcile.spill import SpillReconciler
-from forebay_operator.reconcile.user_secret_checks import clear_marks, mark_unchanged
 from forebay_operator.reconcile.watch_event_mapper import WatchEventMapper
 from forebay_operator.resources.names import ServiceNames
 from forebay_operator.workers import Outcome
@@ -67,6 +66,7 @@ class Reconciler:
             context.secret_cache, lambda: [*self.stores.states, *self.stores.paused], context.put_edited
         )
         """Of Stores, so that a password is revoked within seconds."""
+        context.secret_watch.listeners.append(self._secret_changed)
         self.optional_kinds = OptionalKinds(context)
         self.watches_changed = self.optional_kinds.changed
         """Set when the watches have to restart, with other kinds or other namespaces."""
@@ -123,6 +123,10 @@ class Reconciler:
         self._context.index.handle_event(kind, body, deleted=deleted)
         self._queue_affected(Change(kind, body, deleted))
 
+    def _secret_changed(self, namespace: str, name: str) -> None:
+        for resource in self._context.secret_cache.take_change(namespace, name):
+            self._context.put_edited(Key(*resource))
+
     def _queue_affected(self, change: Change) -> None:
         put = self._context.put_edited if self._event_mapper.knows(change.body) else self._context.put
         for key in self._event_mapper.take(change.kind, change.body, deleted=change.deleted):
@@ -151,19 +155,12 @@ class Reconciler:
         while True:
             await self.optional_kinds.detect()
             await asyncio.sleep(VERIFY_SECONDS)
-            await self.queue_verifications()
+            self.queue_verifications()
 
-    async def queue_verifications(self) -> None:
-        """Queue a verification of every known resource. A Store's skips the Secrets of users that are unchanged."""
-
-        async def queue(key: Key) -> None:
-            if store := self.stores.states.get(key):
-                clear_marks(store.user_secrets.values())
-                if not store.pace.suspends_verification:
-                    await mark_unchanged(self._context.secrets, store.user_secrets.values(), self._context.now())
+    def queue_verifications(self) -> None:
+        """Queue a verification of every known resource."""
+        for key in self._context.known:
             self._context.put(key, Depth.VERIFY)
-
-        await asyncio.gather(*map(queue, self._context.known))
 
     def _views(self, namespace: str, spill: str) -> Sequence[PodView]:
         return [

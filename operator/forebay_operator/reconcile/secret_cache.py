@@ -1,4 +1,4 @@
-"""Caches the Secrets that resources refer to. They are not watched, and each peer or user may have its own."""
+"""Caches the Secrets that resources refer to. Each peer or user may have its own."""
 
 import asyncio
 from collections import defaultdict
@@ -12,6 +12,7 @@ from typing import NamedTuple
 from forebay_operator.body import Identity
 from forebay_operator.configuration import secret_texts
 from forebay_operator.errors import ForbiddenError
+from forebay_operator.kube.secret_watch import SecretWatch
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile.secret_store import SecretStore, resource_version
 
@@ -48,10 +49,14 @@ class Cached:
 
 
 class SecretCache:
-    """Reads a Secret again only if its version has changed, if it has been expired, or if it was missing."""
+    """Reads a Secret again only if its version has changed, or if it has been expired.
 
-    def __init__(self, secrets: SecretStore, now: Callable[[], datetime]) -> None:
+    The watch reports changes. Where it does not run, `check` finds them, and a missing Secret is always read again.
+    """
+
+    def __init__(self, secrets: SecretStore, watch: SecretWatch, now: Callable[[], datetime]) -> None:
         self._secrets = secrets
+        self._watch = watch
         self._now = now
         self._cached: defaultdict[Identity, Cached] = defaultdict(Cached)
 
@@ -66,15 +71,19 @@ class SecretCache:
                 await self.check(resource, lambda: None)
             cached.is_checked = False
         copies = {name: cached.copies.get(name, Copy()) for name in names}
-        due = [name for name, copy in copies.items() if copy.texts is None or name in cached.expired]
-        read = await asyncio.gather(*(self._read(resource, name, copies[name]) for name in due))
+        due = [name for name in names if name in cached.expired or self._may_have_appeared(cached, name)]
+        # Both come before the reads, so that a change during them expires the result.
+        cached.copies = copies
+        noticed = cached.expired
+        cached.expired = {}
+        try:
+            read = await asyncio.gather(*(self._read(resource, name, copies[name]) for name in due))
+        except BaseException:
+            cached.expired |= dict.fromkeys(due, self._now()) | noticed
+            raise
         cached.copies = copies | dict(zip(due, read, strict=True))
-        noticed = {name: cached.expired.pop(name) for name in due if name in cached.expired}
-        edits = (
-            time for name, time in noticed.items() if copies[name].version not in ("", cached.copies[name].version)
-        )
-        cached.edited_at = max(edits, default=cached.edited_at)
-        cached.expired = {name: time for name, time in cached.expired.items() if name in copies}
+        edited = (name for name in due if copies[name].version not in ("", cached.copies[name].version))
+        cached.edited_at = max((noticed[name] for name in edited if name in noticed), default=cached.edited_at)
         return self.known(resource)
 
     def known(self, resource: Identity) -> dict[str, Texts]:
@@ -85,13 +94,29 @@ class SecretCache:
         """Return when the latest edit or deletion that `texts` has returned was noticed."""
         return self._cached[resource].edited_at
 
+    def take_change(self, namespace: str, name: str) -> list[Identity]:
+        """Expire the copies that a report of the watch outdates, and return the resources that have them."""
+        affected = []
+        for resource, cached in self._cached.items():
+            if name:
+                names = [name] if name in cached.copies else []
+            else:
+                names = [each for each in cached.copies if not namespace or each.startswith(f"{namespace}/")]
+            # One without a version may be being read, and have existed until now.
+            if outdated := [
+                each for each in names if (cached.copies[each].version or None) != self._watch.version(each)
+            ]:
+                self.expire(resource, outdated)
+                affected.append(resource)
+        return affected
+
     async def check(self, resource: Identity, changed: Callable[[], None]) -> None:
-        """Expire a resource's Secrets that have another version, and call `changed` as soon as there is one.
+        """Expire a resource's unwatched Secrets that have another version, and call `changed` as soon as there is one.
 
         This can run during a reconcile.
         """
         cached = self._cached.get(resource, Cached())
-        rest = iter(list(cached.copies))
+        rest = iter(self.unwatched(resource))
         while batch := list(islice(rest, CHECK_BATCH)):
             if await self._expire_outdated(resource, cached, batch):
                 changed()
@@ -103,9 +128,9 @@ class SecretCache:
         await self._expire_outdated(resource, cached, names)
         return not cached.expired.keys().isdisjoint(names)
 
-    def count(self, resource: Identity) -> int:
-        """Return the number of Secrets that a check asks for."""
-        return len(self._cached.get(resource, Cached()).copies)
+    def unwatched(self, resource: Identity) -> list[str]:
+        """Return the Secrets that a check asks for."""
+        return [name for name in self._cached.get(resource, Cached()).copies if self._watch.version(name) is None]
 
     def expire(self, resource: Identity, names: Iterable[str]) -> None:
         """Have `texts` read these Secrets again."""
@@ -115,6 +140,9 @@ class SecretCache:
     def forget(self, resource: Identity) -> None:
         """Drop the Secrets of a deleted resource."""
         self._cached.pop(resource, None)
+
+    def _may_have_appeared(self, cached: Cached, name: str) -> bool:
+        return name not in cached.copies or (cached.copies[name].texts is None and self._watch.version(name) != "")
 
     async def _expire_outdated(self, resource: Identity, cached: Cached, names: Collection[str]) -> bool:
         """Expire the Secrets that have another version, and return whether any was not expired before."""

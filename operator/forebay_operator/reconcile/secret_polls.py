@@ -1,4 +1,4 @@
-"""Finds edited Secrets, which the operator may not watch, without holding up a reconcile."""
+"""Finds edited Secrets while their watch is refused or interrupted, without holding up a reconcile."""
 
 import asyncio
 from collections.abc import Callable, Iterable
@@ -41,7 +41,7 @@ class SecretPolls:
         await asyncio.gather(*map(self._poll, self._services()))
 
     async def _poll_and_rest(self, key: Key) -> None:
-        period = min(MAX_POLL_SECONDS, self._secrets.count(key) / SECRETS_PER_SECOND)
+        period = min(MAX_POLL_SECONDS, len(self._secrets.unwatched(key)) / SECRETS_PER_SECOND)
         await asyncio.gather(self._poll(key), asyncio.sleep(max(POLL_SECONDS, period)))
 
     async def _poll(self, key: Key) -> None:

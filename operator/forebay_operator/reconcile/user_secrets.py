@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from datetime import datetime
+from datetime import datetime, timedelta
 from functools import cached_property
 from secrets import token_hex
 from typing import NamedTuple
@@ -37,6 +37,8 @@ MAX_PASSWORD_BYTES = 256
 WRITES_PER_PASS = 50
 """Further Secrets wait for the next pass, so that a revocation does not wait for a thousand of them."""
 CONCURRENT_WRITES = 16
+MAX_AGE = timedelta(hours=12)
+"""After this time, even an unchanged Secret is compared in full, which renews its certificate."""
 
 
 class Provided(NamedTuple):
@@ -51,12 +53,13 @@ class Provided(NamedTuple):
     """The Secret values that `body` refers to."""
 
 
-class Compared(NamedTuple):
-    """A user's Secret as it was after its last comparison with what it should contain."""
+class Seen(NamedTuple):
+    """A user's Secret as it was last read or written."""
 
-    namespace: str
     name: str
+    """`namespace/name`."""
     version: str
+    """Empty if it did not exist."""
     time: datetime
 
 
@@ -68,20 +71,22 @@ class WrittenSecret:
     """What it was built from, besides the user's spec; empty if it has to be written."""
     password: str = field(default="", repr=False)
     """The generated password, if it has one."""
-    is_read: bool = False
+    seen: Seen | None = None
     is_deferred: bool = False
     """Whether it is outdated, and waits for a later pass."""
     is_unverified: bool = False
     """Whether the current verification has yet to compare it with the cluster's."""
-    compared: Compared | None = None
-    is_unchanged: bool = False
-    """Whether it has just been found to have that version, so that the next verification can skip it."""
     issue: ResourceIssue | None = None
     """Why the last write from these inputs failed."""
     parsed: tuple[Body, StoreUser] | None = field(default=None, repr=False)
     """The user's spec, and its model."""
     provided: Provided | None = field(default=None, repr=False)
     """The result of an earlier pass, if nothing is left to do."""
+
+    @property
+    def is_read(self) -> bool:
+        """Whether `password` is known."""
+        return self.seen is not None
 
 
 @dataclass
@@ -93,7 +98,7 @@ class UserSecrets:
     trusted: bytes | None
     """The CAs that verify the Store's certificate; None to write nothing, because the Store is paused or blocked."""
     written: dict[str, WrittenSecret]
-    """By the user's UID. It outlives the pass, so that only `Depth.VERIFY` reads all Secrets."""
+    """By the user's UID. It outlives the pass, so that only `Depth.VERIFY` reads Secrets again."""
     depth: Depth
     issues: dict[Identity, ResourceIssue] = field(default_factory=dict)
     _writes: int = field(default=0, init=False)
@@ -148,8 +153,14 @@ class UserSecrets:
 
     def _begin_verification(self) -> None:
         for each in self.written.values():
-            each.is_unverified = not each.is_unchanged
-            each.is_unchanged = False
+            each.is_unverified = not self._is_unchanged(each)
+
+    def _is_unchanged(self, written: WrittenSecret) -> bool:
+        """Return whether the watch shows a Secret as it was recently seen."""
+        seen = written.seen
+        if seen is None or not seen.time <= self.context.now() < seen.time + MAX_AGE:
+            return False
+        return self.context.secret_watch.version(seen.name) == seen.version
 
     @cached_property
     def _store_inputs(self) -> str:
@@ -240,9 +251,10 @@ class UserSecrets:
         """Write a user's Secret if necessary, and return the generated password that it is known to hold."""
         written = self.written[user.metadata.uid]
         if self.trusted is None:
-            if self.depth >= Depth.VERIFY:
+            is_due = self.depth >= Depth.VERIFY and not self._is_unchanged(written)
+            if is_due:
                 written.inputs = ()
-            if not user.spec.has_credentials and (self.depth >= Depth.VERIFY or not written.is_read):
+            if not user.spec.has_credentials and (is_due or not written.is_read):
                 await self._attempt(user, written, self._read(user, written))
             return written.password
         inputs = password, self._store_inputs
@@ -287,16 +299,19 @@ class UserSecrets:
 
     async def _read(self, user: StoreUser, written: WrittenSecret) -> Body | None:
         found = await self.context.secrets.find(user.metadata.namespace, user_secret_name(user.metadata.name))
-        written.is_read = True
+        self._record(user, written, found)
         if found:
             check_ours(found, user_secret(self.store, user, "", b"", None))
         is_generated = found and found["metadata"].get("annotations", {}).get(GENERATED) == "true"
         written.password = secret_texts(found or {}).get(PASSWORD, "") if is_generated else ""
         return found
 
+    def _record(self, user: StoreUser, written: WrittenSecret, secret: Body | None) -> None:
+        name = f"{user.metadata.namespace}/{user_secret_name(user.metadata.name)}"
+        written.seen = Seen(name, resource_version(secret) if secret else "", self.context.now())
+
     async def _write(self, user: StoreUser, password: str, written: WrittenSecret, trusted: bytes) -> None:
         context = self.context
-        written.compared = None
         found = await self._read(user, written)
         if not user.spec.has_credentials:
             password = written.password or token_hex(24)
@@ -311,13 +326,12 @@ class UserSecrets:
         secret["metadata"]["annotations"] = {GENERATED: "false" if user.spec.has_credentials else "true"}
         if user.metadata.namespace != self.store.metadata.namespace:
             secret["metadata"]["annotations"] |= published_defaults(context.settings)
-        stored = await context.secrets.put(secret, found)
+        self._record(user, written, await context.secrets.put(secret, found))
         written.password = "" if user.spec.has_credentials else password
         if _gets_certificate(user) and not certificates:
             problem = "the Secret has no certificate yet, because releases before 0.3.0 would give it full access"
             remedy = f"start {join_names(await self._outdated_services())} with a newer spec.image, or without one"
             raise ReconcileError("SecretNotWritten", f"{problem}; {remedy}")
-        written.compared = Compared(user.metadata.namespace, name_of(stored), resource_version(stored), context.now())
 
     async def _outdated_services(self) -> list[str]:
         async with self._outdated_lock:

@@ -273,8 +273,9 @@ def test_operator_can_access_secrets_only_in_its_managed_namespaces(apiserver, n
     assert account.can("watch", "outfeeds")
     for other_namespace in (namespace, "more-news", ""):
         assert not account.can("get", "secrets", other_namespace)
-    for verb in ("list", "watch", "deletecollection"):
-        assert not account.can(verb, "secrets", "news")
+        assert not account.can("list", "secrets", other_namespace)
+    assert account.can("watch", "secrets", "news")
+    assert not account.can("deletecollection", "secrets", "news")
     assert not account.can("delete", "secrets/forebay-ca-news", namespace)
 
 

@@ -85,9 +85,10 @@ def test_cluster_role_can_write_only_events_and_statuses():
     assert changing == {("events", "create"), *((f"{kind.plural}/status", "patch") for kind in RESOURCES)}
 
 
-def test_no_role_can_list_or_watch_secrets():
-    allowed = set().union(*map(permissions, roles(rendered("everything"))))
-    assert {verb for _, resource, verb in allowed if resource == "secrets"} == {"get", "create", "patch", "delete"}
+def test_only_managed_namespaces_allow_listing_secrets():
+    bodies = render({"namespaces": ["news"], "clusterWide": True})
+    listing = [role for role in roles(bodies) if ("", "secrets", "list") in permissions(role)]
+    assert [role["metadata"].get("namespace") for role in listing] == ["news"]
 
 
 def test_namespace_permissions_are_the_same_with_and_without_cluster_wide():

@@ -1,5 +1,7 @@
 """The operator's client against a real API server."""
 
+from contextlib import aclosing
+
 import pytest
 from aiohttp import web
 
@@ -46,6 +48,19 @@ async def test_version_of_an_object_is_read_without_its_content(client, namespac
     assert await client.version_of(SECRET, namespace, "one") == ""
     created = await client.create(secret(a="AA=="))
     assert await client.version_of(SECRET, namespace, "one") == created["metadata"]["resourceVersion"]
+
+
+async def test_list_and_watch_of_metadata_transfer_no_values(client, namespace, secret):
+    first = await client.create(secret(a="AA=="))
+    [listed], version = await client.snapshot(SECRET, namespace, dict, metadata_only=True)
+    large = secret("two", a="AA==")
+    large["metadata"]["annotations"] = {"note": "x" * 200_000}
+    await client.create(large)
+    await client.delete(first, "Background")
+    async with aclosing(client.watch_metadata(SECRET, namespace, version)) as events:
+        seen = [await anext(events), await anext(events)]
+    assert [(event, body["metadata"]["name"]) for event, body in seen] == [("ADDED", "two"), ("DELETED", "one")]
+    assert not any("data" in body for body in (listed, *dict(seen).values()))
 
 
 async def test_cached_version_follows_a_quiet_patch(client, namespace, secret):

@@ -5,6 +5,7 @@ from random import Random
 
 from forebay.runtime.config.document import decode
 from forebay_operator.handlers import OPTIONAL, OWNED
+from forebay_operator.kube.index import ALL_NAMESPACES
 from forebay_operator.kube.kinds import POD, RESOURCES, SECRET, SPILL, STATEFUL_SET, kind_of
 from forebay_operator.queue import Depth, Key, WorkQueue
 from forebay_operator.reconcile import Reconciler, make_context
@@ -74,8 +75,9 @@ def peerfeed(name: str, **spec):
 class OperatorHarness:
     """A reconciler and its fake environment."""
 
-    def __init__(self, **changes) -> None:
+    def __init__(self, *, watches_secrets: bool = True, **changes) -> None:
         """Set up the harness. `changes` override the operator's settings."""
+        self.watches_secrets = watches_secrets
         self.clock = FakeClock()
         self.kube = FakeKube()
         self.kube.watch = self.deliver_event
@@ -90,6 +92,8 @@ class OperatorHarness:
         self.world = make_context(self.kube, self.pods, self.settings, OPERATOR_NAMESPACE, self.queue.put, self.now)
         self.reconciler = Reconciler(self.world)
         self.outcomes: dict[Key, str] = {}
+        if self.watches_secrets:
+            self.world.secret_watch.take_list(ALL_NAMESPACES, ())
         for body in list(self.kube.objects.values()):
             self.deliver_event(body)
 
@@ -127,6 +131,8 @@ class OperatorHarness:
     def deliver_event(self, body, deleted: bool = False) -> None:
         """Deliver a watch event if the operator watches the object."""
         kind = kind_of(body)
+        if kind is SECRET and self.watches_secrets:
+            self.world.secret_watch.take_event(ALL_NAMESPACES, body, deleted=deleted)
         if kind in RESOURCES or (
             kind in (*OWNED, *OPTIONAL) and body["metadata"].get("labels", {}).get(MANAGED_BY) == MANAGER
         ):
@@ -157,7 +163,7 @@ class OperatorHarness:
     async def verify(self) -> None:
         """Run the periodic verification, with a new list of all children."""
         await self.reconciler.repair_index(everything=True)
-        await self.reconciler.queue_verifications()
+        self.reconciler.queue_verifications()
         await self.settle()
 
     @property

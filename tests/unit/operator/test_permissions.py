@@ -1,5 +1,5 @@
 from forebay_operator.handlers import OPTIONAL, OWNED
-from forebay_operator.kube.kinds import RESOURCES
+from forebay_operator.kube.kinds import RESOURCES, SECRET
 from forebay_operator.permissions import PERMISSIONS, Scope
 
 
@@ -16,19 +16,13 @@ def test_secret_permissions_apply_only_to_listed_and_own_namespaces():
     }
 
 
-def test_no_permission_allows_listing_or_watching_secrets():
-    assert not any(
-        {"list", "watch"} & set(permission.verbs) for permission in PERMISSIONS if permission.resource == "secrets"
-    )
-
-
 def test_list_and_watch_permissions_match_the_watched_kinds():
     watched = {
         (permission.group, permission.resource)
         for permission in PERMISSIONS
         if {"list", "watch"} <= set(permission.verbs)
     }
-    assert watched == {(kind.group, kind.plural) for kind in (*RESOURCES, *OWNED, *OPTIONAL)}
+    assert watched == {(kind.group, kind.plural) for kind in (*RESOURCES, *OWNED, *OPTIONAL, SECRET)}
 
 
 def test_permission_list_has_no_duplicates():

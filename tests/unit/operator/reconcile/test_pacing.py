@@ -240,14 +240,3 @@ async def test_long_bulk_apply_does_not_stop_the_verification(env, monkeypatch):
         await env.reconcile_once()
         restored.append(("Secret", "news", "leaver-storeuser") in env.kube.objects)
     assert restored == [False, False, True]
-
-
-async def test_first_verification_after_a_bulk_apply_restores_a_secret_that_was_deleted_during_it(env):
-    env.apply(*many(storequeue, 20))
-    await env.reconcile_once()
-    await env.reconciler.queue_verifications()
-    await env.reconcile_once()
-    env.delete(SECRET, "leaver-storeuser")
-    await env.settle()
-    await env.verify()
-    assert ("Secret", "news", "leaver-storeuser") in env.kube.objects

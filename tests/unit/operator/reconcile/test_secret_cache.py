@@ -1,5 +1,8 @@
 import pytest
 
+from forebay_operator.errors import UnavailableError
+from forebay_operator.kube.kinds import SECRET
+from forebay_operator.kube.secret_watch import SecretWatch
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile.secret_cache import SecretCache
 from forebay_operator.reconcile.secret_store import SecretStore
@@ -13,8 +16,13 @@ def kube():
 
 
 @pytest.fixture
-def cache(kube):
-    return SecretCache(SecretStore(kube), kube.now)
+def watch(kube):
+    return SecretWatch(kube)
+
+
+@pytest.fixture
+def cache(kube, watch):
+    return SecretCache(SecretStore(kube), watch, kube.now)
 
 
 def user_secret(name, **data):
@@ -26,6 +34,33 @@ async def test_user_secret_is_cached_after_the_first_read(kube, cache):
     for _ in range(2):
         assert await cache.texts(HUB, ["news/login"], Depth.RECONCILE) == {"news/login": {"password": "pass"}}
     assert kube.requests["get", "secrets"] == 1
+
+
+@pytest.mark.parametrize("report", ["event", "list"])
+async def test_deletion_during_the_first_read_expires_its_result(kube, watch, cache, monkeypatch, report):
+    async def find_and_delete(*arguments):
+        monkeypatch.undo()
+        found = await kube.find(*arguments)
+        kube.remove("Secret", "news", "login")
+        watch.take_list("news", [])
+        assert cache.take_change("news", "news/login" if report == "event" else "") == [HUB]
+        return found
+
+    watch.take_list("news", [kube.put(user_secret("login", password="cGFzcw=="))])
+    monkeypatch.setattr(kube, "find", find_and_delete)
+    assert await cache.texts(HUB, ["news/login"], Depth.RECONCILE)
+    assert not await cache.texts(HUB, ["news/login"], Depth.RECONCILE)
+
+
+async def test_failed_read_leaves_a_secret_expired(kube, cache):
+    kube.put(user_secret("login", password="cGFzcw=="))
+    await cache.texts(HUB, ["news/login"], Depth.RECONCILE)
+    kube.put(user_secret("login", password="bmV3"))
+    cache.expire(HUB, ["news/login"])
+    kube.fail("get", SECRET, UnavailableError, 503)
+    with pytest.raises(UnavailableError):
+        await cache.texts(HUB, ["news/login"], Depth.RECONCILE)
+    assert await cache.texts(HUB, ["news/login"], Depth.RECONCILE) == {"news/login": {"password": "new"}}
 
 
 async def test_missing_user_secret_is_not_cached(kube, cache):

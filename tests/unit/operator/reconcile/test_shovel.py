@@ -158,8 +158,9 @@ async def test_shovel_cannot_use_another_clients_certificate_after_its_secret_is
     await harness.settle()
     harness.apply(shovel(destination={"store": {"remote": remote}}))
     await harness.settle()
+    harness.watches_secrets = False
     harness.kube.remove("Secret", "news", "shop-store-client-app")
-    # Its spec is unchanged, so the cached copy of the Secret is used.
+    # The watch is behind and the spec is unchanged, so the cached copy of the Secret is used.
     await harness.reconciler.reconcile(Key(SHOVEL.kind, "news", "mover"), Depth.RECONCILE)
     assert harness.ready(SHOVEL, "mover") == ("False", "AccessDenied")
     assert ("Secret", "news", "mover-shovel-config") not in harness.kube.objects

@@ -11,7 +11,7 @@ from forebay_operator.configuration import secret_texts
 from forebay_operator.kube.kinds import SECRET, STORE, STORE_EXCHANGE, STORE_USER
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile import secret_cache
-from forebay_operator.reconcile.user_secret_checks import MAX_AGE
+from forebay_operator.reconcile.user_secrets import MAX_AGE
 from support.kube.operator_harness import SHOP, resource, secret, store, storequeue
 
 
@@ -43,6 +43,15 @@ async def deployed(harness):
     return harness
 
 
+@pytest.fixture
+async def unwatched(deployed):
+    """Provide the same Store under an operator that may not watch Secrets."""
+    deployed.watches_secrets = False
+    deployed.restart()
+    await deployed.settle()
+    return deployed
+
+
 async def test_user_and_exchange_become_ready(deployed):
     assert deployed.ready(STORE_USER, "app") == deployed.ready(STORE_EXCHANGE, "app") == ("True", "Applied")
     assert passwords(deployed) == {"app": "one"}
@@ -62,28 +71,56 @@ async def test_finalizer_does_not_keep_a_deleted_user(deployed):
     assert not deployed.service("shop", "store").children("StoreUser")
 
 
-async def test_deleted_and_recreated_secret_each_reach_the_pod_with_the_next_poll(deployed):
+async def test_deleted_and_recreated_secret_each_reach_the_pod_without_a_poll(deployed):
     deployed.delete(SECRET, "app")
-    await poll(deployed)
+    await deployed.settle()
     assert not passwords(deployed)
-    assert deployed.ready(STORE_USER, "app") == ("False", "SecretMissing")
-    assert deployed.ready(STORE, "shop") == ("True", "Applied")
     deployed.apply(password("app", "two"))
-    await poll(deployed)
+    await deployed.settle()
     assert passwords(deployed) == {"app": "two"}
 
 
-async def test_one_poll_reads_all_secrets(deployed, monkeypatch):
-    monkeypatch.setattr(secret_cache, "CHECK_BATCH", 1)
-    deployed.apply(user("web"), password("web", "one"))
+@pytest.mark.parametrize("paused", ["true", None])
+async def test_requests_of_an_idle_operator_do_not_grow_with_the_users(deployed, paused):
+    async def idle_requests():
+        deployed.annotate(STORE, "shop", **{"forebay.dev/paused": paused})
+        await deployed.verify()
+        deployed.kube.requests.clear()
+        deployed.clock.advance(3600)
+        await poll(deployed)
+        await deployed.verify()
+        return deployed.kube.requests["get", "secrets"]
+
+    few = await idle_requests()
+    deployed.annotate(STORE, "shop", **{"forebay.dev/paused": None})
+    generated = resource("StoreUser", "generated", storeRef={"name": "shop"})
+    deployed.apply(user("web"), password("web", "one"), user("without-secret"), generated)
     await deployed.settle()
-    deployed.apply(password("app", "two"), password("web", "two"))
-    await poll(deployed)
-    assert passwords(deployed) == {"app": "two", "web": "two"}
+    assert await idle_requests() == few
 
 
-async def test_slow_poll_neither_delays_nor_undoes_a_change(deployed, monkeypatch):
-    version_of = deployed.world.secrets.version_of
+async def test_deleted_and_recreated_secret_each_reach_the_pod_with_the_next_poll(unwatched):
+    unwatched.delete(SECRET, "app")
+    await poll(unwatched)
+    assert not passwords(unwatched)
+    assert unwatched.ready(STORE_USER, "app") == ("False", "SecretMissing")
+    assert unwatched.ready(STORE, "shop") == ("True", "Applied")
+    unwatched.apply(password("app", "two"))
+    await poll(unwatched)
+    assert passwords(unwatched) == {"app": "two"}
+
+
+async def test_one_poll_reads_all_secrets(unwatched, monkeypatch):
+    monkeypatch.setattr(secret_cache, "CHECK_BATCH", 1)
+    unwatched.apply(user("web"), password("web", "one"))
+    await unwatched.settle()
+    unwatched.apply(password("app", "two"), password("web", "two"))
+    await poll(unwatched)
+    assert passwords(unwatched) == {"app": "two", "web": "two"}
+
+
+async def test_slow_poll_neither_delays_nor_undoes_a_change(unwatched, monkeypatch):
+    version_of = unwatched.world.secrets.version_of
     has_read = asyncio.Event()
     may_answer = asyncio.Event()
 
@@ -94,24 +131,24 @@ async def test_slow_poll_neither_delays_nor_undoes_a_change(deployed, monkeypatc
         await may_answer.wait()
         return found
 
-    monkeypatch.setattr(deployed.world.secrets, "version_of", slow_version_of)
-    slow = asyncio.create_task(poll(deployed))
+    monkeypatch.setattr(unwatched.world.secrets, "version_of", slow_version_of)
+    slow = asyncio.create_task(poll(unwatched))
     await has_read.wait()
-    deployed.apply(password("app", "two"))
-    await deployed.verify()
-    assert passwords(deployed) == {"app": "two"}
+    unwatched.apply(password("app", "two"))
+    await unwatched.verify()
+    assert passwords(unwatched) == {"app": "two"}
     may_answer.set()
     await slow
-    assert passwords(deployed) == {"app": "two"}
+    assert passwords(unwatched) == {"app": "two"}
 
 
-async def test_poll_reads_the_secrets_of_a_paused_store(deployed):
-    deployed.annotate(STORE, "shop", **{"forebay.dev/paused": "true"})
-    await deployed.settle()
-    deployed.apply(password("app", "two"))
-    await poll(deployed)
+async def test_poll_reads_the_secrets_of_a_paused_store(unwatched):
+    unwatched.annotate(STORE, "shop", **{"forebay.dev/paused": "true"})
+    await unwatched.settle()
+    unwatched.apply(password("app", "two"))
+    await poll(unwatched)
     assert [
-        each.reveal() for keys in deployed.service("shop", "store").document.secrets.values() for each in keys.values()
+        each.reveal() for keys in unwatched.service("shop", "store").document.secrets.values() for each in keys.values()
     ] == ["two"]
 
 
@@ -220,7 +257,7 @@ async def test_documented_number_of_devices_fits_in_the_configuration(deployed, 
     assert sum(len(parse_password_file(passwords(deployed)[name]).hashes) for name in files) == devices
 
 
-async def test_verification_reads_an_unchanged_secret_only_every_ten_minutes(deployed, monkeypatch):
+async def test_verification_reads_an_unchanged_secret_only_for_its_renewal(deployed, monkeypatch):
     async def find(namespace, name):
         names.append(name)
         return await original(namespace, name)
@@ -240,3 +277,10 @@ async def test_verification_restores_a_secret_that_earlier_ones_skipped(deployed
     deployed.delete(SECRET, "app-storeuser")
     await deployed.verify()
     assert secret_texts(deployed.kube.get(SECRET, "app-storeuser"))["FOREBAY_PASSWORD"] == "one"
+
+
+async def test_verification_restores_a_secret_without_the_watch(unwatched):
+    await unwatched.verify()
+    unwatched.delete(SECRET, "app-storeuser")
+    await unwatched.verify()
+    assert secret_texts(unwatched.kube.get(SECRET, "app-storeuser"))["FOREBAY_PASSWORD"] == "one"

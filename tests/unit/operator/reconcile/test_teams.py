@@ -231,7 +231,7 @@ async def test_paused_store_revokes_replaced_and_removed_passwords(env):
     await env.verify()
     assert team_passwords(env) == [*generated, "new"]
     del env.kube.objects["StoreUser", "red", "app"]["spec"]["secondPasswordFrom"]
-    del env.kube.objects["Secret", "red", "app-storeuser"]
+    env.kube.remove("Secret", "red", "app-storeuser")
     await env.verify()
     assert team_passwords(env) == []
 
