@@ -24,11 +24,6 @@ def team_login(namespace: str, username: str) -> str:
     return f"{namespace}.{username}"
 
 
-def login_name(user: Body) -> str:
-    """Return the login name that a user will have in the configuration."""
-    return team_login(user["metadata"]["namespace"], client_name(user)) if is_foreign(user) else client_name(user)
-
-
 def configured_identity(child: Body) -> Identity:
     """Return a resource's identity in the configuration."""
     return child["kind"], referenced_namespace(child, "storeRef"), configured_name(child)

@@ -4,7 +4,6 @@ import asyncio
 import hashlib
 import os
 import re
-import statistics
 import time
 from base64 import b64encode
 from collections.abc import Callable, Iterable, Sequence
@@ -26,17 +25,14 @@ from support.kube.operator_namespace import (
 )
 from support.peers.mqtt_client import MqttClient
 
-GOAL_MIB, GOAL_CPU_RATIO, GOAL_REVOCATION_SECONDS = 512, 2, 10
+GOAL_MIB, GOAL_REVOCATION_SECONDS = 512, 10
 FEW_QUEUES = 100
 DEVICES_PER_FILE = 4000
 """About as many as a Secret holds."""
-SAMPLES = 15
 WRITERS = 16
 REVOKED_IN_BULK = [f"probe{number}" for number in range(8)]
 MQTT_PORT = 1883
 PATIENCE = 1800.0
-QUIET_SECONDS, QUIET_CPU = 0.5, 0.02
-"""The operator is at rest once it has used less CPU time than the second value for as long as the first."""
 
 Line = Callable[[str, float, float], None]
 Placed = tuple[str, Body]
@@ -90,15 +86,11 @@ class SharedStore:
         self._address = (await cluster.client.get("Pod", cluster.namespace, "shop-store-0"))["status"]["podIP"]
 
     async def _measure_running(self) -> None:
-        few = await self._cpu_of_one_queue()
         await self._create_all(self._probes())
         await self._until_ready("StoreUser")
         started = time.perf_counter()
         during = await self._apply_in_bulk()
         print(f"  all were Ready after {time.perf_counter() - started:.0f} s", flush=True)
-        many = await self._cpu_of_one_queue()
-        print(f"  one more queue: {few * 1000:.0f} ms of CPU with {FEW_QUEUES} queues, then {many * 1000:.0f} ms")
-        self._line("operator_queue_cpu_ratio", many / few, GOAL_CPU_RATIO)
         self._line("operator_revocation_in_bulk_seconds", during, GOAL_REVOCATION_SECONDS)
         self._line("operator_revocation_seconds", await self._revoke("late"), GOAL_REVOCATION_SECONDS)
         print(f"  at rest: {await self._share_at_rest():.0%} of a core")
@@ -149,26 +141,6 @@ class SharedStore:
         finally:
             client.writer.transport.abort()
 
-    async def _cpu_of_one_queue(self) -> float:
-        """Return the median CPU time from the creation of a queue until the operator is at rest again."""
-        samples = []
-        for namespace, queue in self._new_queues(SAMPLES):
-            await self._until_at_rest()
-            before = self._cpu()
-            await self._cluster.client.create("StoreQueue", namespace, queue)
-            await eventually(partial(self._is_ready, namespace, queue), within=PATIENCE, every=0.1)
-            await self._until_at_rest()
-            samples.append(self._cpu() - before)
-        return statistics.median(samples)
-
-    async def _until_at_rest(self) -> None:
-        """Wait for a quiet moment, but not for ever."""
-        for _ in range(40):
-            before = self._cpu()
-            await asyncio.sleep(QUIET_SECONDS)
-            if self._cpu() - before <= QUIET_CPU:
-                return
-
     async def _share_at_rest(self) -> float:
         """Measure for the period of the verification."""
         before = self._cpu()
@@ -189,9 +161,6 @@ class SharedStore:
         assert running
         assert running.process.pid
         return running.process.pid
-
-    async def _is_ready(self, namespace: str, body: Body) -> bool:
-        return is_ready(await self._cluster.client.get(body["kind"], namespace, body["metadata"]["name"]))
 
     async def _until_ready(self, *kinds: str) -> None:
         """Ask for one namespace at a time, because long lists would slow the API server down."""

@@ -1,7 +1,7 @@
 """Builds a service's configuration document and assigns its revision."""
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import cached_property
 
 from forebay.api import Violation
@@ -11,7 +11,6 @@ from forebay.api.secrets import OptionalReference
 from forebay.runtime import ConfigDocument, Secret
 from forebay_operator.body import Body, Identity, identity_of
 from forebay_operator.configuration.entry import Entry
-from forebay_operator.configuration.plain_children import PlainChildren
 from forebay_operator.configuration.secrets import with_managed_url
 
 SecretValues = Mapping[str, Mapping[str, str]]
@@ -22,30 +21,24 @@ SecretValues = Mapping[str, Mapping[str, str]]
 class Composition:
     """A service's desired configuration, before a revision is assigned."""
 
-    others: dict[Identity, Entry] = field(default_factory=dict)
-    """The Spill, the service, the Outfeeds that peers target, then the children that are not in `plain`."""
+    entries: Mapping[Identity, Entry] = field(default_factory=dict)
+    """The Spill, the service, the Outfeeds that peers target, then the children."""
     secrets: Mapping[str, Mapping[str, Secret]] = field(default_factory=dict)
     """The referenced Secret values that exist, by `namespace/name` and key."""
     missing_secrets: Mapping[Identity, tuple[Violation, ...]] = field(default_factory=dict)
     """The unresolved Secret references of each resource."""
     originals: Mapping[tuple[str, str], str] = field(default_factory=dict, repr=False)
     """The text from which each value was made."""
-    plain: PlainChildren = field(default_factory=PlainChildren, repr=False)
-
-    @cached_property
-    def entries(self) -> Mapping[Identity, Entry]:
-        """All resources."""
-        return self.plain.entries | self.others
 
     @cached_property
     def by_identity(self) -> Mapping[Identity, Body]:
-        """Their manifests."""
-        return self.plain.manifests | {identity: entry.manifest for identity, entry in self.others.items()}
+        """The manifests of the entries."""
+        return {identity: entry.manifest for identity, entry in self.entries.items()}
 
     @cached_property
     def manifests(self) -> tuple[Body, ...]:
         """The manifests in the order of a document: the children come last, sorted by name."""
-        first = [each for each in self.others if each[0] not in CHILD_KINDS]
+        first = [each for each in self.entries if each[0] not in CHILD_KINDS]
         children = sorted(each for each in self.entries if each[0] in CHILD_KINDS)
         return tuple(self.by_identity[each] for each in (*first, *children))
 
@@ -75,18 +68,16 @@ def compose(
     targets: Iterable[Body],
     secrets: SecretValues,
     previous: Composition | None = None,
-    plain: PlainChildren | None = None,
 ) -> Composition:
     """Compose a service's configuration. What has not changed is taken from `previous`.
 
     `secrets` holds the existing Secrets among `referenced_secrets`. A child that is invalid or lacks its Secret stays
     in the document: the service then keeps its previous version, whereas it would detach or drop the data of an omitted
-    one. `plain` are further children.
+    one.
     """
     spills = [with_managed_url(spill)] if spill else []
     resources = [*spills, service, *sorted(targets, key=identity_of), *sorted(children, key=identity_of)]
-    composition = composed(resources, secrets, previous)
-    return replace(composition, plain=plain) if plain else composition
+    return composed(resources, secrets, previous)
 
 
 def composed(

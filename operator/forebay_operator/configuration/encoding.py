@@ -11,9 +11,9 @@ from forebay.api.kinds import CHILD_KINDS
 from forebay.runtime import Secret
 from forebay.runtime.config.document import INFLATED_LIMIT, serialized
 from forebay.runtime.config.parts import Part, encode_part
-from forebay_operator.body import Body, identity_of
+from forebay_operator.body import Body
 from forebay_operator.configuration.composition import Composition
-from forebay_operator.configuration.entry import PARTS, part_of
+from forebay_operator.configuration.entry import part_of
 
 MAX_DOCUMENT_BYTES = 1024 * 1024 - 1024
 """Kubernetes limits a Secret's values to 1 MiB in total, and the revision is one of them."""
@@ -106,18 +106,11 @@ def _divided(composition: Composition, previous: Collection[Part]) -> list[Part]
 
 
 def _manifests_by_label(composition: Composition) -> dict[str, list[Body]]:
-    """Return each part's manifests in one order, whichever of them are plain, so that equal parts are recognized."""
-    others: list[list[Body]] = [[] for _ in range(PARTS)]
-    for _, entry in sorted(composition.others.items(), key=itemgetter(0)):
-        others[entry.part].append(entry.manifest)
-    parts = map(_merged, composition.plain.by_part, others)
-    return {str(number): each for number, each in enumerate(parts) if each}
-
-
-def _merged(plain: list[Body], others: list[Body]) -> list[Body]:
-    if not (plain and others) or identity_of(plain[-1]) < identity_of(others[0]):
-        return plain + others
-    return sorted(plain + others, key=identity_of)
+    """Return each part's manifests in one order, so that equal parts are recognized."""
+    manifests: dict[str, list[Body]] = {}
+    for _, entry in sorted(composition.entries.items(), key=itemgetter(0)):
+        manifests.setdefault(str(entry.part), []).append(entry.manifest)
+    return manifests
 
 
 def _secrets_by_label(composition: Composition) -> dict[str, dict[str, dict[str, Secret]]]:

@@ -70,15 +70,15 @@ class ChildReport:
 
 @dataclass
 class Backlog:
-    """The children of one service whose status is due, by `id`. A child that has changed is another object."""
+    """The children of one service whose status is due. A child that has changed is another object."""
 
     report: ChildReport
-    children: dict[int, Body] = field(default_factory=dict)
-    changed: dict[int, None] = field(default_factory=dict)
+    children: dict[Identity, Body] = field(default_factory=dict)
+    changed: dict[Identity, None] = field(default_factory=dict)
     """These come first."""
-    applying: set[int] = field(default_factory=set)
+    applying: set[Identity] = field(default_factory=set)
     """Those that wait for the service, and therefore for the next report."""
-    remaining: dict[int, None] = field(default_factory=dict)
+    remaining: dict[Identity, None] = field(default_factory=dict)
     """The rest of the current pass over all children, which finds changes in the pods."""
     needs_pass: bool = False
     pass_seconds: float = 0.0
@@ -87,10 +87,10 @@ class Backlog:
 
     def update(self, report: ChildReport) -> None:
         """Replace the observation, and note which children differ from the previous one."""
-        children = dict(zip(map(id, report.children), report.children, strict=True))
-        due = (children.keys() - self.children.keys()) | self.applying
-        if differing := {identity for identity, _ in report.issues.items() ^ self.report.issues.items()}:
-            due |= {number for number, child in children.items() if identity_of(child) in differing}
+        children = {identity_of(child): child for child in report.children}
+        due = {identity for identity, child in children.items() if self.children.get(identity) is not child}
+        due |= self.applying
+        due |= {identity for identity, _ in report.issues.items() ^ self.report.issues.items()}
         self.changed |= dict.fromkeys(filter(due.__contains__, children))
         self.applying = set()
         self.report = report
@@ -104,12 +104,12 @@ class Backlog:
         self.needs_pass = False
         self.pass_seconds = 0.0
 
-    def take(self, due: dict[int, None]) -> list[Body]:
+    def take(self, due: dict[Identity, None]) -> list[Body]:
         """Remove a batch from `changed` or `remaining`, and return those children that still exist."""
-        numbers = list(islice(due, BATCH))
-        for number in numbers:
-            del due[number]
-        return [child for number in numbers if (child := self.children.get(number)) and not is_terminating(child)]
+        batch = list(islice(due, BATCH))
+        for identity in batch:
+            del due[identity]
+        return [child for identity in batch if (child := self.children.get(identity)) and not is_terminating(child)]
 
 
 class ChildStatuses:
@@ -180,11 +180,11 @@ class ChildStatuses:
             log.exception("unexpected error in writing a status")
         await asyncio.sleep(0)
 
-    def _due(self, backlog: Backlog, numbers: dict[int, None]) -> list[tuple[Body, Body]]:
+    def _due(self, backlog: Backlog, identities: dict[Identity, None]) -> list[tuple[Body, Body]]:
         """Return those children of the next batch whose status has to be written, with that status."""
         now = self._now()
         due = []
-        for child in backlog.take(numbers):
+        for child in backlog.take(identities):
             try:
                 status = backlog.report.status_of(child, self._settings, now)
             except Exception:
@@ -192,7 +192,7 @@ class ChildStatuses:
                 continue
             ready = find_condition(status["conditions"], "Ready")
             if ready and ready.reason == "Applying":
-                backlog.applying.add(id(child))
+                backlog.applying.add(identity_of(child))
             if self._writer.is_due(child, status):
                 due.append((child, status))
         return due

@@ -6,7 +6,6 @@ from dataclasses import dataclass, field
 from forebay_operator.body import Body, identity_of, is_terminating, name_of, referenced_name
 from forebay_operator.conditions.common import violations_text
 from forebay_operator.configuration import Composition, compose
-from forebay_operator.configuration.plain_children import PlainChildren
 from forebay_operator.errors import MissingError, ReconcileError
 from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import OUTFEED, PEERFEED, SPILL, STORE_USER
@@ -25,8 +24,6 @@ class ConfigSources:
     targets: Sequence[Body]
     """The Outfeeds that an Outfeed's Peerfeeds target, or the endpoints of a Shovel."""
     secrets: Mapping[str, Mapping[str, str]] = field(repr=False)
-    plain: PlainChildren | None = None
-    """Further children."""
 
     def composition(self, previous: Composition | None) -> Composition:
         """Compose the configuration. What has not changed is taken from `previous`.
@@ -34,7 +31,7 @@ class ConfigSources:
         Raises `ReconcileError` if the Spill's Secret is missing. Any other missing Secret does not block it: the
         service applies the rest and reports what it lacks.
         """
-        composition = compose(self.service, self.spill, self.children, self.targets, self.secrets, previous, self.plain)
+        composition = compose(self.service, self.spill, self.children, self.targets, self.secrets, previous)
         if self.spill and (missing_secrets := composition.missing_secrets.get(identity_of(self.spill))):
             raise MissingError("SecretMissing", f"Spill {name_of(self.spill)}: {violations_text(missing_secrets)}")
         return composition
@@ -49,12 +46,11 @@ async def gather(
     *,
     has_secrets: bool,
     needs_spill: bool = True,
-    waiting: Sequence[Body] = (),
 ) -> ConfigSources:
     """Read the Spill, target Outfeeds and Secrets of a service. Paused resources keep their stored form.
 
-    `has_secrets` is whether the service or its children can refer to Secrets; a Spill always can. The Secrets of the
-    `waiting` children are read too. Raises `MissingError` until the service's Spill is ready.
+    `has_secrets` is whether the service or its children can refer to Secrets; a Spill always can.
+    Raises `MissingError` until the service's Spill is ready.
     """
     key, spill_name = Key(*identity_of(body)), referenced_name(body, "spillRef") if needs_spill else ""
     spill = (
@@ -68,7 +64,7 @@ async def gather(
     targets = [frozen(each, stored) for each in outfeeds if name_of(each) in names]
     if spill is None and not has_secrets:
         return ConfigSources(body, None, children, targets, {})
-    secrets = await context.referenced.texts(key, [*filter(None, (body, spill)), *children, *waiting], depth)
+    secrets = await context.referenced.texts(key, [*filter(None, (body, spill)), *children], depth)
     return ConfigSources(body, spill, children, targets, secrets)
 
 

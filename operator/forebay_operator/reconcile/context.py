@@ -56,8 +56,6 @@ class ReconcileContext:
     listed_clients: ListedClients
     known: set[Key] = field(default_factory=set)
     """Existing resources, and missing ones that others refer to. All are verified periodically."""
-    edited: set[Key] = field(default_factory=set)
-    """Queued resources whose inputs were not only added to, so that access may have been taken away."""
     monitoring: bool = False
     """Whether the ServiceMonitor CRD is installed."""
     versions: dict[Identity, set[str]] = field(default_factory=dict)
@@ -67,15 +65,9 @@ class ReconcileContext:
         """Return whether the operator may read the resources of a namespace and write their statuses."""
         return self.settings.cluster_wide or self.settings.manages(namespace)
 
-    def put_edited(self, key: Key) -> None:
-        """Queue a resource because one of its inputs was edited or deleted."""
-        self.edited.add(key)
-        self.put(key)
-
     def forget(self, key: Key) -> None:
         """Drop all cached state of a deleted resource."""
         self.known.discard(key)
-        self.edited.discard(key)
         self.versions.pop(key, None)
         self.dependents.forget(key)
         self.readers.forget(key)

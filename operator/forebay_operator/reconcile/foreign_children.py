@@ -22,8 +22,6 @@ class ForeignChildren:
     manifests: Mapping[Identity, Body] = field(default_factory=dict)
     """The whole stored configuration."""
     current: list[Body] = field(default_factory=list)
-    namespaces: set[str] = field(default_factory=set)
-    """All that may have resources in the stored configuration, or in the next one."""
     listed: set[str] = field(default_factory=set)
     """The namespaces in which an absent resource is known to be deleted."""
 
@@ -34,17 +32,14 @@ class ForeignChildren:
 
 
 async def list_foreign_children(
-    context: ReconcileContext, key: Key, store: Body | None, stored: Manifests, earlier: ForeignChildren | None = None
+    context: ReconcileContext, key: Key, store: Body | None, stored: Manifests
 ) -> ForeignChildren:
-    """List the namespaces that have a grant, had one, or want one. An inaccessible one blocks no other.
-
-    `earlier` is the result of the previous reconcile, which saves a search of the stored configuration.
-    """
+    """List the namespaces that have a grant, had one, or want one. An inaccessible one blocks no other."""
     manifests = stored()
     found = ForeignChildren(manifests)
     granted = (grant["namespace"] for grant in (store["spec"].get("grants", ()) if store else ()))
-    homes = earlier.namespaces if earlier else {team_of(name) for _, _, name in manifests} - {""}
-    found.namespaces = {*granted, *homes, *context.dependents.referring_namespaces(key)}
+    homes = {team_of(name) for _, _, name in manifests} - {""}
+    namespaces = {*granted, *homes, *context.dependents.referring_namespaces(key)}
 
     async def read(namespace: str) -> None:
         with suppress(ForbiddenError):
@@ -57,5 +52,5 @@ async def list_foreign_children(
             )
             found.listed.add(namespace)
 
-    await asyncio.gather(*map(read, filter(context.watches, sorted(found.namespaces - {key.namespace}))))
+    await asyncio.gather(*map(read, filter(context.watches, sorted(namespaces - {key.namespace}))))
     return found

@@ -2,96 +2,83 @@
 
 The objects of one apply are written one by one. In between, a user can name a Secret that does not exist yet, or exceed
 a grant that is about to change, and a device can have left one password file for another. Publishing that state would
-end their connections. The same holds while a watch or a poll is behind.
+end their connections. A deleted user starts no wait, because an apply deletes last.
 """
 
-from collections.abc import Awaitable, Callable, Container, Mapping
+import asyncio
+from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from typing import NamedTuple
 
 from forebay.api.store_names import TEAM_SUFFIX
 from forebay_operator.body import Identity
 from forebay_operator.conditions import ResourceIssue
+from forebay_operator.configuration import Composition
 from forebay_operator.errors import PostponedError
+from forebay_operator.kube.kinds import STORE_USER
+from forebay_operator.queue import Key
+from forebay_operator.reconcile.context import ReconcileContext
+from forebay_operator.reconcile.logins import device_secrets, lost_logins
 
 GRACE = timedelta(seconds=3)
 REASONS = frozenset({"NotGranted", "SecretMissing"})
 """Those that another object can resolve."""
-MAX_ADVANCES = 2
-"""How often a wait that is over yields to postponed users: to the known ones, and to those that catching up finds."""
-
-
-class Removal(NamedTuple):
-    """The removal of logins that may have moved elsewhere."""
-
-    noticed: datetime | None
-    """When their wait begins; None if they get none."""
-    has_advanced: bool
-    """Whether the next reconcile takes postponed users that have some of them."""
-    catch_up: Callable[[], Awaitable[bool]]
-    """Reads again wherever they could have moved, and returns whether a known copy was outdated."""
 
 
 @dataclass
 class Grace:
-    """The wait of one service. Further refusals do not extend it, so it is all that a revocation can be delayed by."""
+    """The wait of one service. Further changes do not extend it, so it is all that a revocation can be delayed by."""
 
     refused: frozenset[Identity] = frozenset()
     """The resources that were refused when a configuration was last published."""
     since: datetime | None = None
     has_caught_up: bool = False
-    """That happens once in each wait, so that a stream of edits cannot extend it."""
-    advances: int = 0
+    """Whether it has looked for what a watch has yet to show, which it does once."""
 
     async def check(
         self,
-        namespace: str,
+        context: ReconcileContext,
+        key: Key,
+        stored: Composition,
+        wanted: Composition,
         issues: Mapping[Identity, ResourceIssue],
-        stored: Container[Identity],
-        now: datetime,
-        catch_up: Callable[[list[Identity]], Awaitable[bool]],
-        removal: Removal | None,
     ) -> None:
-        """Raise `PostponedError` if the service of this namespace has to wait before it publishes.
-
-        `catch_up` reads resources again, and returns whether the known copies were outdated.
-        """
-        losing = [each for each in _refused(issues) - self.refused if _configured(each, namespace) in stored]
-        if not (losing or removal):
+        """Raise `PostponedError` if a service has to wait before it publishes the wanted configuration."""
+        refused = [each for each in _refused(issues) - self.refused if _configured(each, key) in stored.entries]
+        lost = await asyncio.to_thread(lost_logins, stored, wanted)
+        if not (refused or lost):
             return
-        has_advanced = removal is not None and removal.has_advanced
-        if seconds := self._remaining(removal.noticed if removal and not losing else now, now):
-            raise PostponedError(0 if has_advanced else seconds)
-        if has_advanced and self.advances < MAX_ADVANCES:
-            self.advances += 1
+        fleets = lost.fleets if lost else []
+        if refused or fleets:
+            is_secret_edit = not refused and all(stored.entries[each] == wanted.entries[each] for each in fleets)
+            self._wait(context.secret_cache.edited_at(key) if is_secret_edit else None, context.now())
+        if self.has_caught_up:
+            return
+        self.has_caught_up = True
+        # The watch that showed the change of a user has shown all earlier ones.
+        users = [(STORE_USER.kind, key.namespace, "")] if lost and lost.has_devices else []
+        secrets = device_secrets(wanted) if lost else ()
+        reads = context.index.catch_up(refused + users), context.secret_cache.catch_up(key, secrets)
+        if any(await asyncio.gather(*reads)):
             raise PostponedError(0)
-        if not self.has_caught_up:
-            self.has_caught_up = True
-            is_outdated = await catch_up(losing)
-            if (removal and await removal.catch_up()) or is_outdated:
-                raise PostponedError(0)
 
     def end(self, issues: Mapping[Identity, ResourceIssue]) -> None:
         """Record that the configuration is published. A failed attempt must not start another wait."""
         self.refused = _refused(issues)
         self.since = None
         self.has_caught_up = False
-        self.advances = 0
 
-    def _remaining(self, start: datetime | None, now: datetime) -> float:
-        """Return the seconds that are left of the wait. It begins at `start`, unless it has begun already."""
-        if start is None:
-            return 0
-        self.since = self.since or start
-        # The clock may have been set back.
-        return (self.since + GRACE - now).total_seconds() if self.since <= now < self.since + GRACE else 0
+    def _wait(self, noticed: datetime | None, now: datetime) -> None:
+        """Raise `PostponedError` until the wait is over. It begins when its cause was noticed, by default now."""
+        self.since = self.since or noticed or now
+        if self.since <= now < self.since + GRACE:  # The clock may have been set back.
+            raise PostponedError((self.since + GRACE - now).total_seconds())
 
 
 def _refused(issues: Mapping[Identity, ResourceIssue]) -> frozenset[Identity]:
     return frozenset(identity for identity, issue in issues.items() if issue.reason in REASONS)
 
 
-def _configured(identity: Identity, namespace: str) -> Identity:
+def _configured(identity: Identity, service: Key) -> Identity:
     kind, home, name = identity
-    return identity if home == namespace else (kind, namespace, f"{name}.{home}{TEAM_SUFFIX}")
+    return identity if home == service.namespace else (kind, service.namespace, f"{name}.{home}{TEAM_SUFFIX}")

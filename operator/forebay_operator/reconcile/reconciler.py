@@ -63,7 +63,7 @@ class Reconciler:
         self.compactions = CompactionReconciler(context, self._largest_backlog, self._store_queues)
         self.backups = BackupReconciler(context)
         self.secret_polls = SecretPolls(
-            context.secret_cache, lambda: [*self.stores.states, *self.stores.paused], context.put_edited
+            context.secret_cache, lambda: [*self.stores.states, *self.stores.paused], context.put
         )
         """Of Stores, so that a password is revoked within seconds."""
         context.secret_watch.listeners.append(self._secret_changed)
@@ -125,12 +125,11 @@ class Reconciler:
 
     def _secret_changed(self, namespace: str, name: str) -> None:
         for resource in self._context.secret_cache.take_change(namespace, name):
-            self._context.put_edited(Key(*resource))
+            self._context.put(Key(*resource))
 
     def _queue_affected(self, change: Change) -> None:
-        put = self._context.put_edited if self._event_mapper.knows(change.body) else self._context.put
         for key in self._event_mapper.take(change.kind, change.body, deleted=change.deleted):
-            put(key)
+            self._context.put(key)
 
     async def check_index(self) -> None:
         """Periodically find the changes that the watches have missed."""

@@ -84,11 +84,7 @@ class SecretCache:
         cached.copies = copies | dict(zip(due, read, strict=True))
         edited = (name for name in due if copies[name].version not in ("", cached.copies[name].version))
         cached.edited_at = max((noticed[name] for name in edited if name in noticed), default=cached.edited_at)
-        return self.known(resource)
-
-    def known(self, resource: Identity) -> dict[str, Texts]:
-        """Return the last result of `texts`."""
-        return {name: copy.texts for name, copy in self._cached[resource].copies.items() if copy.texts is not None}
+        return {name: copy.texts for name, copy in cached.copies.items() if copy.texts is not None}
 
     def edited_at(self, resource: Identity) -> datetime | None:
         """Return when the latest edit or deletion that `texts` has returned was noticed."""

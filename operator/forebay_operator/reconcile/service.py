@@ -1,7 +1,7 @@
 """Reconciles a service and its children: certificates, configuration, owned objects and statuses."""
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Generic
@@ -16,8 +16,6 @@ from forebay_operator.body import Body, Identity, identity_of, is_terminating, n
 from forebay_operator.conditions import ResourceIssue, RolloutStep, Workload, is_paused, paused_status, with_warnings
 from forebay_operator.conditions.common import violations_text
 from forebay_operator.configuration import Composition
-from forebay_operator.configuration.plain_children import PlainChildren
-from forebay_operator.errors import PostponedError
 from forebay_operator.kube.kinds import STATEFUL_SET, STORE, STORE_USER
 from forebay_operator.pods import PodClient, PodView
 from forebay_operator.queue import Depth, Key
@@ -32,9 +30,8 @@ from forebay_operator.reconcile.foreign_children import ForeignChildren, list_fo
 from forebay_operator.reconcile.grace import Grace
 from forebay_operator.reconcile.holding import all_held, held_service
 from forebay_operator.reconcile.listed_clients import with_clients
-from forebay_operator.reconcile.login_moves import LoginMoves
 from forebay_operator.reconcile.nntp_exposure import without_early_exposure
-from forebay_operator.reconcile.pacing import Pace, Turn
+from forebay_operator.reconcile.pacing import Division, divide, without
 from forebay_operator.reconcile.rollout import clear_rolling_update, delete_pods
 from forebay_operator.reconcile.service_kinds import S, ServiceKind
 from forebay_operator.reconcile.shovel_access import endpoint_keys
@@ -42,7 +39,7 @@ from forebay_operator.reconcile.user_secrets import UserSecrets, WrittenSecret
 from forebay_operator.reconcile.workloads import ensure_all, read_workload, template_annotations
 from forebay_operator.resources import ServiceNames, server_digest, service_leftovers
 from forebay_operator.resources.lease import with_running_accounts
-from forebay_operator.teams.admission import Admission, admit
+from forebay_operator.teams.admission import Admission
 from forebay_operator.workers import Outcome
 
 
@@ -69,8 +66,8 @@ class ObservedService:
     user_secrets: dict[str, WrittenSecret] = field(default_factory=dict)
     admission: Admission | None = None
     grace: Grace = field(default_factory=Grace)
-    plain: PlainChildren = field(default_factory=PlainChildren)
-    pace: Pace = field(default_factory=Pace)
+    division: Division = field(default_factory=Division)
+    """The last one that was published."""
     stated: Composition | None = None
     """What its resources and Secrets said, from which the next reconcile takes all that is unchanged."""
 
@@ -86,7 +83,6 @@ class ServiceReconciler(Generic[S]):
         self._kind: ServiceKind[S] = kind
         self._certificates = CertificateManager(context)
         self._publisher = ConfigPublisher(context)
-        self._moves = LoginMoves(context.secret_cache, context.index, context.now)
 
     async def reconcile(self, key: Key, depth: Depth) -> Outcome:
         """Reconcile one service, which may have been deleted, and its children."""
@@ -94,9 +90,6 @@ class ServiceReconciler(Generic[S]):
             return await self._observe(key)
         if self._kind.kind is STORE and not self._context.watches(key.namespace):
             return await self.report_inaccessible(key)
-        pace = self._next_pace(key)
-        if pace.suspends_verification:
-            depth = Depth.RECONCILE
         # Read this before the inputs, so that a configuration stored concurrently makes our write conflict.
         stored = await self._publisher.stored(key, depth)
         body = await self._context.kube.find(self._kind.kind, key.namespace, key.name)
@@ -106,23 +99,14 @@ class ServiceReconciler(Generic[S]):
             children += await list_children(self._context, key, child.kind, parent_field(key.kind))
         foreign = ForeignChildren()
         if self._kind.kind is STORE:
-            earlier = self.states[key].foreign if key in self.states and depth < Depth.VERIFY else None
-            foreign = await list_foreign_children(self._context, key, body, stored.manifests, earlier)
+            foreign = await list_foreign_children(self._context, key, body, stored.manifests)
             children += foreign.current
         if body is None:
             return await self._orphaned(key, children)
         self._context.known.add(key)
-        observed = replace(self._continued(key, body, children), foreign=foreign, pace=pace)
-        if self._kind.kind is STORE:
-            observed.children = await self._due(observed, stored)
+        observed = replace(self._continued(key, body, children), foreign=foreign)
         proceed = self._inactive if is_terminating(body) or is_paused(body) else self._present
-        try:
-            outcome = await proceed(key, observed, stored, depth)
-        except PostponedError:
-            pace.give_back()
-            raise
-        self._queue_next_batch(key, pace)
-        return outcome
+        return await proceed(key, observed, stored, depth)
 
     async def _inactive(self, key: Key, observed: ObservedService, stored: StoredConfig, depth: Depth) -> Outcome:
         """Reconcile a service that is paused or being deleted."""
@@ -143,34 +127,6 @@ class ServiceReconciler(Generic[S]):
         """Tell the children in other namespaces that the operator cannot read their Store."""
         return await self._orphaned(key, (await list_foreign_children(self._context, key, None, dict)).current)
 
-    def _next_pace(self, key: Key) -> Pace:
-        former = self.states.get(key) or self.paused.get(key)
-        is_edited = key in self._context.edited
-        self._context.edited.discard(key)
-        return former.pace.following(is_edited=is_edited) if former else Pace()
-
-    async def _due(self, observed: ObservedService, stored: StoredConfig) -> Sequence[Body]:
-        """Return the children to configure now."""
-        # A pod that is ahead of the stored configuration may already serve the children that seem new.
-        is_current = bool(observed.views) and all(view.revision <= stored.revision for view in observed.views)
-        known = stored.manifests() if is_current else {}
-        anonymous_user = observed.service.get("spec", {}).get("mqtt", {}).get("anonymousUser", "")
-        return await asyncio.to_thread(observed.pace.select, observed.children, known, anonymous_user)
-
-    def _queue_next_batch(self, key: Key, pace: Pace) -> None:
-        """Continue a bulk apply at once. If a batch cannot be published, the queue's back-off decides instead."""
-        if pace.postponed:
-            self._context.put(key, delay=0)
-
-    def _is_overtaken(self, key: Key, pace: Pace) -> bool:
-        """Return whether an urgent reconcile waits for this one."""
-        return pace.can_be_overtaken and key in self._context.edited
-
-    def _give_way(self, key: Key, pace: Pace) -> None:
-        """Raise `PostponedError` if an urgent reconcile takes precedence over this one."""
-        if pace.turn is Turn.ORDINARY and self._is_overtaken(key, pace):
-            raise PostponedError(0)
-
     async def _present(self, key: Key, observed: ObservedService, stored: StoredConfig, depth: Depth) -> Outcome:
         self.states[key] = observed
         failure = None
@@ -179,8 +135,7 @@ class ServiceReconciler(Generic[S]):
         except REPORTED_ERRORS as error:
             failure = error
             observed.issue, observed.views = to_issue(error), await poll_pods(observed.clients)
-        if failure or not self._is_overtaken(key, observed.pace):
-            await self._write_status(observed)
+        await self._write_status(observed)
         return to_outcome(failure)
 
     async def _publish_accepted(
@@ -199,18 +154,33 @@ class ServiceReconciler(Generic[S]):
             body = await rollout.admit(body, observed.workload, observed.clients, stored.manifests)
             service, observed.is_held = parse_resource(body, self._kind.model), body != observed.service
         body = with_clients(body, await self._certificates.other_clients(body))
-        sources = await self._sources(service, body, admission, observed, stored, depth, trusted)
+        children = admission.children if admission else observed.children
+        sources = await gather(context, body, children, stored.manifests, depth, has_secrets=self._kind.has_secrets)
         if connect := self._kind.connect:
             sources = replace(sources, targets=await connect(context, service, sources.secrets))
-        self._give_way(key, observed.pace)
-        composition = await self._compose(sources, observed, stored)
-        observed.child_issues |= {
-            identity: missing_secret(violations) for identity, violations in composition.missing_secrets.items()
-        }
-        warnings = await self._publish(service, observed, stored, composition, is_held=False)
-        observed.pace.mark_published()
-        self._queue_next_batch(key, observed.pace)  # The rest of this reconcile may fail.
+
+        async def compose(omitted: Set[str]) -> Composition:
+            selected = replace(sources, children=without(sources.children, omitted))
+            return await self._compose(service, selected, observed, stored, depth, trusted)
+
+        division = await self._divide(sources, observed, stored)
+        observed.children = without(observed.children, division.postponed)
+        if division.postponed and not stored.holds(changes := await compose(division.batch | division.postponed)):
+            await self._publish(service, observed, stored, changes, is_held=False)
+            stored = await self._publisher.stored(key, Depth.RECONCILE)
+        warnings = await self._publish(service, observed, stored, await compose(division.postponed), is_held=False)
+        observed.division = division
+        if division.postponed:
+            context.put(key, delay=0)
         return service, warnings + (admission.warnings if admission else [])
+
+    async def _divide(self, sources: ConfigSources, observed: ObservedService, stored: StoredConfig) -> Division:
+        """Return which new children of a Store wait. Without a configuration that its pods confirm, none does."""
+        # A pod that is ahead of the stored configuration may already serve the children that seem new.
+        is_current = bool(observed.views) and all(view.revision <= stored.revision for view in observed.views)
+        if self._kind.kind is not STORE or stored.composition is None or not is_current:
+            return Division()
+        return await asyncio.to_thread(divide, sources, stored.composition, observed.division)
 
     async def _publish_held(self, observed: ObservedService, stored: StoredConfig, depth: Depth) -> None:
         """Publish the stored configuration of a paused or blocked service, less the access that has been removed."""
@@ -224,8 +194,12 @@ class ServiceReconciler(Generic[S]):
         admission = None
         if isinstance(service, Store):
             admission = await self._admit(await asyncio.to_thread(stated_grants, observed.service["spec"]), observed)
-        sources = await self._sources(service, body, admission, observed, stored, depth, None)
-        stated = await self._compose(sources, observed, stored)
+        children = admission.children if admission else observed.children
+        has_secrets = self._kind.has_secrets
+        sources = await gather(
+            self._context, body, children, stored.manifests, depth, has_secrets=has_secrets, needs_spill=False
+        )
+        stated = await self._compose(service, sources, observed, stored, depth, None)
         composition = await asyncio.to_thread(all_held, stored.composition, stated, wanted)
         with suppress(*REPORTED_ERRORS):  # the known pods can still be configured
             if await self._certificates.trust_stored(service):
@@ -236,57 +210,34 @@ class ServiceReconciler(Generic[S]):
             observed.grace.end(observed.child_issues)
             observed.revision = stored.revision
 
-    async def _sources(
+    async def _compose(
         self,
         service: S,
-        body: Body,
-        admission: Admission | None,
+        sources: ConfigSources,
         observed: ObservedService,
         stored: StoredConfig,
         depth: Depth,
         trusted: bytes | None,
-    ) -> ConfigSources:
-        """Read the inputs of the configuration. `trusted` is None for a held service, for which nothing is written."""
-        known = stored.composition.entries if stored.composition else {}
-        admitted = admission.children if admission else observed.children
-        observed.plain = await asyncio.to_thread(observed.plain.updated, admitted, known, is_paused)
-        children = list(observed.plain.others.values())
-        is_held = trusted is None
-        sources = await gather(
-            self._context,
-            body,
-            children,
-            stored.manifests,
-            depth,
-            has_secrets=self._kind.has_secrets,
-            needs_spill=not is_held,
-            waiting=observed.pace.postponed_fleets,
-        )
-        sources = replace(sources, plain=observed.plain)
-        if not isinstance(service, Store):
-            return sources
-        self._give_way(Key(*service.identity), observed.pace)
-        issues = {} if is_held else observed.child_issues
-        users = UserSecrets(self._context, service, trusted, observed.user_secrets, depth, issues)
-        paused = {identity_of(each) for each in children if each["kind"] == STORE_USER.kind and is_paused(each)}
-        if observed.pace.suspends_verification:
-            users.end_verification()
-        return await users.provide(sources, paused)
-
-    async def _compose(self, sources: ConfigSources, observed: ObservedService, stored: StoredConfig) -> Composition:
+    ) -> Composition:
+        """Compose a configuration. `trusted` is None for a held service, for which nothing is written or reported."""
+        issues = {} if trusted is None else observed.child_issues
+        if isinstance(service, Store):
+            users = UserSecrets(self._context, service, trusted, observed.user_secrets, depth, issues)
+            paused = {
+                identity_of(each) for each in observed.children if each["kind"] == STORE_USER.kind and is_paused(each)
+            }
+            sources = await users.provide(sources, paused)
         observed.stated = await asyncio.to_thread(sources.composition, observed.stated or stored.composition)
+        issues |= {identity: missing_secret(found) for identity, found in observed.stated.missing_secrets.items()}
         return observed.stated
 
     async def _publish(
         self, service: S, observed: ObservedService, stored: StoredConfig, composition: Composition, *, is_held: bool
     ) -> list[ResourceIssue]:
         """Store and push a configuration, and return a warning if some of it does not fit."""
-        context = self._context
-        key = Key(*service.identity)
-        removal = await self._moves.removal(key, stored.composition, composition, observed.pace)
-        await observed.grace.check(
-            key.namespace, observed.child_issues, stored.manifests(), context.now(), context.index.catch_up, removal
-        )
+        if stored.composition:
+            key = Key(*service.identity)
+            await observed.grace.check(self._context, key, stored.composition, composition, observed.child_issues)
         published = await self._publisher.publish(
             service, stored, composition, observed.workload.pods, observed.clients, is_held=is_held
         )
@@ -304,8 +255,6 @@ class ServiceReconciler(Generic[S]):
             with suppress(*REPORTED_ERRORS):  # the first error is the one to report
                 await self._publish_held(observed, stored, depth)
             raise
-        if self._is_overtaken(key, observed.pace):
-            return
         has_spill = referenced_name(observed.service, "spillRef")
         spill_hash = server_digest(spill_url(observed.stated)) if observed.stated and has_spill else ""
         objects = self._kind.objects(service, spill_hash, context.settings, monitoring=context.monitoring)
@@ -326,7 +275,7 @@ class ServiceReconciler(Generic[S]):
     async def _admit(self, grants: Sequence[Grant], observed: ObservedService) -> Admission:
         managed, foreign = [each for each in grants if self._context.settings.manages(each.namespace)], observed.foreign
         admission = await asyncio.to_thread(
-            admit, managed, observed.children, foreign.stored, foreign.listed, observed.admission
+            Admission, managed, observed.children, foreign.stored, foreign.listed, observed.admission
         )
         observed.admission = admission
         observed.child_issues |= admission.issues

@@ -134,10 +134,10 @@ class UserSecrets:
         if max(self._writes, self._verifications) > WRITES_PER_PASS:
             self.context.put(Key(*self.store.identity))
         elif self.trusted is not None:
-            self.end_verification()  # Those that are left are paused or invalid.
+            self._end_verification()  # Those that are left are paused or invalid.
         return replace(sources, children=children, secrets=secrets)
 
-    def end_verification(self) -> None:
+    def _end_verification(self) -> None:
         """Leave the Secrets that the current verification has not reached to the next one."""
         for each in self.written.values():
             each.is_unverified = False

@@ -44,10 +44,6 @@ class WatchEventMapper:
         changed = self._objects.handle_event(body, deleted=deleted)
         return set(owner_keys(body)) if changed or kind.kind in STATUS_KINDS else set()
 
-    def knows(self, body: WatchedObject) -> bool:
-        """Return whether this is a resource of which an earlier event was taken."""
-        return identity_of(body) in self._seen
-
     def forget(self, namespace: str) -> None:
         """Treat every resource of a namespace as new the next time that a watch shows it."""
         self._seen = {each: seen for each, seen in self._seen.items() if Key(*each).namespace != namespace}

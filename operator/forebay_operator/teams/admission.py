@@ -3,7 +3,6 @@
 import json
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
-from copy import copy
 from typing import NamedTuple
 
 from forebay.api.store_names import NAME_FIELDS
@@ -82,10 +81,9 @@ class Admission:
             each.namespace: known[each.namespace] if known.get(each.namespace) == each else each for each in grants
         }
         self._listed = listed
-        self._decided = _by_id(children)
-        self._candidates: dict[int, Candidate] = {}
-        if earlier:
-            self._candidates = {number: each for number, each in earlier._candidates.items() if number in self._decided}
+        self._earlier_candidates = earlier._candidates if earlier else {}
+        self._candidates: dict[str, Candidate] = {}
+        """By UID."""
         self._taken = {key for each in self.children for key in _keys(each)}
         foreign = [each for each in children if is_foreign(each)]
         uids = set(map(_uid, foreign))
@@ -109,35 +107,6 @@ class Admission:
                 if identity_of(child) in self.issues and (former := formerly_served(child)):
                     self._retain(relocated(former))
         self._unreadable = sorted(self._grants.keys() & map(home_namespace, previous.values()))
-
-    def extended(
-        self, grants: Sequence[Grant], children: Sequence[Body], listed: Collection[str]
-    ) -> "Admission | None":
-        """Return the outcome with further children, and decide only on those. None if anything else has changed."""
-        present = _by_id(children)
-        added = sorted((present[number] for number in present.keys() - self._decided.keys()), key=_seniority)
-        if len(present) != len(self._decided) + len(added):
-            return None
-        if not added and (self.issues or self._suspended or self._unreadable):
-            return None  # The last publication may have freed a name or some of a quota.
-        if listed != self._listed or {each.namespace: each for each in grants} != self._grants:
-            return None
-        following = self._copy()
-        following._decided = present
-        for child in added:
-            if is_foreign(child):
-                following._decide(child, None)
-            elif following._taken.isdisjoint(_keys(child)):
-                following._add(child, _keys(child))
-            else:
-                return None  # The owner takes a name from a team.
-        return following
-
-    def _copy(self) -> "Admission":
-        """Return a copy that shares no container."""
-        other = copy(self)
-        vars(other).update({name: copy(value) for name, value in vars(self).items()})
-        return other
 
     @property
     def warnings(self) -> list[ResourceIssue]:
@@ -164,9 +133,10 @@ class Admission:
         grant = self._grants.get(child["metadata"]["namespace"])
         if grant is None:
             raise not_granted(child)
-        candidate = self._candidates.get(id(child))
-        if candidate is None or candidate.grant is not grant:
-            candidate = self._candidates[id(child)] = Candidate.of(child, grant)
+        candidate = self._earlier_candidates.get(_uid(child))
+        if candidate is None or candidate.child is not child or candidate.grant is not grant:
+            candidate = Candidate.of(child, grant)
+        self._candidates[_uid(child)] = candidate
         if any(key in self._taken or self._holders.get(key, _uid(child)) != _uid(child) for key in candidate.keys):
             field = NAME_FIELDS[child["kind"]]
             name = candidate.body["spec"][field]
@@ -203,28 +173,12 @@ class Admission:
         self._taken.update(keys)
 
 
-def admit(
-    grants: Sequence[Grant],
-    children: Sequence[Body],
-    stored: Iterable[Body] | None,
-    listed: Collection[str],
-    earlier: Admission | None,
-) -> Admission:
-    """Return the outcome for the children of a Store. If they were only added to, the work is limited to those."""
-    extended = earlier.extended(grants, children, listed) if earlier and stored is not None else None
-    return extended or Admission(grants, children, stored, listed, earlier)
-
-
 def _keys(body: Body) -> tuple[tuple[str, ...], ...]:
     """Return the names that must be unique in a Store: that of the resource, and the one that clients use."""
     kind, spec = body["kind"], body["spec"]
     if kind not in NAME_FIELDS:  # Clients know a StoreImport by no name.
         return ((kind, configured_name(body)),)
     return (kind, configured_name(body)), (kind, spec.get("virtualHost", DEFAULT_HOST), client_name(body))
-
-
-def _by_id(children: Sequence[Body]) -> dict[int, Body]:
-    return dict(zip(map(id, children), children, strict=True))
 
 
 def _seniority(child: Body) -> tuple[str, Identity]:

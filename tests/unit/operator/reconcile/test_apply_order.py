@@ -63,8 +63,8 @@ async def reconcile_now(harness):
     await harness.reconciler.reconcile(SHOP, Depth.RECONCILE)
 
 
-async def started(*bodies):
-    harness = OperatorHarness(namespaces=["news", "red"])
+async def started(*bodies, watches_secrets=True):
+    harness = OperatorHarness(namespaces=["news", "red"], watches_secrets=watches_secrets)
     harness.apply(*bodies)
     await harness.settle()
     return harness
@@ -119,7 +119,9 @@ async def test_deletion_does_not_wait_for_new_or_long_refused_resources():
 
 
 async def test_changed_user_is_not_combined_with_a_cached_secret():
-    harness = await started(store(), with_texts("login", password="one"), user(passwordFrom=source("login")))
+    harness = await started(
+        store(), with_texts("login", password="one"), user(passwordFrom=source("login")), watches_secrets=False
+    )
     harness.apply(with_texts("login", next="two"), user(passwordFrom=source("login", "next")))
     await reconcile_now(harness)
     assert values(harness) == {"two"}
@@ -127,7 +129,9 @@ async def test_changed_user_is_not_combined_with_a_cached_secret():
 
 async def test_device_that_moves_to_another_file_keeps_its_access():
     both = user(devices={"passwordsFrom": [source("east"), source("west")]})
-    harness = await started(store(), with_texts("east", password="meter"), with_texts("west", password="oven"), both)
+    harness = await started(
+        store(), with_texts("east", password="meter"), with_texts("west", password="oven"), both, watches_secrets=False
+    )
     harness.apply(with_texts("west", password="oven\nmeter"), with_texts("east", password="pump"))
     harness.world.secret_cache.expire(SHOP, ["news/east"])
     await reconcile_now(harness)
@@ -185,7 +189,7 @@ async def test_device_that_leaves_its_file_before_its_new_user_exists_keeps_its_
 
 async def test_device_that_moves_to_another_fleet_between_two_polls_keeps_its_access():
     files = password_file("east", "meter", "pump"), password_file("west", "oven")
-    harness = await started(store(), *files, fleet("east"), fleet("west"))
+    harness = await started(store(), *files, fleet("east"), fleet("west"), watches_secrets=False)
     harness.apply(password_file("east", "pump"))
     await harness.reconciler.secret_polls.poll_all()
     harness.apply(password_file("west", "oven", "meter"))
@@ -193,7 +197,7 @@ async def test_device_that_moves_to_another_fleet_between_two_polls_keeps_its_ac
     assert values(harness) == {"pump:hash\n", "oven:hash\nmeter:hash\n"}
 
 
-async def test_wait_for_a_removed_device_begins_with_the_poll_and_takes_no_further_file():
+async def test_wait_for_a_removed_device_begins_with_its_event_and_takes_no_further_file():
     harness = await started(store(), password_file("old", "meter", "oven"), fleet("old"))
     for number in range(7):
         harness.apply(password_file(f"new{number}", f"pump{number}"), fleet(f"new{number}"))
@@ -206,11 +210,11 @@ async def test_wait_for_a_removed_device_begins_with_the_poll_and_takes_no_furth
     assert logins(harness) == before
     harness.clock.advance(GRACE.total_seconds() / 2)
     await reconcile_now(harness)
-    assert logins(harness) == before - {"meter"}
+    assert before - logins(harness) == {"meter"}
 
 
 async def test_user_that_moves_to_a_file_between_two_polls_keeps_its_access():
-    harness = await started(store(), password_file("old", "oven"), fleet("old"), user("meter"))
+    harness = await started(store(), password_file("old", "oven"), fleet("old"), user("meter"), watches_secrets=False)
     harness.apply(password_file("old", "oven", "meter"))
     harness.kube.remove("StoreUser", "news", "meter")
     await settle_keeping(harness, {"meter"})
@@ -353,7 +357,7 @@ async def test_edits_that_the_watch_does_not_show_cannot_delay_a_revocation():
 
 async def test_verification_of_many_users_delays_no_new_user(monkeypatch):
     monkeypatch.setattr(user_secrets, "WRITES_PER_PASS", 1)
-    harness = await started(store(), user("one"), user("two"))
+    harness = await started(store(), user("one"), user("two"), watches_secrets=False)
     harness.apply(user("zed"))
     await harness.reconciler.reconcile(SHOP, Depth.VERIFY)
     assert "zed" in service(harness).children("StoreUser")
@@ -361,7 +365,7 @@ async def test_verification_of_many_users_delays_no_new_user(monkeypatch):
 
 async def test_verification_that_outlasts_its_period_reaches_the_last_user(monkeypatch):
     monkeypatch.setattr(user_secrets, "WRITES_PER_PASS", 1)
-    harness = await started(store(), user("one"), user("two"))
+    harness = await started(store(), user("one"), user("two"), watches_secrets=False)
     harness.kube.remove("Secret", "news", "two-storeuser")
     for _ in range(2):
         await harness.reconciler.reconcile(SHOP, Depth.VERIFY)

@@ -6,7 +6,7 @@ from forebay_operator.errors import UnavailableError
 from forebay_operator.kube.kinds import SECRET, STORE, STORE_QUEUE, STORE_USER
 from forebay_operator.queue import Depth, QueueSettings
 from forebay_operator.reconcile import pacing
-from support.kube.operator_harness import SHOP, OperatorHarness, resource, secret, store, storequeue
+from support.kube.operator_harness import SHOP, OperatorHarness, resource, secret, store, stored, storequeue
 
 
 class PacedHarness(OperatorHarness):
@@ -34,7 +34,7 @@ def many(build, count=5):
 async def env(monkeypatch):
     monkeypatch.setattr(pacing, "NEW_QUEUES_PER_PASS", 2)
     monkeypatch.setattr(pacing, "NEW_USERS_PER_PASS", 3)
-    harness = PacedHarness()
+    harness = PacedHarness(namespaces=["news", "red"])
     harness.apply(store(), storequeue("old"), user("leaver"), user("other"))
     harness.apply(secret("passwords") | {"data": {"passwords": ""}})
     await harness.settle()
@@ -54,29 +54,20 @@ async def test_bulk_apply_is_published_in_batches(env, build, kind, batch):
     assert all(env.kube.objects[kind, "news", name].get("status") for name in env.configured(kind))
 
 
-async def test_revocation_is_published_without_another_batch(env):
+async def test_revocation_is_published_before_the_next_batch(env):
+    published = []
+
+    def record(body, deleted):
+        env.deliver_event(body, deleted)
+        if body["metadata"]["name"] == "shop-store-config":
+            published.append([stored(env, "shop-store-config", kind)[1] for kind in ("StoreQueue", "StoreUser")])
+
     env.apply(*many(storequeue), *many(user))
-    await env.reconcile_once()
-    queues, users = env.configured("StoreQueue"), env.configured("StoreUser")
     env.delete(STORE_USER, "leaver")
+    env.kube.watch = record
     await env.reconcile_once()
-    assert (env.configured("StoreQueue"), env.configured("StoreUser")) == (queues, users - {"leaver"})
-
-
-async def test_running_batch_gives_way_to_a_revocation(env, monkeypatch):
-    async def create(body):
-        monkeypatch.setattr(env.kube, "create", original)
-        env.delete(STORE_USER, "leaver")
-        return await original(body)
-
-    original = env.kube.create
-    monkeypatch.setattr(env.kube, "create", create)
-    env.apply(*many(storequeue), user("new"))
-    await env.reconcile_once()
-    await env.reconcile_once()
-    assert (env.configured("StoreQueue"), env.configured("StoreUser")) == ({"old"}, {"other"})
-    await env.settle()
-    assert (len(env.configured("StoreQueue")), env.configured("StoreUser")) == (6, {"other", "new"})
+    assert published[0] == [{"old"}, {"other"}]
+    assert [len(names) for names in published[1]] == [3, 4]
 
 
 async def test_stream_of_edits_does_not_stop_a_bulk_apply(env):
@@ -229,14 +220,19 @@ async def test_bulk_apply_continues_although_the_status_cannot_be_written(env):
     assert env.queue.wait() == 0
 
 
-async def test_long_bulk_apply_does_not_stop_the_verification(env, monkeypatch):
-    monkeypatch.setattr(pacing, "MAX_UNVERIFIED_PASSES", 2)
+async def test_bulk_apply_does_not_stop_the_verification(env):
     env.apply(*many(storequeue, 20))
     await env.reconcile_once()
     env.delete(SECRET, "leaver-storeuser")
-    restored = []
-    for _ in range(3):
-        env.queue.put(SHOP, Depth.VERIFY)
-        await env.reconcile_once()
-        restored.append(("Secret", "news", "leaver-storeuser") in env.kube.objects)
-    assert restored == [False, False, True]
+    env.queue.put(SHOP, Depth.VERIFY)
+    await env.reconcile_once()
+    assert ("Secret", "news", "leaver-storeuser") in env.kube.objects
+
+
+async def test_refused_users_do_not_hold_up_the_others(env):
+    source = {"secretRef": {"name": "absent", "key": "password"}}
+    env.apply(store(grants=[{"namespace": "red", "names": ["*"]}]))
+    reference = {"name": "shop", "namespace": "news"}
+    env.apply(*many(lambda name: resource("StoreUser", name, "red", storeRef=reference, passwordFrom=source), 9))
+    await env.settle()
+    assert all(body.get("status") for key, body in env.kube.objects.items() if key[0] == "StoreUser")

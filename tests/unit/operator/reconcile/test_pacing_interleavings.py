@@ -22,13 +22,13 @@ CONFIG = "shop-store-config"
 KINDS = STORE_QUEUE.kind, STORE_USER.kind
 STEPS = 40
 REVOCATION_PASSES = 2
-DEVICE_REVOCATION_PASSES = 5
-"""Once the wait is over, a reconcile can yield to postponed users, and to outdated copies."""
+DEVICE_REVOCATION_PASSES = 2
+"""Once the wait is over, one reconcile can find that a copy is outdated."""
 
 
 class Scenario(OperatorHarness):
     def __init__(self, seed):
-        super().__init__(namespaces=["news", "red"])
+        super().__init__(namespaces=["news", "red"], watches_secrets=seed % 2 == 0)
         self.random = Random(seed)
         self.names = 0
         self.passwords = {}

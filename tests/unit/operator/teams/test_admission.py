@@ -38,34 +38,11 @@ def queue(name, namespace="red", **spec):
     return body
 
 
-@pytest.mark.parametrize(
-    "added",
-    [
-        [queue("red.b")],
-        [queue("red.b"), queue("red.c")],
-        [queue("red.b", queueName="red.a")],
-        [queue("blue.a", "blue")],
-        [queue("own", "news")],
-        [queue("red.a", "news")],
-    ],
-    ids=["granted", "beyond the limit", "name taken", "no grant", "own", "owner takes a name"],
-)
-def test_added_resources_get_the_same_outcome_as_in_a_new_admission(added):
-    grants = [GRANT.model_copy(update={"max_resources": 2})]
-    children = [queue("red.a")]
-    earlier = Admission(grants, children, [], ["red"])
-    arguments = grants, children + added, earlier.children, ["red"]
-    found = admission.admit(*arguments, earlier)
-    expected = Admission(*arguments)
-    assert (sorted(found.children, key=str), found.issues) == (sorted(expected.children, key=str), expected.issues)
-    assert (len(earlier.children), earlier.issues) == (1, {})
-
-
 def test_only_changed_resources_are_confined_again(monkeypatch):
     children = [queue("red.a"), queue("red.b")]
     earlier = Admission([GRANT], children, [], ["red"])
     seen = []
     monkeypatch.setattr(admission, "confined", lambda child, grant: seen.append(child) or confined(child, grant))
     changed = queue("red.b", ttl="1h")
-    admission.admit([GRANT.model_copy()], [children[0], changed], earlier.children, ["red"], earlier)
+    Admission([GRANT.model_copy()], [children[0], changed], earlier.children, ["red"], earlier)
     assert seen == [changed]
