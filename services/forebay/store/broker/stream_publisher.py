@@ -14,6 +14,7 @@ from forebay.store.queueing.publishing.pending_confirm import (
     FORWARDED,
     REFUSED,
     TOO_LARGE,
+    TRANSIENT,
     UNROUTED,
     ConfirmWindow,
     Fault,
@@ -24,11 +25,13 @@ from forebay.store.queueing.publishing.session import HubPublisher
 
 MAX_SEQUENCE_NUMBER = (1 << 64) - 1
 MAX_PUBLISHER_LENGTH = 255
+NOT_DURABLE = "a restart loses it: to keep it, declare the queue as durable, and do not set transient in the message"
 
 _OUTCOMES = {
     UNROUTED: pb.OUTCOME_UNROUTED,
     FORWARDED: pb.OUTCOME_UNROUTED,
     DUPLICATE: pb.OUTCOME_DUPLICATE,
+    TRANSIENT: pb.OUTCOME_CONFIRMED,
     CONFIRMED: pb.OUTCOME_CONFIRMED,
     REFUSED: pb.OUTCOME_REFUSED,
     TOO_LARGE: pb.OUTCOME_REFUSED,
@@ -110,7 +113,9 @@ class StreamPublisher:
 def to_confirm(run: OutcomeRange) -> pb.Confirm:
     """Convert outcomes to the message that reports them."""
     confirm = pb.Confirm(first=run.first, count=run.count, outcome=_OUTCOMES[run.outcome])
-    if run.outcome != CONFIRMED:
+    if run.outcome == TRANSIENT:
+        confirm.transient, confirm.reason = True, NOT_DURABLE
+    elif run.outcome != CONFIRMED:
         confirm.reason = run.reason
         confirm.too_large = run.outcome == TOO_LARGE
         confirm.code = run.reason.code if isinstance(run.reason, Fault) else 0

@@ -109,5 +109,6 @@ def _response(outcomes: PendingConfirm) -> pb.SendResponse:
     for each in map(to_confirm, outcomes.outcomes()):
         outcome = pb.OUTCOME_FORWARDED if each.forwarded else each.outcome
         result = pb.SendResult(outcome=outcome, reason=each.reason, too_large=each.too_large, code=each.code)
+        result.transient = each.transient
         response.results.extend([result] * each.count)
     return response

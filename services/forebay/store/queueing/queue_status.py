@@ -79,4 +79,5 @@ def consumer_to_proto(consumer: Consumer) -> pb.ConsumerStatus:
         exclusive=consumer.exclusive,
         priority=consumer.priority,
         no_ack=consumer.no_ack,
+        lacks_credit=consumer.lacks_credit,
     )

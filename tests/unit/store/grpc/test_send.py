@@ -257,3 +257,38 @@ async def test_outcome_is_held_back_while_too_few_replicas_are_in_sync(store, st
         minimum.problem = ""
         hub.minimum_changed()
         assert await call == [CONFIRMED]
+
+
+async def test_outcome_says_whether_any_queue_has_the_message_on_disk(store):
+    store.add("StoreQueue", "ledger", alwaysPersistent=True)
+    await store.apply()
+    await store.call("DeclareQueue", queue={"name": "cache"})
+    for key in ("cache", "jobs"):
+        await store.call("Bind", binding={"exchange": "amq.topic", "destination": "cache", "routing_key": key})
+    cases = [("cache", False, True), ("jobs", False, False), ("jobs", True, True), ("ledger", True, False)]
+    for batch in (cases, *([case] for case in cases)):
+        messages = [pb.Message(address=address, transient=transient) for address, transient, _ in batch]
+        confirms = [each for each in await publish(store, serialized(*messages)) for _ in range(each.count)]
+        for results in (await store.send(*messages), confirms):
+            seen = [(each.outcome, each.transient, "declare the queue as durable" in each.reason) for each in results]
+            assert seen == [(CONFIRMED, is_lost, is_lost) for _, _, is_lost in batch]
+
+
+@pytest.mark.parametrize(
+    ("start", "lacks_credit"),
+    [
+        ({}, False),
+        ({"prefetch": 10}, True),
+        ({"credit": 1}, True),
+        ({"credit": 10, "credit_bytes": 1}, True),
+        ({"credit": 1, "prefetch": 1}, False),
+    ],
+)
+async def test_consumer_that_only_credit_holds_back_is_shown_as_such(store, start, lacks_credit):
+    await store.send(job(1), job(2))
+    requests = Requests(pb.ConsumeRequest(start={"queue": "jobs", **start}))
+    async with aclosing(store.handle("Consume", requests)) as responses:
+        await anext(responses)
+        await store.flush()
+        [consumer] = (await store.call("GetQueue", queue="jobs")).consumers
+    assert consumer.lacks_credit == lacks_credit

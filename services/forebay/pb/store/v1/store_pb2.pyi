@@ -280,16 +280,18 @@ class SendResponse(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[SendResult, _Mapping]]] = ...) -> None: ...
 
 class SendResult(_message.Message):
-    __slots__ = ("outcome", "reason", "too_large", "code")
+    __slots__ = ("outcome", "reason", "too_large", "code", "transient")
     OUTCOME_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     TOO_LARGE_FIELD_NUMBER: _ClassVar[int]
     CODE_FIELD_NUMBER: _ClassVar[int]
+    TRANSIENT_FIELD_NUMBER: _ClassVar[int]
     outcome: Outcome
     reason: str
     too_large: bool
     code: int
-    def __init__(self, outcome: _Optional[_Union[Outcome, str]] = ..., reason: _Optional[str] = ..., too_large: _Optional[bool] = ..., code: _Optional[int] = ...) -> None: ...
+    transient: bool
+    def __init__(self, outcome: _Optional[_Union[Outcome, str]] = ..., reason: _Optional[str] = ..., too_large: _Optional[bool] = ..., code: _Optional[int] = ..., transient: _Optional[bool] = ...) -> None: ...
 
 class Origin(_message.Message):
     __slots__ = ("publisher", "numbers", "ordered")
@@ -310,7 +312,7 @@ class PublishResponse(_message.Message):
     def __init__(self, confirms: _Optional[_Iterable[_Union[Confirm, _Mapping]]] = ..., blocked: _Optional[str] = ...) -> None: ...
 
 class Confirm(_message.Message):
-    __slots__ = ("first", "count", "outcome", "reason", "too_large", "code", "forwarded")
+    __slots__ = ("first", "count", "outcome", "reason", "too_large", "code", "forwarded", "transient")
     FIRST_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     OUTCOME_FIELD_NUMBER: _ClassVar[int]
@@ -318,6 +320,7 @@ class Confirm(_message.Message):
     TOO_LARGE_FIELD_NUMBER: _ClassVar[int]
     CODE_FIELD_NUMBER: _ClassVar[int]
     FORWARDED_FIELD_NUMBER: _ClassVar[int]
+    TRANSIENT_FIELD_NUMBER: _ClassVar[int]
     first: int
     count: int
     outcome: Outcome
@@ -325,7 +328,8 @@ class Confirm(_message.Message):
     too_large: bool
     code: int
     forwarded: bool
-    def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., reason: _Optional[str] = ..., too_large: _Optional[bool] = ..., code: _Optional[int] = ..., forwarded: _Optional[bool] = ...) -> None: ...
+    transient: bool
+    def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., reason: _Optional[str] = ..., too_large: _Optional[bool] = ..., code: _Optional[int] = ..., forwarded: _Optional[bool] = ..., transient: _Optional[bool] = ...) -> None: ...
 
 class GetPublisherRequest(_message.Message):
     __slots__ = ("publisher",)
@@ -846,7 +850,7 @@ class QueueInsides(_message.Message):
     def __init__(self, priority: _Optional[int] = ..., q1: _Optional[int] = ..., q2: _Optional[int] = ..., delta: _Optional[int] = ..., q3: _Optional[int] = ..., q4: _Optional[int] = ..., next_seq: _Optional[int] = ..., target_ram_count: _Optional[int] = ..., ram_count: _Optional[int] = ..., ram_bytes: _Optional[int] = ..., ingress_rate: _Optional[float] = ..., egress_rate: _Optional[float] = ..., ack_ingress_rate: _Optional[float] = ..., ack_egress_rate: _Optional[float] = ...) -> None: ...
 
 class ConsumerStatus(_message.Message):
-    __slots__ = ("name", "peer", "unacked", "prefetch", "credit", "active", "exclusive", "priority", "no_ack")
+    __slots__ = ("name", "peer", "unacked", "prefetch", "credit", "active", "exclusive", "priority", "no_ack", "lacks_credit")
     NAME_FIELD_NUMBER: _ClassVar[int]
     PEER_FIELD_NUMBER: _ClassVar[int]
     UNACKED_FIELD_NUMBER: _ClassVar[int]
@@ -856,6 +860,7 @@ class ConsumerStatus(_message.Message):
     EXCLUSIVE_FIELD_NUMBER: _ClassVar[int]
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
     NO_ACK_FIELD_NUMBER: _ClassVar[int]
+    LACKS_CREDIT_FIELD_NUMBER: _ClassVar[int]
     name: str
     peer: str
     unacked: int
@@ -865,7 +870,8 @@ class ConsumerStatus(_message.Message):
     exclusive: bool
     priority: int
     no_ack: bool
-    def __init__(self, name: _Optional[str] = ..., peer: _Optional[str] = ..., unacked: _Optional[int] = ..., prefetch: _Optional[int] = ..., credit: _Optional[int] = ..., active: _Optional[bool] = ..., exclusive: _Optional[bool] = ..., priority: _Optional[int] = ..., no_ack: _Optional[bool] = ...) -> None: ...
+    lacks_credit: bool
+    def __init__(self, name: _Optional[str] = ..., peer: _Optional[str] = ..., unacked: _Optional[int] = ..., prefetch: _Optional[int] = ..., credit: _Optional[int] = ..., active: _Optional[bool] = ..., exclusive: _Optional[bool] = ..., priority: _Optional[int] = ..., no_ack: _Optional[bool] = ..., lacks_credit: _Optional[bool] = ...) -> None: ...
 
 class GetStoreRequest(_message.Message):
     __slots__ = ()

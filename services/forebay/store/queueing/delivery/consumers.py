@@ -107,6 +107,12 @@ class Consumer:
             capacity = min(capacity, self.shared.free)
         return capacity if capacity > 0 else 0
 
+    @property
+    def lacks_credit(self) -> bool:
+        """Whether only its credit keeps it from getting messages."""
+        has_room = self.active and not self.left and self.outstanding.count < self.prefetch
+        return has_room and (self.credit <= 0 or self.credit_bytes <= 0)
+
     def disconnect(self) -> None:
         """Stop calling its connection, and let go of it."""
         self.immediate = False

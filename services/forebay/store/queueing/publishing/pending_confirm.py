@@ -1,13 +1,13 @@
 """Collects the outcomes of published batches from their target queues, and releases them in publish order."""
 
 from collections import deque
-from collections.abc import Callable, Container, Iterable, Sequence
+from collections.abc import Callable, Collection, Container, Iterable, Sequence
 from dataclasses import dataclass
 from itertools import groupby
 from typing import NamedTuple
 
-UNROUTED, FORWARDED, DUPLICATE, CONFIRMED, REFUSED, TOO_LARGE = range(6)
-"""Message outcomes. If queues report different ones, the highest wins."""
+UNROUTED, FORWARDED, DUPLICATE, TRANSIENT, CONFIRMED, REFUSED, TOO_LARGE = range(7)
+"""Message outcomes. If queues report different ones, the highest wins. `TRANSIENT` is confirmed, but not durable."""
 
 
 class TooLarge(str):
@@ -94,6 +94,16 @@ class PendingConfirm:
         for position in positions:
             if self._codes[position] == CONFIRMED:
                 self._codes[position] = FORWARDED if position in forwarded else UNROUTED
+
+    def note_transient(self, durable: Collection[int]) -> None:
+        """Note that of the confirmed messages, only those at these positions are stored durably."""
+        codes = self._codes
+        if not durable:
+            codes[:] = codes.replace(CONFIRMED.to_bytes(), TRANSIENT.to_bytes())
+            return
+        for position, code in enumerate(codes):
+            if code == CONFIRMED and position not in durable:
+                codes[position] = TRANSIENT
 
     def adopt(self, start: int, batch: "PendingConfirm") -> None:
         """Take the outcomes from a finished batch that has these messages from position `start` on, and finish."""

@@ -22,7 +22,7 @@ from forebay.store.queueing.publishing.pending_confirm import REFUSED, TOO_LARGE
 from forebay.store.queueing.publishing.resends import withdraw_refused
 from forebay.store.queueing.publishing.topology import DELAYED as DELAYED
 from forebay.store.queueing.publishing.topology import Topology
-from forebay.store.queueing.publishing.unstored import explain_unrouted
+from forebay.store.queueing.publishing.unstored import explain_unrouted, note_transient
 from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
 
@@ -90,6 +90,7 @@ class MessageRouter:
             confirm.note_unrouted((at for at in passing if targets[at] == 1), forwarded)
         if incoming.messages.publisher.learns_if_unstored:
             explain_unrouted(incoming.messages, confirm)
+            note_transient(incoming, admitted, confirm)
         confirm.close()
 
     def _record_numbers(self, incoming: IncomingBatch, admitted: Admitted, takers: Sequence[int]) -> None:

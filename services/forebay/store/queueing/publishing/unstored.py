@@ -1,11 +1,32 @@
 """Tells a publisher why a message that no queue has refused is not on disk. No I/O."""
 
 from collections import defaultdict
+from collections.abc import Sequence
 
+from forebay.store.queueing.publishing.admission import Admission
+from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.publishing.pending_confirm import UNROUTED, PendingConfirm
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
+from forebay.store.queueing.queue_process import QueueProcess
 from forebay.util.qualified_names import describe, split
+
+
+def note_transient(
+    incoming: IncomingBatch, admitted: Sequence[tuple[QueueProcess, Admission]], confirm: PendingConfirm
+) -> None:
+    """Mark the confirmed messages that no queue stores durably."""
+    transients = incoming.transients
+    if 1 not in transients and all(queue.spec.durable for queue, _ in admitted):
+        return
+    durable: set[int] = set()
+    for queue, admission in admitted:
+        stores_all = queue.spec.always_persistent or bool(queue.live and queue.live.claim.owner)
+        if queue.spec.durable and (stores_all or 0 in transients):
+            taken = {*admission.kept, *admission.duplicates, *admission.expired}.difference(admission.passing)
+            durable.update(taken if stores_all else (at for at in taken if not transients[at]))
+    if len(durable) < len(incoming):
+        confirm.note_transient(durable)
 
 
 def explain_unrouted(messages: Messages, confirm: PendingConfirm) -> None:
