@@ -45,6 +45,8 @@ class Feature:
     """Whether a Shovel's destination cannot skip a batch that is sent again, as it may be after any timeout."""
     exactly_once: ClassVar[Sequence[str]] = ()
     """The destinations at which not even a crash may repeat a message."""
+    deduplicated: ClassVar[Sequence[str]] = ()
+    """The destinations at which an interrupted confirm may not repeat a message."""
     unordered: ClassVar[Sequence[str]] = ()
     """The destinations for which no order is promised."""
     kept_properties: ClassVar[Sequence[str]] = PROPERTIES

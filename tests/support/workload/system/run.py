@@ -138,7 +138,8 @@ class SystemWorkload:
         for feature in self._features:
             moves = step.interruptions + RESENT_BATCHES if feature.repeats else 0
             for name in set(feature.destinations).difference(feature.exactly_once):
-                self._ledger.allow_repeats(name, self._ledger.step, deliveries + confirms + moves)
+                resent = 0 if name in feature.deduplicated else confirms
+                self._ledger.allow_repeats(name, self._ledger.step, deliveries + resent + moves)
                 self._ledger.allow_repeats(name, self._ledger.step - 1, int(is_crash))
         if step.action == "restore":
             self._lasting.add("Restored")
