@@ -51,6 +51,10 @@ bench-start: venv ## Measure the CPU time of a Store's start with two million me
 bench-policies: venv ## Measure the pauses while 100 policies are applied to 10,000 queues
 	$(BENCH) bench.policies_bench $(ARGS)
 
+.PHONY: bench-message-ids
+bench-message-ids: venv ## Measure a Store's CPU time per message with and without a deduplication window
+	$(BENCH) bench.message_ids_bench $(ARGS)
+
 .PHONY: bench-consumers
 bench-consumers: venv ## Measure a Store with 10,000 idle consumers against one with 10
 	$(BENCH) bench.consumers_bench $(ARGS)
