@@ -50,6 +50,7 @@ nav:
   - Write applications:
       - store/index.md
       - store/workers.md
+      - guides/accounts.md
       - clients.md
       - store/queues.md
       - store/amqp.md

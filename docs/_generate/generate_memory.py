@@ -28,7 +28,11 @@ SHARES = (
     ("intake", "Unconfirmed messages", "Publishers take turns"),
     ("deliveries", "Messages being sent", "Queues take turns"),
     ("held", "Unacknowledged and delayed messages, 200 to 1,100 bytes each", "Deliveries are limited"),
-    ("publishers", "Deduplication, 800 bytes per publisher and queue", "The oldest are forgotten"),
+    (
+        "publishers",
+        "Deduplication, 800 bytes per publisher and queue, 240 per ID",
+        "The oldest are forgotten",
+    ),
 )
 """A field of `MemoryShares`, its use, and what happens beyond it."""
 

@@ -19,6 +19,7 @@ PAGES = sorted(
 )
 RESULTS = {
     "getting-started": "one compass\n",
+    "guides/accounts": "600 duplicates skipped, 100 of 100 balances right\n",
     "guides/devices": "cool down\n",
     "guides/table": "web 67.00\n",
     "store/migration": "received one boat hook\n",
