@@ -34,6 +34,10 @@ def user_secret(
     texts = {"FOREBAY_USERNAME": user.username} | (
         {PASSWORD: password} | _uris(store, user, password) if password else {}
     )
+    hosts = {each.virtual_host for each in user.spec.permissions}
+    # Only then is it certain what a plain name means.
+    if len(hosts) == 1 and DEFAULT_HOST not in hosts:
+        texts["FOREBAY_VIRTUAL_HOST"] = hosts.pop()
     data = _endpoint(store, trusted) | _encoded(texts) | (_identity(certificates) if certificates else {})
     body = secret(user, "storeuser", user_secret_name(user.metadata.name), "Opaque", data)
     body["metadata"]["labels"][INSTANCE] = user.metadata.name[:MAX_LABEL_LENGTH].rstrip(".-")

@@ -14,10 +14,11 @@ from typing import NamedTuple
 
 from forebay.runtime.arguments import Directory
 from forebay.runtime.errors import AddressError, CertificateError
+from forebay.runtime.grpc.login_metadata import ImpliedHost
 from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, expiry_of
 from forebay.util.library_log import LibraryLogger
 
-ADDRESS, URI = "FOREBAY_ADDRESS", "FOREBAY_URI"
+ADDRESS, URI, VIRTUAL_HOST = "FOREBAY_ADDRESS", "FOREBAY_URI", "FOREBAY_VIRTUAL_HOST"
 PEM_VARIABLES = {CHAIN: "FOREBAY_TLS_CRT", KEY: "FOREBAY_TLS_KEY", AUTHORITIES: "FOREBAY_CA_CRT"}
 SHARED_MEMORY = Path("/dev/shm")  # noqa: S108 only a private directory in it is used
 """Writable even in a container with a read-only root file system, and not on a disk."""
@@ -36,6 +37,19 @@ class Endpoint(NamedTuple):
     """The certificate directory, or None if the service does not use TLS."""
 
 
+class _TeamEndpoint(Endpoint):
+    """An endpoint whose Secret names a virtual host. That is no third field, because programs unpack the two."""
+
+    virtual_host: str
+
+
+def choose_host(endpoint: Endpoint, username: str | None, virtual_host: str | None) -> str | None:
+    """Return the virtual host for a Store client: that of its Secret, unless it has its own or another user's login."""
+    if isinstance(endpoint, _TeamEndpoint) and username is None and virtual_host is None:
+        return ImpliedHost(endpoint.virtual_host)
+    return virtual_host
+
+
 def read_secret(directory: Directory | None = None) -> Endpoint:
     """Read the Secret of a client or a StoreUser.
 
@@ -52,6 +66,15 @@ def read_secret(directory: Directory | None = None) -> Endpoint:
     """
     mount = None if directory is None else Path(directory).expanduser().absolute()
     values = _read_mount(mount) if mount else os.environ
+    endpoint = _read_endpoint(values, mount)
+    if not (host := values.get(VIRTUAL_HOST, "").rstrip("\n")):
+        return endpoint
+    of_team = _TeamEndpoint(*endpoint)
+    of_team.virtual_host = host
+    return of_team
+
+
+def _read_endpoint(values: Mapping[str, str], mount: Path | None) -> Endpoint:
     source = mount or "the environment"
     if not (address := values.get(ADDRESS, "").strip()):
         remedy = "mount the whole Secret there" if mount else "add the Secret to envFrom, or give its mount directory"
@@ -87,7 +110,7 @@ def _warn_daily(expires: datetime) -> None:
 
 
 def _read_mount(mount: Path) -> Mapping[str, str]:
-    paths = (mount / key for key in (ADDRESS, URI, *PEM_VARIABLES))
+    paths = (mount / key for key in (ADDRESS, URI, VIRTUAL_HOST, *PEM_VARIABLES))
     try:
         return {path.name: path.read_text("utf-8", "replace") for path in paths if path.exists()}
     except OSError as error:

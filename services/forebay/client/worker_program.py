@@ -9,7 +9,7 @@ from concurrent.futures import wait
 from contextlib import contextmanager
 
 from forebay.client.errors import ClientError
-from forebay.client.secret import Endpoint
+from forebay.client.secret import Endpoint, choose_host
 from forebay.client.settings import ConsumeSettings
 from forebay.client.signals import between_callbacks
 from forebay.client.store.client import Store
@@ -56,7 +56,7 @@ def run_worker(
         tls: Directory with tls.crt, tls.key and ca.crt. Default: the Secret's, or else no encryption.
         username: Login name of a StoreUser. With it, `tls` needs only ca.crt.
         password: That user's password.
-        virtual_host: The virtual host of all names that do not have the form `HOST::NAME`.
+        virtual_host: The virtual host of all names that do not have the form `HOST::NAME`. Default: the Secret's.
         consumer: Display name of the consumer.
         shutdown_timeout: Seconds that running handlers get to finish after a signal. None means no limit.
         retry_timeout: Seconds to wait for an unavailable store. Default: that of `settings`, or 300.
@@ -71,6 +71,7 @@ def run_worker(
     _check_context()
     if isinstance(address, Endpoint):
         tls = tls or address.tls
+        virtual_host = choose_host(address, username, virtual_host)
         address = address.address
     store = Store.connect(
         address,

@@ -14,6 +14,7 @@ from forebay.client.sync import SyncStore
 from integration.client.test_connections import FakeStore, first_delivery
 from support.common.certificate_authority import CertificateAuthority, mount
 from support.router.server import RouterServer
+from support.store.server import run_store
 
 pytestmark = pytest.mark.slow
 
@@ -55,6 +56,24 @@ async def test_store_clients_present_the_certificate_of_the_secret(provide, tmp_
             await first_delivery(store)
         await asyncio.to_thread(receive)
     assert server.callers == [b"app", b"app"]
+
+
+async def test_plain_names_are_in_the_virtual_host_of_the_secret_and_responses_stay_qualified(provide, tmp_path):
+    def publish():
+        with pickle.loads(pickle.dumps(SyncStore.from_secret(directory))) as store:  # noqa: S301
+            store.publish("jobs", b"plain", exchange="")
+
+    async with run_store({}, tmp_path, virtualHosts=[{"name": "billing"}]) as server:
+        address = server.address.encode()
+        keys = {"FOREBAY_ADDRESS": address, "FOREBAY_URI": b"grpc://" + address, "FOREBAY_VIRTUAL_HOST": b"billing"}
+        directory = provide(keys)
+        assert read_secret(directory) == (server.address, None)
+        async with Store.from_secret(directory) as store, Store.from_secret(directory, virtual_host="/") as other:
+            await store.declare_queue("jobs")
+            await other.declare_queue("jobs")
+            await asyncio.to_thread(publish)
+            assert {each.name: each.ready for each in await store.queues()} == {"billing::jobs": 1, "jobs": 0}
+            assert [each.message.body for each in await store.get("billing::jobs")] == [b"plain"]
 
 
 async def test_router_clients_connect_without_tls_if_the_uri_says_so(provide, tmp_path):

@@ -10,7 +10,7 @@ from grpc.aio import AioRpcError
 from forebay.client.channels import open_channel
 from forebay.client.errors import ProtocolError
 from forebay.client.failures import explain
-from forebay.client.secret import read_secret
+from forebay.client.secret import choose_host, read_secret
 from forebay.client.settings import ConsumeSettings, PublishSettings
 from forebay.client.store.consumer import Consumer, finish_settlements
 from forebay.client.store.delivery import Delivery
@@ -137,7 +137,7 @@ class Store(TopologyCalls, Closing):
 
         Args:
             directory: Where the Secret is mounted. If None, read the environment.
-            **options: The keyword arguments of `connect`.
+            **options: The keyword arguments of `connect`. The default `virtual_host` is that of the Secret.
 
         Returns:
             The client.
@@ -146,7 +146,9 @@ class Store(TopologyCalls, Closing):
             AddressError: The Secret has no valid address.
             CertificateError: The Secret has no valid certificate.
         """
-        return cls.connect(*read_secret(directory), **options)
+        endpoint = read_secret(directory)
+        options["virtual_host"] = choose_host(endpoint, options.get("username"), options.get("virtual_host"))
+        return cls.connect(*endpoint, **options)
 
     @property
     def problem(self) -> str:

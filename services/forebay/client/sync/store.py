@@ -8,9 +8,10 @@ import time
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
-from typing import Self
+from typing import Any, Self
 
 from forebay.client.errors import ClientError
+from forebay.client.secret import choose_host, read_secret
 from forebay.client.settings import ConsumeSettings, PublishSettings
 from forebay.client.store.client import DEFAULT_PREFETCH, Store, make_message
 from forebay.client.store.consumer import Consumer
@@ -173,6 +174,25 @@ class SyncStore(SyncClient[Store]):
         self._retry_timeout = None if retry_timeout is None else as_seconds("retry_timeout", retry_timeout)
         self._publish_settings = publish_settings
         self._consume_settings = consume_settings
+
+    @classmethod
+    def from_secret(cls, directory: Directory | None = None, **options: Any) -> Self:
+        """Create a client from a Secret that the operator wrote. It connects on first use.
+
+        Args:
+            directory: Where the Secret is mounted. If None, read the environment.
+            **options: The keyword arguments of the constructor. The default `virtual_host` is that of the Secret.
+
+        Returns:
+            The client.
+
+        Raises:
+            AddressError: The Secret has no valid address.
+            CertificateError: The Secret has no valid certificate.
+        """
+        endpoint = read_secret(directory)
+        options["virtual_host"] = choose_host(endpoint, options.get("username"), options.get("virtual_host"))
+        return cls(*endpoint, **options)
 
     def _connect(self) -> Store:
         return Store.connect(

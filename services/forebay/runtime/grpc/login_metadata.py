@@ -9,8 +9,16 @@ from forebay.runtime.errors import ArgumentError, UnauthenticatedError
 AUTHORIZATION = "authorization"
 VIRTUAL_HOST = "forebay-virtual-host"
 """Its value is percent-encoded, because metadata is ASCII."""
+QUALIFIED_RESPONSES = "forebay-qualified-responses"
+"""With this key, the virtual host applies only to the names in requests."""
 
 Metadata = tuple[tuple[str, str], ...]
+
+
+class ImpliedHost(str):
+    """A virtual host that the program has not chosen itself. It therefore still expects `HOST::NAME` in responses."""
+
+    __slots__ = ()
 
 
 def login_metadata(username: str | None, password: str | None, virtual_host: str | None) -> Metadata:
@@ -19,6 +27,8 @@ def login_metadata(username: str | None, password: str | None, virtual_host: str
         if value is not None and not isinstance(value, str):
             raise TypeError(f"{name} has the type {type(value).__name__}: use a str")
     metadata: Metadata = ((VIRTUAL_HOST, quote(virtual_host)),) if virtual_host else ()
+    if isinstance(virtual_host, ImpliedHost):
+        metadata = (*metadata, (QUALIFIED_RESPONSES, "1"))
     if username is None and password is None:
         return metadata
     if not (username and password):

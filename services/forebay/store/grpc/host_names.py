@@ -11,7 +11,7 @@ from google.protobuf.message import DecodeError, Message
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import InvalidArgumentError
 from forebay.runtime.grpc.handlers import Handler, shape_of
-from forebay.runtime.grpc.login_metadata import read_virtual_host
+from forebay.runtime.grpc.login_metadata import QUALIFIED_RESPONSES, read_virtual_host
 from forebay.store.queueing.publishing.messages import PublishBatch
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
 from forebay.util.qualified_names import DEFAULT_HOST, SEPARATOR, qualify, split
@@ -26,12 +26,15 @@ NAMED_MESSAGES = ("QueueDeclaration", "QueueStatus", "Exchange")
 
 def with_chosen_host(call: grpc.HandlerCallDetails, handler: Handler) -> Handler:
     """Return a handler that translates names, if the call has chosen a virtual host."""
-    host = read_virtual_host(dict(call.invocation_metadata or ()))
+    metadata = dict(call.invocation_metadata or ())
+    host = read_virtual_host(metadata)
     if not host or call.method not in METHODS:
         return handler
     shape = shape_of(handler)
     read = partial(_read, host, handler.request_deserializer or bytes)
-    write = handler.response_serializer and partial(_write, host, handler.response_serializer)
+    write = handler.response_serializer
+    if write and QUALIFIED_RESPONSES not in metadata:
+        write = partial(_write, host, write)
     translating: Handler = getattr(grpc, f"{shape}_rpc_method_handler")(getattr(handler, shape), read, write)
     return translating
 

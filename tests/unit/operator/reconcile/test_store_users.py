@@ -174,6 +174,15 @@ async def test_user_secret_has_an_encoded_uri_for_each_listener(deployed):
     }
 
 
+@pytest.mark.parametrize(("hosts", "named"), [(["a/b"], "a/b"), (["/"], None), (["a/b", "/"], None)])
+async def test_user_secret_names_the_only_virtual_host_of_its_user(deployed, hosts, named):
+    app = user("app")
+    app["spec"]["permissions"] = [{"virtualHost": host} for host in hosts]
+    deployed.apply(store(), app, password("app", "secret"))
+    await poll(deployed)
+    assert connection(deployed, "app-storeuser").get("FOREBAY_VIRTUAL_HOST") == named
+
+
 async def test_client_secret_has_the_address_and_the_certificate_as_variables(deployed):
     found = connection(deployed, "shop-store-client-kubectl")
     assert (found["FOREBAY_ADDRESS"], found["FOREBAY_TLS_KEY"]) == ("shop-store.news.svc:7672", found["tls.key"])
