@@ -393,6 +393,32 @@ class RequiresFlag:
 
 
 @dataclass(frozen=True)
+class RequiresDefault:
+    """An optional field may only be set while another has its default."""
+
+    field: str
+    other: str
+    default: int | str
+    reason: str
+    """Explanation that follows "because" in the message."""
+
+    @property
+    def text(self) -> str:
+        """Description for the reference page."""
+        return f"`{self.field}` requires `{self.other}` to be `{self.default}`, because {self.reason}."
+
+    def problems(self, value: Any) -> Iterator[Problem]:
+        """Yield an error if the field is set and the other has another value."""
+        if get_field(value, self.field) is not None and get_field(value, self.other) != self.default:
+            yield self.problem
+
+    @property
+    def problem(self) -> Problem:
+        """The error for a violation."""
+        return self.field, f"requires {self.other} to be {self.default}, because {self.reason}; remove one of them"
+
+
+@dataclass(frozen=True)
 class Immutable:
     """A field cannot be changed after creation."""
 

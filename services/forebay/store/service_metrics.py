@@ -18,12 +18,14 @@ _GAUGES = {
     "ready": "Messages ready for delivery.",
     "unacked": "Messages delivered but not yet acknowledged.",
     "delayed": "Messages that are waiting for their redelivery delay to pass.",
+    "waiting_for_key": "Ready messages that wait for an earlier one with their ordering key.",
     "dead_letters_pending": "Messages that are retained until their dead letters are durable.",
     "ready_bytes": "Size of the ready messages in bytes.",
     "unacked_bytes": "Size of the unacknowledged messages in bytes.",
     "consumers": "Connected consumers.",
     "consumer_capacity": "Fraction of recent time in which a consumer could accept a message immediately.",
 }
+_MESSAGE_GAUGES = "arriving", "ready", "unacked", "delayed", "waiting_for_key"
 _COUNTERS = {
     "published": "Messages published to the queue.",
     "delivered": "Messages delivered to consumers, including redeliveries.",
@@ -62,9 +64,7 @@ def service_metrics(snapshot: StoreSnapshot, queues: Sequence[pb.QueueStatus]) -
 def _queues(queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
     series = LabelSets({"queue": queue.name} for queue in queues)
     for name, documentation in _GAUGES.items():
-        full = (
-            f"{PREFIX}_messages_{name}" if name in ("arriving", "ready", "unacked", "delayed") else f"{PREFIX}_{name}"
-        )
+        full = f"{PREFIX}_messages_{name}" if name in _MESSAGE_GAUGES else f"{PREFIX}_{name}"
         yield ColumnMetric(full, documentation, "gauge", series, list(map(attrgetter(name), queues)))
     yield from _totals(queues)
     yield _head_times([queue for queue in queues if queue.HasField("head_time")])

@@ -53,6 +53,8 @@ INVALID_MANIFESTS = {
     ),
     "storequeue-dead-letters-to-a-pattern": ("spec.deadLetter.address", "without '*' or '#'"),
     "storequeue-persistent-but-not-durable": ("spec.alwaysPersistent", "cannot be true while durable is false"),
+    "storequeue-ordering-key-with-priorities": ("spec.orderingKey", "requires maxPriority to be 0"),
+    "storequeue-ordering-key-with-a-plug-in": ("spec.orderingKey", "requires implementation to be variable"),
     "storequeue-priority-too-high": ("spec.maxPriority", "should be less than or equal to 255"),
     "storequeue-ttl-is-a-number": ("spec.ttl", "must be of type string"),
     "storequeue-negative-length": ("spec.maxLength", "should be greater than or equal to 0"),

@@ -18,7 +18,7 @@ EVERY_FIELD = {
     "maxLength": 10, "maxLengthBytes": "1GB", "overflow": "RejectPublishDeadLetter", "countUnacknowledged": True,
     "maxPriority": 255, "deadLetter": {"address": "rejects.new"}, "deliveryLimit": 65535, "singleActiveConsumer": True,
     "implementation": "variable", "alwaysPersistent": False, "requeueDelay": "5s",
-    "orderingKey": "header:account", "deduplicationWindow": "10m",
+    "deduplicationWindow": "10m",
 }  # fmt: skip
 
 
@@ -65,9 +65,10 @@ def test_a_queue_by_default_is_durable_and_without_limits():
     assert (spec.max_priority, spec.dead_letter, spec.implementation) == (0, None, "variable")
 
 
-def test_storequeue_with_every_field_round_trips_through_json():
-    resource = read_object({**STORE_QUEUE, "spec": EVERY_FIELD}).resource
-    assert resource.manifest()["spec"] == EVERY_FIELD
+@pytest.mark.parametrize("order", [{}, {"maxPriority": 0, "orderingKey": "header:account"}])
+def test_storequeue_with_every_field_round_trips_through_json(order):
+    resource = read_object({**STORE_QUEUE, "spec": EVERY_FIELD | order}).resource
+    assert resource.manifest()["spec"] == EVERY_FIELD | order
     assert read_object(json.loads(json.dumps(resource.manifest()))).resource == resource
 
 

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:dad90b3e949ffedb4435c0b78713e2fede7676d956b8c0e66a8963305a2f8cac
+    forebay.dev/checksum: sha256:636d6d8812d9e89f0a6e3ac91b30358e9ce13f5c3ab9668c6a15e8eb8bf9ef2a
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -376,6 +376,16 @@ spec:
               message: is required when overflow is RejectPublishDeadLetter; set it or change overflow
               reason: FieldValueRequired
               fieldPath: .deadLetter
+            - rule: '!has(self.orderingKey) || self.maxPriority == 0'
+              message: requires maxPriority to be 0, because a higher priority would overtake messages of its key; remove
+                one of them
+              reason: FieldValueForbidden
+              fieldPath: .orderingKey
+            - rule: '!has(self.orderingKey) || self.implementation == "variable"'
+              message: requires implementation to be variable, because only that keeps waiting messages on disk; remove one
+                of them
+              reason: FieldValueForbidden
+              fieldPath: .orderingKey
             - rule: self.storeRef == oldSelf.storeRef
               message: is immutable because its messages are stored in that Store; revert it or create a new resource
               reason: FieldValueForbidden

@@ -25,6 +25,7 @@ from forebay.api.rules import (
     NotEqual,
     Problem,
     RequiredWhen,
+    RequiresDefault,
     RequiresFlag,
     SetOnce,
     StaysPositive,
@@ -214,6 +215,12 @@ def _(rule: MatchesUnless, model: type[Model]) -> Iterator[Validation]:
 @rule_validations.register
 def _(rule: RequiresFlag, model: type[Model]) -> Iterator[Validation]:
     yield _validation(f"!self.{rule.field} || self.{rule.other}", rule.problem, FORBIDDEN)
+
+
+@rule_validations.register
+def _(rule: RequiresDefault, model: type[Model]) -> Iterator[Validation]:
+    default = cel.literal(rule.default) if isinstance(rule.default, str) else rule.default
+    yield _validation(f"!{cel.has_field(rule.field)} || self.{rule.other} == {default}", rule.problem, FORBIDDEN)
 
 
 @rule_validations.register

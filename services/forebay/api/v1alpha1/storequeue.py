@@ -13,6 +13,7 @@ from forebay.api.rules import (
     MatchesUnless,
     NotAbove,
     RequiredWhen,
+    RequiresDefault,
     RequiresFlag,
     Rule,
     Transition,
@@ -103,6 +104,8 @@ class StoreQueueSpec(Model):
         Distinct("bindings"),
         RequiresFlag("alwaysPersistent", "durable"),
         RequiredWhen("deadLetter", "overflow", (Overflow.REJECT_PUBLISH_DEAD_LETTER,)),
+        RequiresDefault("orderingKey", "maxPriority", 0, "a higher priority would overtake messages of its key"),
+        RequiresDefault("orderingKey", "implementation", "variable", "only that keeps waiting messages on disk"),
     )
     transitions: ClassVar[tuple[Transition, ...]] = (
         Immutable("storeRef", "its messages are stored in that Store"),

@@ -11,7 +11,15 @@ from forebay.cli.store.login import connect
 from forebay.cli.store.messages import COLUMNS, delivery_row, plain_delivery, unabridged_table
 from forebay.cli.terminal import echo, echo_line
 from forebay.client import QueueStatus
-from forebay.client.store.tables import USAGE_COLUMNS, features, is_resource, queue_origin, usage_rows
+from forebay.client.store.tables import (
+    BLOCKED_KEY_COLUMNS,
+    USAGE_COLUMNS,
+    blocked_key_row,
+    features,
+    is_resource,
+    queue_origin,
+    usage_rows,
+)
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.util.printable import printable_line
 from forebay.util.queue_depth import total_bytes, total_messages
@@ -50,6 +58,8 @@ def _print_problems(queue: pb.QueueStatus) -> None:
         echo_line(f"{name}: {queue.deduplication_problem}")
     if queue.delayed:
         echo_line(f"{name}: {queue.delayed} waiting for redelivery")
+    if queue.waiting_for_key:
+        echo_line(f"{name}: {queue.waiting_for_key} of the ready messages wait for their ordering key")
     if queue.dead_letter_problem:
         echo_line(f"{name}: {queue.dead_letters_pending} dead letters retained: {queue.dead_letter_problem}")
     if queue.counters.lost or queue.counters.index_damage:
@@ -76,6 +86,10 @@ async def show_queue(name: str, address: str, tls: Path | None, output: Output) 
         columns = ("consumer", "peer", ">unacked", ">prefetch", ">credit", ">priority", "active", "exclusive")
         echo()
         print_table("Consumers", columns, map(consumer_row, queue.consumers))
+    if queue.blocked_keys:
+        headings = [each.lower() for each in BLOCKED_KEY_COLUMNS]
+        echo()
+        print_table("Blocked ordering keys", headings, map(blocked_key_row, queue.blocked_keys))
     if settings := queue.status.settings:
         echo()
         print_table(
@@ -96,7 +110,7 @@ def status_rows(status: QueueStatus) -> Iterator[tuple[str, object]]:
     values = message_to_dict(status)
     counters: dict[str, int] = values.pop("counters")
     del values["declaration"], values["internal"], values["settings"]
-    for name in ("resource", "policy", "operator_policy", "stall"):
+    for name in ("resource", "policy", "operator_policy", "stall", "waiting_for_key"):
         if not values[name]:
             del values[name]
     if not is_resource(status):

@@ -22,6 +22,7 @@ CONNECTION_COLUMNS = (
 )
 EVENT_COLUMNS = ("Last seen", ">Count", "Listener", "Peer", "User", "Client ID", "Reason", "Message")
 SESSION_COLUMNS = ("Client ID", "User", "Vhost", "State", "Expires", ">Pending", ">In flight", ">Dropped", "Filters")
+BLOCKED_KEY_COLUMNS = ("Key", ">Waiting", ">Seconds", "Blocked by", ">Position")
 RETAINED_COLUMNS = ("Topic", "Vhost", ">QoS", ">Bytes", "Published", "Expires")
 USAGE_COLUMNS = ("Vhost or user", "Resource", ">Used", ">Limit", "Set by")
 SHOWN_FILTERS = 3
@@ -42,6 +43,17 @@ def is_resource(queue: pb.QueueStatus) -> bool:
 def queue_origin(queue: pb.QueueStatus) -> str:
     """Return what defines a queue."""
     return "store" if queue.internal else _origin(is_resource(queue))
+
+
+def blocked_key_row(key: pb.BlockedKey) -> Row:
+    """Return the cells of `BLOCKED_KEY_COLUMNS`."""
+    causes = {
+        pb.BLOCKED_CAUSE_UNACKED: f"a message that {key.consumer or 'a consumer'} has not acknowledged",
+        pb.BLOCKED_CAUSE_DELAYED: "a message that waits for its retry",
+        pb.BLOCKED_CAUSE_DEAD_LETTER: "a dead letter that no target has taken",
+        pb.BLOCKED_CAUSE_READY: "a message for which no consumer has room",
+    }
+    return key.key, key.waiting, int(key.seconds), causes.get(key.cause, ""), key.position
 
 
 def exchange_row(exchange: pb.Exchange) -> Row:

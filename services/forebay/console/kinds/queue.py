@@ -5,7 +5,14 @@ from dataclasses import replace
 from itertools import takewhile
 
 from forebay.client.store.client import Store
-from forebay.client.store.tables import DEFAULT_EXCHANGE, features, is_resource, queue_origin
+from forebay.client.store.tables import (
+    BLOCKED_KEY_COLUMNS,
+    DEFAULT_EXCHANGE,
+    blocked_key_row,
+    features,
+    is_resource,
+    queue_origin,
+)
 from forebay.console.formats import enum_label, format_number, format_time
 from forebay.console.kind import Action, Call, Kind
 from forebay.console.kinds.exchanges import list_bindings
@@ -118,6 +125,7 @@ def facts(item: Item) -> dict[str, Cell]:
         "Size": Number(total_bytes(status), "bytes"),
         "Oldest message": format_time(status.head_time.seconds),
         "Waiting for their commit": status.arriving or "",
+        "Waiting for their ordering key": status.waiting_for_key or "",
         "Waiting for redelivery": status.delayed or "",
         "Dead letters pending": status.dead_letters_pending or "",
         "Consumer capacity": f"{status.consumer_capacity:.0%}" if status.consumers else "",
@@ -160,6 +168,13 @@ async def consumers(call: Call) -> Table:
     return Table("Consumers", headers, rows, "No consumer is connected.")
 
 
+async def blocked_keys(call: Call) -> Table:
+    """List the ordering keys that have been blocked longest."""
+    response = await call.session.client(Store).queue(queue_name(call.item))
+    rows = [blocked_key_row(each) for each in response.blocked_keys]
+    return Table("Blocked ordering keys", BLOCKED_KEY_COLUMNS, rows, "No message waits for an ordering key.")
+
+
 async def settings(call: Call) -> Table:
     """List a queue's effective settings, with their sources."""
     response = await call.session.client(Store).queue(queue_name(call.item))
@@ -188,7 +203,7 @@ QUEUE = Kind(
     owners=("Store",),
     diagnose=diagnose,
     facts=facts,
-    queries=(consumers, settings, list_bindings),
+    queries=(consumers, blocked_keys, settings, list_bindings),
     actions=(
         Action(
             "browse",

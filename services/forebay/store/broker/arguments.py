@@ -10,6 +10,7 @@ from forebay.api.v1alpha1.storeexchange import HashProperty
 from forebay.api.v1alpha1.storeimport import MAX_ARGUMENTS_LENGTH
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, InvalidArgumentError, invalid_field
+from forebay.store.queueing.delivery.ordering_keys import find_conflict
 from forebay.store.queueing.publishing.consistent_hash import MAX_WEIGHT_DIGITS, weight_of
 from forebay.store.queueing.publishing.exchange_types import CONSISTENT_HASH, MATCH_MODES, TYPES
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
@@ -121,6 +122,12 @@ def declared_spec(queue: pb.QueueDeclaration, uid: str) -> QueueSpec:
     if (high := parse(queue.arguments).get(HIGH_PRIORITY)) is not None:
         settings |= {"high_priority": checked(HIGH_PRIORITY, high, Count(1, 255)), "max_priority": 1}
     return QueueSpec(queue.name, uid, durable=durable, temporary=not durable, declared=True, stated=stated, **settings)
+
+
+def check_ordering_key(queue: pb.QueueDeclaration) -> None:
+    """Raise `InvalidArgumentError` if the other arguments of a new queue rule out its ordering key."""
+    if conflict := find_conflict(declared_spec(queue, "")):
+        raise invalid_field("x-ordering-key", f"cannot be combined with x-max-priority, because {conflict}")
 
 
 def add_defaults(queue: pb.QueueDeclaration, *, quorum: bool, priorities: bool) -> None:

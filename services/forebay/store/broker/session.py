@@ -167,6 +167,7 @@ class Session:
         else:
             _check_not_reserved("queue", local)
             self._check_dead_letters(declaration)
+            arguments.check_ordering_key(declaration)
             queues.add_defaults(declaration)
             await self._create_queue(declaration)
         process = self.queue(name, None)

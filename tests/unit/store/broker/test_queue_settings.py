@@ -46,6 +46,8 @@ def valid_arguments(draw):
     found = draw(st.fixed_dictionaries({}, optional={name: accepted(row.value) for name, row in BY_ARGUMENT.items()}))
     if "x-dead-letter-exchange" not in found:
         found.pop("x-dead-letter-routing-key", None)
+    if found.get("x-max-priority"):
+        found.pop("x-ordering-key", None)
     delays = [name for name in BY_ARGUMENT if name.endswith("redelivery-delay") and name in found]
     return found | dict(zip(delays, sorted(map(found.get, delays)), strict=True))
 
