@@ -186,7 +186,7 @@ class SharedPublisher:
         messages = request.messages
         if request.confirm.count > MAX_MERGED_MESSAGES or request.confirm.size_bytes > MAX_MERGED_BYTES:
             return False
-        if messages.origin or messages.faults:
+        if messages.origin or messages.faults or messages.targets:  # A migration has chosen its queue.
             return False
         try:
             read = messages.read

@@ -71,6 +71,9 @@ class CheckedBatches:
         if others.contents:
             raise invalid_field("migration", "is set together with messages: send them in separate requests")
         self._session.check_migration(migration.queue)
+        queue = self._session.broker.queue(migration.queue)
+        if queue.state == pb.QUEUE_STATE_RUNNING:
+            queue.use()  # The TTL of the messages starts again, so `x-expires` must too.
         messages = prepare_migrated(migration.messages, migration.queue, self._dead_letter_target)
         messages.origin = others.origin
         for fault in messages.faults.values():

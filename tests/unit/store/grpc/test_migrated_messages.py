@@ -1,5 +1,6 @@
 """Messages that an administrator moves from another broker."""
 
+import json
 from unittest.mock import Mock
 
 import pytest
@@ -13,6 +14,8 @@ from forebay.store.amqp_codec.properties import Properties, for_delivery
 from forebay.store.broker.session import Session
 from forebay.store.grpc.publish_checks import CheckedBatches
 from forebay.store.queueing.publishing.messages import read_batch
+from support.store.calls import once
+from support.store.socketless import SocketlessStore
 
 QUEUE = "shop::work"
 DEATH = {"count": 2, "reason": "rejected", "queue": "work", "time": fields.Timestamp(9), "exchange": "jobs"}
@@ -91,3 +94,20 @@ async def test_ordinary_messages_beside_a_migration_are_refused():
 
     with pytest.raises(InvalidArgumentError, match="migration"):
         await anext(CheckedBatches(batches(), Session(Mock(), UNRESTRICTED)))
+
+
+async def test_a_moved_message_becomes_due_before_its_idle_queue_expires(tmp_path):
+    delay = {"x-message-ttl": 4000, "x-expires": 5000, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "due"}
+    async with SocketlessStore(tmp_path).running() as store:
+        for name, arguments in {"due": {}, "later": delay}.items():
+            await store.call(
+                "DeclareQueue", queue=pb.QueueDeclaration(name=name, durable=True, arguments=json.dumps(arguments))
+            )
+        await store.clock.run(3)
+        request = pb.PublishRequest(migration=pb.Migration(queue="later", messages=[message(exchange="")]))
+        async for _ in store.handle("Publish", once(read_batch(request.SerializeToString()))):
+            pass
+        for _ in range(9):
+            await store.clock.run(0.5)
+            await store.flush()
+        assert await store.bodies("due") == [b"job"]
