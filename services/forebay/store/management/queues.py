@@ -6,6 +6,7 @@ from functools import partial
 from typing import TypeVar
 
 from forebay.api.queue_settings import BY_ARGUMENT
+from forebay.api.v1alpha1.storeuser import UserTag
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import NotFoundError
 from forebay.store.access.principal import Permission
@@ -43,6 +44,7 @@ class QueueReports:
             Route("GET", "queues/{host}/{name}", self._queue),
             Route("GET", "consumers", self._consumers),
             Route("GET", "consumers/{host}", self._consumers),
+            Route("GET", "internal-queues", self._internal_queues, UserTag.ADMINISTRATOR),
         ]
 
     async def queues(self, request: Request) -> list[Json]:
@@ -57,6 +59,14 @@ class QueueReports:
         channels = await self._channels.of_consumers(request) if visible_queue(request).status().consumers else {}
         queue = visible_queue(request)
         return self._describe(queue) | {"consumer_details": _consumers(request, channels, queue)}
+
+    async def _internal_queues(self, request: Request) -> list[Json]:
+        """Count the messages that wait outside the queues of clients. The delayed ones belong to all virtual hosts."""
+        principal = request.session.principal
+        queues = [each for each in self._broker.list_queues(principal).entries if each.spec.sets_aside]
+        if principal.administers_store and self._broker.delayed.process:
+            queues.append(self._broker.delayed.process)
+        return [{"name": each.spec.name, "messages": each.total_messages} for each in queues]
 
     async def _consumers(self, request: Request) -> list[Json]:
         describe = partial(_consumers, request, await self._channels.of_consumers(request))

@@ -111,12 +111,22 @@ async def test_reads_show_an_object_only_to_users_with_access_to_it(store):
         assert not await sees("writer", "consumers", "", "jobs")
 
 
+async def test_only_an_administrator_of_the_whole_store_sees_the_delayed_messages(store):
+    store.user("writer", EVERYTHING)
+    store.user("admin", EVERYTHING, tags=["administrator"], rabbitmqTags=True)
+    async with store.running():
+        delayed = pb.Exchange(name="later", type="x-delayed-message", arguments='{"x-delayed-type": "direct"}')
+        await store.call("DeclareExchange", exchange=delayed)
+        answers = {user: await request(store, user, "GET internal-queues", "") for user in ("writer", "admin")}
+    assert {user for user, (_, text) in answers.items() if "amq.delayed" in text} == {"admin"}
+
+
 def test_every_route_has_a_row():
     with patch.object(api, "ManagementServer", lambda broker, routes: routes):
         routes = {f"{each.method} {each.path}" for each in api.management_api("main", Mock(), Mock(), Mock())}
     reads = {path for *_, paths in READS for path in paths}
     checked = {each for each in routes if not each.removeprefix("GET ").startswith(FOR_ALL_USERS)}
-    assert checked == table.operations(ROWS) | {f"GET {path}" for path in reads}
+    assert checked == table.operations(ROWS) | {f"GET {path}" for path in (*reads, "internal-queues")}
 
 
 TAGS = "none", "management", "policymaker", "monitoring", "administrator"
