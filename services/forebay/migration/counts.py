@@ -13,7 +13,7 @@ class QueueCounts:
     before: int = 0
     """Messages in the source when the run first saw the queue."""
     moved: int = 0
-    """Messages that the Store has confirmed."""
+    """Messages that the target has confirmed."""
     possible_duplicates: int = 0
     """Those of `moved` that the source had delivered before."""
     left: int = 0
@@ -21,7 +21,7 @@ class QueueCounts:
     is_counted: bool = True
     """False if the source does not tell how many are left."""
     in_store: int | None = None
-    """Messages in the Store's queue at the end; None if that is unknown."""
+    """Messages in the target's queue at the end; None if that is unknown."""
     discarded: int = 0
     """Messages that expired in the Store's queue during the run, or that its length limit pushed out."""
     problem: str = ""

@@ -1,7 +1,8 @@
-"""Writes the messages of another broker to one queue of a Store."""
+"""Writes the messages of another broker to one queue: the interface, and the implementation for a Store."""
 
 import asyncio
 import secrets
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -31,39 +32,56 @@ class Outcome:
 
     stored: list[int] = field(default_factory=list)
     rejected: dict[int, str] = field(default_factory=dict)
-    """Those that the Store will never accept, with the reasons."""
+    """Those that the broker will never accept, with the reasons."""
     problem: str = ""
     """Why the others should be sent again."""
-    is_store_down: bool = False
+    is_target_down: bool = False
     """Whether that problem concerns all queues, and the messages may be stored all the same."""
+    repeated: set[int] = field(default_factory=set)
+    """Those that an earlier attempt may have stored too, in a broker that does not recognize them."""
 
 
-class QueueWriter:
-    """Sends one request at a time, so that no message overtakes one that a full queue has refused."""
+class Writer(ABC):
+    """A writer for one queue. It sends one request at a time, so that no message overtakes a refused one."""
+
+    def __init__(self) -> None:
+        self._next_number = 1
+
+    def number(self, count: int) -> range:
+        """Return numbers for the next messages, under which they can be sent again."""
+        self._next_number += count
+        return range(self._next_number - count, self._next_number)
+
+    @abstractmethod
+    async def check(self) -> None:
+        """Raise an error if the broker would refuse every message, and restart the queue's `x-expires`."""
+
+    @abstractmethod
+    async def send(self, contents: dict[int, bytes], on_wait: Callable[[str], None]) -> Outcome:
+        """Publish serialized messages, given by ascending number. `on_wait` gets the reason for a delay.
+
+        Raises an error if a retry cannot succeed, such as for a missing queue or permission.
+        """
+
+
+class QueueWriter(Writer):
+    """A writer for a Store, which recognizes a repeated message by its number. Its errors are `ServiceError`s."""
 
     def __init__(self, store: Store, queue: str) -> None:
+        super().__init__()
         self._store = store
         self._queue = queue
         # A name of its own: another run numbers other messages, which must never pass for duplicates.
         self._publisher = f"migrate-{secrets.token_hex(6)}"
-        self._next_number = 1
-
-    def number(self, count: int) -> range:
-        """Return numbers for the next messages. Under those, they can be sent again without becoming duplicates."""
-        self._next_number += count
-        return range(self._next_number - count, self._next_number)
 
     async def check(self) -> None:
-        """Raise `ServiceError` if the Store would refuse every message, before any is taken from its source."""
+        """See `Writer`."""
         with suppress(TimeoutError, *TEMPORARY_ERRORS):
             async with asyncio.timeout(SLOW_SECONDS):
                 await self._store.migrate_batch(self._queue, [])
 
     async def send(self, contents: dict[int, bytes], on_wait: Callable[[str], None]) -> Outcome:
-        """Publish serialized messages, given by ascending number. `on_wait` gets the reason for a delay.
-
-        Raises `ServiceError` if a retry cannot succeed, such as for a missing queue or permission.
-        """
+        """See `Writer`."""
         too_large = {number for number, content in contents.items() if len(content) > MAX_CONTENT_BYTES}
         outcome = Outcome(rejected=dict.fromkeys(too_large, TOO_LARGE))
         numbers = [number for number in contents if number not in too_large]
@@ -76,7 +94,7 @@ class QueueWriter:
             confirms = await self._store.migrate_batch(self._queue, batch, origin, on_wait)
         except TEMPORARY_ERRORS as error:
             outcome.problem = f"the Store does not answer: {error}"
-            outcome.is_store_down = True
+            outcome.is_target_down = True
             return outcome
         except ProtocolError:
             raise errors.UnimplementedError("the Store is older than 0.5.0: upgrade it") from None

@@ -14,7 +14,7 @@ from support.common.processes import Forked
 from support.peers.managed_rabbitmq import PASSWORD, USER, ManagedRabbitMq
 from support.store.server import StoreServer
 
-ENVIRONMENT = {"PATH": "/usr/bin:/bin", "RABBITMQ_PASSWORD": PASSWORD}
+ENVIRONMENT = {"PATH": "/usr/bin:/bin", "RABBITMQ_PASSWORD": PASSWORD, "FOREBAY_PASSWORD": PASSWORD}
 AT_ACKNOWLEDGEMENT = """
 import os, signal
 from forebay.migration.rabbitmq.connection import SourceConnection
@@ -30,6 +30,18 @@ KILL_BEFORE_SENDING = """
 import os, signal
 from forebay.migration.destination import QueueWriter
 QueueWriter.send = lambda *_: os.kill(os.getpid(), signal.SIGKILL)
+"""
+LOSE_CONFIRMS = """
+from forebay.migration.rabbitmq.publishing import TargetConnection
+from forebay.util.command_errors import UnreachableError
+original, calls = TargetConnection.publish, []
+def publish(self, messages):
+    calls.append(original(self, messages))
+    if len(calls) == 2:
+        self.close()
+        raise UnreachableError("the connection was closed")
+    return calls[-1]
+TargetConnection.publish = publish
 """
 
 
@@ -47,6 +59,7 @@ class Installation:
         self.duplicates = directory / "duplicates.jsonl"
         self.store = StoreServer(directory)
         self.store.listen("amqp")
+        self.store_url = f"http://{USER}@127.0.0.1:{self.store.listen('management')}"
 
     @contextmanager
     def source(self, user: str = USER, host: str = "") -> Iterator[BlockingChannel]:
@@ -83,6 +96,14 @@ class Installation:
         result = await self.migrate("--move", "--output", "json", *options)
         assert result.status == status, result
         return self.counts(result.out)
+
+    async def move_back(self, *options: object, status: int = 0, patch: str = "") -> dict[str, dict]:
+        """Return the messages to RabbitMQ, and return the counts."""
+        words = ["forebay", "migrate", "to-rabbitmq", self.store_url, self.rabbit.url, "--duplicates", self.duplicates]
+        result = await run_command([*words, "--output", "json", *options], ENVIRONMENT, within=240, patch=patch)
+        assert PASSWORD not in result.out + result.err
+        assert result.status == status, result
+        return self.counts(result.out) if result.out else {}
 
     def counts(self, report: str) -> dict[str, dict]:
         return {each["queue"].removeprefix(f"{self.host}::"): each for each in json.loads(report)["queues"]}

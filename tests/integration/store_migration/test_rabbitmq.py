@@ -1,4 +1,4 @@
-"""`forebay migrate rabbitmq` against RabbitMQ 4.2. The tests share one file, and so one broker."""
+"""`forebay migrate rabbitmq` and `to-rabbitmq` against RabbitMQ 4.2. The tests share one file, and so one broker."""
 
 import asyncio
 import signal
@@ -6,6 +6,7 @@ import sys
 from contextlib import ExitStack
 from datetime import UTC, datetime
 from decimal import Decimal
+from functools import partial
 from ipaddress import ip_address
 from itertools import count
 
@@ -14,9 +15,11 @@ import psutil
 import pytest
 from cryptography import x509
 
+from integration.store_migration.application import Application
 from integration.store_migration.installation import (
     ENVIRONMENT,
     KILL_BEFORE_SENDING,
+    LOSE_CONFIRMS,
     Installation,
     bodies,
     drain,
@@ -38,6 +41,9 @@ pytestmark = [pytest.mark.external, pytest.mark.timeout(900)]
 APPLICATION = "integration.store_migration.celery_app"
 QUORUM = {"x-queue-type": "quorum"}
 HOST_NUMBERS = count()
+DELAY_MS = 3000
+MAX_SIZE = 2_000_000
+"""RabbitMQ's limit."""
 
 
 @pytest.fixture(scope="module")
@@ -56,7 +62,8 @@ def rabbit(tls):
     settings += ["management.ssl.ip = 127.0.0.1", f"management.ssl.port = {https_port}"]
     for section in ("ssl_options", "management.ssl"):
         settings += [f"{section}.certfile = {directory}/tls.crt", f"{section}.keyfile = {directory}/tls.key"]
-    with run_managed_rabbitmq(settings=settings) as broker:
+    settings.append(f"max_message_size = {MAX_SIZE}")
+    with run_managed_rabbitmq(settings=settings, plugins=["rabbitmq_consistent_hash_exchange"]) as broker:
         yield broker
 
 
@@ -180,18 +187,15 @@ async def test_a_dry_run_changes_nothing_and_a_later_run_shows_the_changes(site)
         ("added", "StoreUser/auditor"),
         ("added", "Secret/main-user-auditor"),
     }
-    counts = await site.move(status=1)
-    assert pick(counts["orders"], "moved", "left") + pick(counts["refunds"], "moved", "left") == (3, 0, 0, 2)
-    assert "the Store has no such queue" in counts["refunds"]["problem"]
-    await site.import_definitions()
     table = await site.migrate("--move")
-    assert (table.status, table.out.split()[-8:]) == (0, ["(total)", "2", "0", "0", "2", "0", "0", "2"])
+    assert (table.status, table.out.split()[-8:]) == (0, ["(total)", "5", "0", "0", "5", "0", "0", "5"])
 
 
 async def test_unmovable_messages_are_reported_and_stay_while_the_others_move(site):
     site.fill("consumed", numbered(3))
     delay = {"x-message-ttl": 10**7, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "consumed"}
     site.fill("delay", numbered(2), delay)
+    site.fill("brief", numbered(1), delay | {"x-dead-letter-routing-key": "full", "x-expires": 10**6})
     site.fill("stream", numbered(1), {"x-queue-type": "stream"})
     site.fill("self-deleting", numbered(20), auto_delete=True)
     large = b"large..." * 1000
@@ -219,6 +223,7 @@ async def test_unmovable_messages_are_reported_and_stay_while_the_others_move(si
         assert {name: pick(each, "moved", "left") for name, each in counts.items()} == {
             "consumed": (0, 3),
             "delay": (0, 2),
+            "brief": (0, 1),
             "stream": (0, 1),
             "private": (0, 1),
             "self-deleting": (20, 0),
@@ -228,7 +233,9 @@ async def test_unmovable_messages_are_reported_and_stay_while_the_others_move(si
             "fragile": (5, 0),
         }
         reasons = {"consumed": "has consumers", "delay": "expire into", "stream": "type stream", "private": "exclusive"}
-        for name, reason in (reasons | {"mixed": "message_id 'large...'", "full": "is full"}).items():
+        for name, reason in (
+            reasons | {"mixed": "message_id 'large...'", "full": "is full", "brief": "x-expires"}
+        ).items():
             assert reason in counts[name]["problem"]
         assert ready(source, "self-deleting") == 0
         assert bodies(target, "mixed") == [b"first", *numbered(200)]
@@ -364,6 +371,7 @@ async def test_a_run_outlasts_a_kill_of_the_store_and_of_rabbitmq(site):
         process.kill()
 
     assert process.status == 0, process.tail()
+    assert process.log.read_text().count("Waiting:") <= 2  # one for each broker
     with site.target() as channel:
         arrived = bodies(channel, "orders")
     assert list(dict.fromkeys(arrived)) == numbered(1500)
@@ -392,6 +400,9 @@ async def test_wrong_logins_and_listeners_are_refused_and_tls_is_verified(site, 
     assert (itself.status, "is not the RabbitMQ cluster" in itself.err) == (2, True)
     unmatched = await site.migrate("--move", "--queue", "orders")
     assert (unmatched.status, "HOST::NAME" in unmatched.err) == (2, True)
+    unknown = await site.migrate("--move", "--virtual-host", "other")
+    assert (unknown.status, site.host in unknown.err) == (2, True)
+    assert await site.move("--virtual-host", "/") == {}
 
     directory, port = tls
     words = ["forebay", "migrate", "rabbitmq", f"https://{USER}@127.0.0.1:{port}", "--address", site.store.address]
@@ -455,3 +466,151 @@ async def test_a_celery_application_moves_under_traffic_through_a_kill_and_every
     assert recorded("rejected-old") - recorded("rejected-new")
     assert [each["left"] for each in site.report().values()] == [0, 0]
     assert site.report()["jobs"]["moved"] > 20
+
+
+async def test_an_application_with_delayed_jobs_calls_and_broadcasts_moves_over_and_back(site):
+    """Follows the steps of the manual. Each instance of the application has temporary queues of its own."""
+
+    async def switch(old: Application, name: str, port: int, move) -> Application:
+        old.submit(20)
+        await eventually(lambda: len(old.done) >= 5)
+        old.stop_working()
+        old.submit(10)
+        old.submit(10, delay_ms=DELAY_MS)
+        old.stop()
+        counts = await move()
+        assert all(each["before"] + each["arrived"] - each["removed"] == each["moved"] for each in counts.values())
+        assert sum(each["moved"] for each in counts.values()) >= 20
+        new = stack.enter_context(Application(site.rabbit.amqp_url(site.host, port=port), name))
+        await eventually(lambda: old.submitted <= old.done | new.done)
+        await eventually(lambda: new.done <= new.announced)
+        assert old.done.isdisjoint(new.done)
+        return new
+
+    selection = "--virtual-host", site.host
+    with ExitStack() as stack:
+        first = stack.enter_context(Application(site.rabbit.amqp_url(site.host), "first"))
+        first.submit(1, delay_ms=1)
+        await eventually(lambda: first.done)
+        plan = (await site.migrate("--dry-run", "--output", "json", *selection)).json()["switch_together"]
+        assert [(each["kind"], each["names"]) for each in plan] == [
+            ("broadcasts", ["cache.first"]),
+            ("replies", ["replies.first"]),
+        ]
+        await site.import_definitions()
+        second = await switch(first, "second", site.store.amqp_port, partial(site.move, *selection))
+        async with site.store.client() as store:
+            assert not [each.name for each in await store.queues() if each.name.endswith(".first")]
+        with site.source() as channel:
+            channel.queue_delete(f"delay.{DELAY_MS}")  # It would have expired by the time of a real return.
+        second.done.clear()
+        third = await switch(second, "third", 0, partial(site.move_back, *selection))
+    assert len(third.done) >= 20
+
+
+async def test_a_missing_queue_is_declared_with_its_bindings_and_its_dead_letter_target(site):
+    await site.import_definitions()
+    with site.source() as channel:
+        channel.exchange_declare("shards", "x-consistent-hash", durable=True)
+        for exchange in ("delays", "due"):
+            channel.exchange_declare(exchange, "direct", durable=True)
+        site.fill("later", numbered(2), {"x-message-ttl": 10**6, "x-dead-letter-exchange": "due", "x-expires": 10**7})
+        site.fill("work", [], {"x-expires": 10**7})
+        site.fill("listener", [], auto_delete=True)
+        for queue, exchange in (("later", "delays"), ("work", "due"), ("listener", "due")):
+            channel.queue_bind(queue, exchange, "later")
+    plan = (await site.migrate("--dry-run")).out
+    assert "consistent hash" in plan
+    assert "2 of 2 messages can move now" in plan
+
+    await site.move()
+
+    with site.target() as channel:
+        channel.confirm_delivery()
+        channel.basic_publish("delays", "later", b"new", mandatory=True)
+        assert ready(channel, "later") == 3
+        channel.basic_reject(channel.basic_get("later")[0].delivery_tag, requeue=False)
+        await eventually(lambda: ready(channel, "work"))
+    async with site.store.client() as store:
+        assert f"{site.host}::listener" not in {each.name for each in await store.queues()}
+
+
+async def test_messages_return_to_only_their_queue_with_their_keys_properties_and_order(site):
+    add_user(site, "clerk")
+    with site.source() as channel:
+        channel.exchange_declare("front", "topic", durable=True)
+        for name, arguments in {"classic": {}, "quorum": QUORUM, "twin": {}}.items():
+            channel.queue_declare(name, durable=True, arguments=arguments)
+            channel.queue_bind(name, "front", "#")
+    await site.import_definitions()
+    headers = {"big": 1 << 40, "price": Decimal("1.50"), "raw": b"\xff\x00", "nested": {"a": [True]}, "CC": ["twin"]}
+    full = {"headers": headers, "delivery_mode": 2, "priority": 3, "expiration": "3600000", "user_id": USER}
+    with site.target() as channel:
+        channel.confirm_delivery()
+        for number, body in enumerate((b"", b"x" * 300_000, *numbered(98))):
+            channel.basic_publish("front", f"orders.{number}", body, pika.BasicProperties(**(full, {})[number % 2]))
+        expected = [message[1:] for message in drain(channel, "twin")]
+        channel.queue_declare("new", auto_delete=True, durable=True)
+        channel.basic_publish("", "new", b"direct")
+        channel.queue_declare("mixed", durable=True)
+        channel.queue_declare("full", durable=True, arguments={"x-max-length": 2, "x-overflow": "reject-publish"})
+        for body in (b"first", bytes(MAX_SIZE + 1), b"last"):
+            channel.basic_publish("", "mixed", body)
+        for body in numbered(2):
+            channel.basic_publish("", "full", body)
+        channel.basic_publish("", "twin", b"not due", pika.BasicProperties(headers={"x-forebay-delay": 10**7}))
+    site.fill("full", [b"old"], {"x-max-length": 2, "x-overflow": "reject-publish"})
+    with pika.BlockingConnection(
+        pika.URLParameters(site.rabbit.amqp_url(site.host, "clerk", site.store.amqp_port))
+    ) as own:
+        (channel := own.channel()).confirm_delivery()
+        channel.basic_publish("", "mixed", b"signed", pika.BasicProperties(user_id="clerk"))
+
+    assert (await site.move_back("--dry-run"))["classic"]["left"] == 100
+    counts = await site.move_back("--retry-timeout", "0", status=1)
+
+    assert {name: pick(each, "before", "moved", "left", "in_rabbitmq") for name, each in counts.items()} == {
+        "classic": (100, 100, 0, 100),
+        "quorum": (100, 100, 0, 100),
+        "twin": (0, 0, 0, 0),
+        "new": (1, 1, 0, 1),
+        "mixed": (4, 2, 2, 2),
+        "full": (2, 1, 1, 2),
+        "amq.delayed": (1, 0, 1, None),
+    }
+    assert "larger than" in counts["mixed"]["problem"]
+    assert "is full" in counts["full"]["problem"]
+    with site.source() as channel:
+        for name in ("classic", "quorum"):
+            assert [message[1:] for message in drain(channel, name)] == expected
+        assert [(*message[:2], message[3]) for message in drain(channel, "new")] == [("", "new", b"direct")]
+        assert (bodies(channel, "mixed"), ready(channel, "twin")) == ([b"first", b"last"], 0)
+        site.rabbit.call("PUT", "users", USER, password=PASSWORD, tags="administrator,impersonator")
+        await site.move_back("--queue", "*::mixed", status=1)
+        assert [message[2]["user_id"] for message in drain(channel, "mixed")] == ["clerk"]
+
+
+@pytest.mark.parametrize(
+    "patch", [signal_before_acknowledgement(2, "SIGKILL"), LOSE_CONFIRMS], ids=["kill", "confirms"]
+)
+async def test_an_interrupted_return_loses_nothing_and_names_each_duplicate(site, patch):
+    site.fill("orders", numbered(200))
+    await site.import_definitions()
+    await site.move()
+
+    await site.move_back(patch=patch, status=0 if patch == LOSE_CONFIRMS else -signal.SIGKILL)
+    await site.move_back()
+
+    with site.source() as channel:
+        arrived = bodies(channel, "orders")
+    assert list(dict.fromkeys(arrived)) == numbered(200)
+    repeated = {body for body in arrived if arrived.count(body) > 1}
+    assert repeated
+    assert repeated <= {each["message_id"].encode() for each in site.named_duplicates()}
+    assert await site.stored("orders") == 0
+
+
+async def test_a_return_refuses_the_brokers_in_the_wrong_order(site):
+    await site.import_definitions()
+    swapped = await run_command(["forebay", "migrate", "to-rabbitmq", site.rabbit.url, site.store_url], ENVIRONMENT)
+    assert (swapped.status, "Specify the Store first" in swapped.err) == (2, True)

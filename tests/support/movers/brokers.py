@@ -17,6 +17,7 @@ from forebay.console.kinds import messages as console
 from forebay.console.source import ConsoleError
 from forebay.migration.mosquitto.database import Database, Message, Queued, Session
 from forebay.migration.rabbitmq.endpoint import read_endpoint
+from forebay.migration.rabbitmq.survey import Selection
 from integration.store_mqtt.clients import Paho
 from support.common.eventually import eventually
 from support.movers.base import ROOM, Mover
@@ -62,7 +63,7 @@ class RabbitMqMigration(Mover):
             follows=False,
             idle_seconds=math.inf,
             retry_seconds=self._retry_seconds,
-            patterns=[self.queue],
+            selection=Selection(patterns=[self.queue]),
             duplicates=self.directory / "duplicates",
             output=Output.JSON,
         )

@@ -15,22 +15,78 @@ from forebay.cli.store.login import UsernameOption, logged_in
 DEFINITIONS = "Definitions"
 MESSAGES = "Messages"
 SOURCE = "Connection to RabbitMQ"
+STORE = "Connection to the Store"
 DUPLICATES_FILE = Path("possible-duplicates.jsonl")
+
+UrlArgument = Annotated[
+    str,
+    typer.Argument(
+        metavar="URL",
+        help="RabbitMQ's management API with the name of an administrator, as in http://admin@rabbit:15672. "
+        "Put the password in RABBITMQ_PASSWORD.",
+    ),
+]
+DryRunOption = Annotated[bool, typer.Option("--dry-run", help="Show the plan, and change nothing.")]
+IdleTimeoutOption = Annotated[
+    float | None,
+    duration_option("--idle-timeout", "End --follow when no message has moved for this long.", panel=MESSAGES),
+]
+VirtualHostsOption = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--virtual-host",
+        metavar="NAME",
+        help="Only the queues of this virtual host. May be repeated.",
+        rich_help_panel=MESSAGES,
+    ),
+]
+QueuesOption = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--queue",
+        metavar="PATTERN",
+        help="Only the queues with this name or glob, such as `shop::*`. May be repeated.",
+        rich_help_panel=MESSAGES,
+    ),
+]
+DuplicatesOption = Annotated[
+    Path,
+    typer.Option(
+        "--duplicates",
+        metavar="FILE",
+        dir_okay=False,
+        help="Append a line to this file for each possible duplicate.",
+        rich_help_panel=MESSAGES,
+    ),
+]
+AmqpOption = Annotated[
+    str,
+    typer.Option(
+        "--amqp",
+        metavar="URL",
+        help="RabbitMQ's AMQP listener, as in amqps://rabbit:5671. Default: the port that its API reports.",
+        rich_help_panel=SOURCE,
+    ),
+]
+CaFileOption = Annotated[
+    Path | None,
+    typer.Option(
+        "--ca-file",
+        metavar="FILE",
+        exists=True,
+        dir_okay=False,
+        help="Authority of RabbitMQ's certificate. Default: those of the system.",
+        rich_help_panel=SOURCE,
+    ),
+]
 
 group = typer.Typer(no_args_is_help=True, help="Move the definitions and messages of another broker to a Store.")
 
 
 @group.command(epilog="Example: `forebay migrate rabbitmq http://admin@rabbit:15672 --to broker --move`")
 def rabbitmq(
-    url: Annotated[
-        str,
-        typer.Argument(
-            metavar="URL",
-            help="RabbitMQ's management API with the name of an administrator, as in http://admin@rabbit:15672. "
-            "Put the password in RABBITMQ_PASSWORD.",
-        ),
-    ],
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Show the plan, and change nothing.")] = False,
+    url: UrlArgument,
+    dry_run: DryRunOption = False,
     to: Annotated[
         Path | None,
         typer.Option(
@@ -47,55 +103,18 @@ def rabbitmq(
     follow: Annotated[
         bool, typer.Option("--follow", help="Like --move, and continue until Ctrl-C.", rich_help_panel=MESSAGES)
     ] = False,
-    idle_timeout: Annotated[
-        float | None,
-        duration_option("--idle-timeout", "End --follow when no message has moved for this long.", panel=MESSAGES),
-    ] = None,
-    queues: Annotated[
-        list[str] | None,
-        typer.Option(
-            "--queue",
-            metavar="PATTERN",
-            help="Only the queues with this name or glob, such as `shop::*`. May be repeated.",
-            rich_help_panel=MESSAGES,
-        ),
-    ] = None,
-    duplicates: Annotated[
-        Path,
-        typer.Option(
-            "--duplicates",
-            metavar="FILE",
-            dir_okay=False,
-            help="Append a line to this file for each possible duplicate.",
-            rich_help_panel=MESSAGES,
-        ),
-    ] = DUPLICATES_FILE,
+    idle_timeout: IdleTimeoutOption = None,
+    virtual_hosts: VirtualHostsOption = None,
+    queues: QueuesOption = None,
+    duplicates: DuplicatesOption = DUPLICATES_FILE,
     retry_timeout: Annotated[
         float,
         duration_option(
             "--retry-timeout", "How long --move waits for a broker that is down or a full queue.", panel=MESSAGES
         ),
     ] = 120.0,
-    amqp_url: Annotated[
-        str,
-        typer.Option(
-            "--amqp",
-            metavar="URL",
-            help="RabbitMQ's AMQP listener, as in amqps://rabbit:5671. Default: the port that its API reports.",
-            rich_help_panel=SOURCE,
-        ),
-    ] = "",
-    ca_file: Annotated[
-        Path | None,
-        typer.Option(
-            "--ca-file",
-            metavar="FILE",
-            exists=True,
-            dir_okay=False,
-            help="Authority of RabbitMQ's certificate. Default: those of the system.",
-            rich_help_panel=SOURCE,
-        ),
-    ] = None,
+    amqp_url: AmqpOption = "",
+    ca_file: CaFileOption = None,
     address: StoreAddressOption = DEFAULT_STORE,
     tls: TlsOption = None,
     username: UsernameOption = "",
@@ -104,17 +123,18 @@ def rabbitmq(
     """Convert the definitions of a running RabbitMQ, and move its waiting messages into the same queues of a Store.
 
     Run it with --to, start the Store with those manifests, and then run it with --move or --follow. A queue moves once
-    it has no consumers in RabbitMQ. A message leaves RabbitMQ only after the Store has confirmed it, so you can repeat
-    the command after any failure. The exit status is 1 if messages were to move, and some are left.
+    it has no consumers in RabbitMQ, and is declared if the Store lacks it. A message leaves RabbitMQ only after the
+    Store has confirmed it, so you can repeat the command after any failure. The exit status is 1 if messages were to
+    move, and some are left.
     """
     if not (dry_run or to or move or follow):
         raise InputError("there is nothing to do", "Add --dry-run, --to DIR, --move or --follow.")
-    if idle_timeout is not None and not follow:
-        raise InputError("--idle-timeout applies only to --follow", "Add --follow, or omit it.")
+    idle_seconds = _idle_seconds(idle_timeout, follow=follow)
 
     from forebay.cli.async_runner import run_loop
     from forebay.cli.migrate.rabbitmq import Job, migrate_rabbitmq
     from forebay.migration.rabbitmq.endpoint import read_endpoint
+    from forebay.migration.rabbitmq.survey import Selection
 
     job = Job(
         dry_run=dry_run,
@@ -123,9 +143,9 @@ def rabbitmq(
         protect=protect,
         moves=(move or follow) and not dry_run,
         follows=follow,
-        idle_seconds=math.inf if idle_timeout is None else idle_timeout,
+        idle_seconds=idle_seconds,
         retry_seconds=math.inf if follow else retry_timeout,
-        patterns=queues or [],
+        selection=Selection(virtual_hosts or (), queues or ()),
         duplicates=duplicates,
         output=output,
     )
@@ -133,10 +153,101 @@ def rabbitmq(
         run_loop(migrate_rabbitmq(read_endpoint(url, amqp_url, ca_file), address, tls, job))
 
 
+@group.command(
+    "to-rabbitmq", epilog="Example: `forebay migrate to-rabbitmq http://admin@store:15672 http://admin@rabbit:15672`"
+)
+def to_rabbitmq(
+    store_url: Annotated[
+        str,
+        typer.Argument(
+            metavar="STORE_URL",
+            help="The Store's management listener with the name of an administrator, as in http://admin@store:15672. "
+            "Put the password in FOREBAY_PASSWORD.",
+        ),
+    ],
+    url: UrlArgument,
+    dry_run: DryRunOption = False,
+    follow: Annotated[bool, typer.Option("--follow", help="Continue until Ctrl-C.", rich_help_panel=MESSAGES)] = False,
+    idle_timeout: IdleTimeoutOption = None,
+    virtual_hosts: VirtualHostsOption = None,
+    queues: QueuesOption = None,
+    duplicates: DuplicatesOption = DUPLICATES_FILE,
+    retry_timeout: Annotated[
+        float,
+        duration_option(
+            "--retry-timeout", "Without --follow: how long to wait for a broker or a full queue.", panel=MESSAGES
+        ),
+    ] = 120.0,
+    amqp_url: AmqpOption = "",
+    ca_file: CaFileOption = None,
+    store_amqp_url: Annotated[
+        str,
+        typer.Option(
+            "--store-amqp",
+            metavar="URL",
+            help="The Store's AMQP listener, as in amqps://store:5671. Default: the port that its API reports.",
+            rich_help_panel=STORE,
+        ),
+    ] = "",
+    store_ca_file: Annotated[
+        Path | None,
+        typer.Option(
+            "--store-ca-file",
+            metavar="FILE",
+            exists=True,
+            dir_okay=False,
+            help="Authority of the Store's certificate. Default: those of the system.",
+            rich_help_panel=STORE,
+        ),
+    ] = None,
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Move the waiting messages of a Store back into the same queues of RabbitMQ, with their keys and properties.
+
+    A queue moves once it has no consumers in the Store, and is declared if RabbitMQ lacks it. A message leaves the
+    Store only after RabbitMQ has confirmed it, so you can repeat the command after any failure. The exit status is 1 if
+    messages are left.
+    """
+    idle_seconds = _idle_seconds(idle_timeout, follow=follow)
+
+    from forebay.cli.async_runner import run_loop
+    from forebay.cli.migrate.rabbitmq import Job, return_to_rabbitmq
+    from forebay.migration.rabbitmq import endpoint
+    from forebay.migration.rabbitmq.survey import Selection
+
+    job = Job(
+        dry_run=dry_run,
+        moves=not dry_run,
+        follows=follow,
+        idle_seconds=idle_seconds,
+        retry_seconds=math.inf if follow else retry_timeout,
+        selection=Selection(virtual_hosts or (), queues or ()),
+        duplicates=duplicates,
+        output=output,
+    )
+    store = endpoint.read_endpoint(store_url, store_amqp_url, store_ca_file, endpoint.STORE)
+    run_loop(return_to_rabbitmq(store, endpoint.read_endpoint(url, amqp_url, ca_file), job))
+
+
+def _idle_seconds(idle_timeout: float | None, *, follow: bool) -> float:
+    if idle_timeout is not None and not follow:
+        raise InputError("--idle-timeout applies only to --follow", "Add --follow, or omit it.")
+    return math.inf if idle_timeout is None else idle_timeout
+
+
 @group.command(epilog="Example: `forebay migrate mosquitto /var/lib/mosquitto/mosquitto.db`")
 def mosquitto(
     path: Annotated[Path, typer.Argument(metavar="FILE", help="Mosquitto's mosquitto.db, or its directory.")],
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Show what the file holds, and load nothing.")] = False,
+    manifests: Annotated[
+        list[Path] | None,
+        typer.Option(
+            "--file",
+            "-f",
+            metavar="DIR",
+            help="With --dry-run: load into a temporary Store with these manifests, and show what it refuses.",
+        ),
+    ] = None,
     allow_snapshot: Annotated[
         bool, typer.Option("--allow-snapshot", help="Accept a file that Mosquitto did not write while it stopped.")
     ] = False,
@@ -153,11 +264,16 @@ def mosquitto(
 ) -> None:
     """Load the retained messages, sessions, subscriptions and queued messages of a stopped Mosquitto into a Store.
 
-    First convert mosquitto.conf with `forebay import`, and start the Store. You can repeat the command: it replaces no
-    newer value, and loads nothing twice. The exit status is 1 if anything is left or dropped.
+    First convert mosquitto.conf with `forebay import`, rehearse with --dry-run -f DIR, and start the Store. You can
+    repeat the command: it replaces no newer value, and loads nothing twice. The exit status is 1 if anything is left or
+    dropped.
     """
+    if manifests and not dry_run:
+        raise InputError("-f applies only to --dry-run", "Add --dry-run, or omit it.")
+
     from forebay.cli.async_runner import run_loop
     from forebay.cli.migrate.mosquitto import Job, migrate_mosquitto
 
     with logged_in(username, virtual_host):
-        run_loop(migrate_mosquitto(address, tls, Job(path, dry_run, allow_snapshot, retry_timeout, output)))
+        job = Job(path, dry_run, allow_snapshot, retry_timeout, output, manifests or ())
+        run_loop(migrate_mosquitto(address, tls, job))

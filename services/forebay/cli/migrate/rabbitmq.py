@@ -1,42 +1,51 @@
-"""Implements `forebay migrate rabbitmq`: converts the definitions, then shows the plan or moves the messages."""
+"""Implements `forebay migrate rabbitmq` and `to-rabbitmq`: shows the plan, or moves the messages."""
 
 import asyncio
 import signal
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AsyncExitStack, contextmanager
 from dataclasses import dataclass
+from operator import attrgetter
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import aiohttp
 
-from forebay.cli.errors import INTERRUPTED, IncompleteError
+from forebay.cli.errors import INTERRUPTED, IncompleteError, InputError
 from forebay.cli.manifests.importers import import_definitions
-from forebay.cli.migrate.report import describe_progress, print_counts, print_plan, warn
+from forebay.cli.migrate.report import describe_progress, name_some, print_counts, print_dependencies, print_plan, warn
 from forebay.cli.options import Output
 from forebay.cli.output import print_json
 from forebay.cli.store.login import connect
 from forebay.cli.store.progress import showing_progress
 from forebay.cli.terminal import echo, echo_line
-from forebay.client.store.client import Store
 from forebay.migration.counts import QueueCounts
 from forebay.migration.rabbitmq import plan
+from forebay.migration.rabbitmq.connection import BrokerConnection, SourceConnection
 from forebay.migration.rabbitmq.definitions import Definitions, read_definitions
-from forebay.migration.rabbitmq.endpoint import Endpoint
-from forebay.migration.rabbitmq.management import ManagementApi
+from forebay.migration.rabbitmq.dependencies import Dependency, find_dependencies
+from forebay.migration.rabbitmq.endpoint import BACK, FORWARD, STORE, Direction, Endpoint, Listener
+from forebay.migration.rabbitmq.management import STORE_PRODUCT, ManagementApi, Overview
 from forebay.migration.rabbitmq.migration import Migration
 from forebay.migration.rabbitmq.pool import ConnectionPool
+from forebay.migration.rabbitmq.publishing import TargetConnection
 from forebay.migration.rabbitmq.queue_mover import Shared
-from forebay.migration.rabbitmq.survey import Survey
+from forebay.migration.rabbitmq.resources import DEFAULT_STORE
+from forebay.migration.rabbitmq.returning import RabbitMqTarget
+from forebay.migration.rabbitmq.survey import Selection, Survey
+from forebay.migration.rabbitmq.targets import StoreTarget, Target, TargetQueue
 from forebay.migration.saved_messages import DIRECTORY, SavedMessages
-from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import ServiceError, SystemClock, configure_logs
-from forebay.util.qualified_names import qualify
+from forebay.store.queueing.publishing.topology import DELAYED as DELAYED_QUEUE
+from forebay.util.qualified_names import qualify, split
 from forebay.util.termination import exit_now
+
+C = TypeVar("C", bound=BrokerConnection)
 
 CONCURRENT_BATCHES = 4
 STORE_PROBE_SECONDS = 3.0
-NAMED_QUEUES = 10
+NOT_DUE = "they are delayed, and may be for any virtual host: use --follow until they are due"
+SET_ASIDE = "they are dead letters that were set aside: use `forebay store resend` or `purge`"
 DELAYED = "the messages that it delays cannot be seen, and move only when they are due: follow until then"
 AT_LIMIT = (
     "a message at its delivery limit is dropped if this command is killed or disconnected just as RabbitMQ sends it. "
@@ -49,20 +58,20 @@ class Job:
     """The options of the command."""
 
     dry_run: bool
-    directory: Path | None
-    store_name: str
-    protect: bool
     moves: bool
     follows: bool
     idle_seconds: float
     retry_seconds: float
-    patterns: Sequence[str]
+    selection: Selection
     duplicates: Path
     output: Output
+    directory: Path | None = None
+    store_name: str = DEFAULT_STORE
+    protect: bool = False
 
 
 async def migrate_rabbitmq(endpoint: Endpoint, address: str, tls: Path | None, job: Job) -> None:
-    """Run the command. Raises `CliError` or `ServiceError`, and `IncompleteError` if messages are left."""
+    """Move to a Store. Raises `CliError` or `ServiceError`, and `IncompleteError` if messages are left."""
     configure_logs("error")
     async with AsyncExitStack() as stack:
         api = ManagementApi(endpoint, await stack.enter_async_context(aiohttp.ClientSession()))
@@ -70,31 +79,109 @@ async def migrate_rabbitmq(endpoint: Endpoint, address: str, tls: Path | None, j
         export = await api.definitions()
         definitions = read_definitions(export)
         report = _import(export, job) | {"warnings": _warnings(definitions)}
-        listener = endpoint.choose_listener([(each.protocol, each.port) for each in overview.listeners])
-        pool = await stack.enter_async_context(ConnectionPool(endpoint, listener, overview.cluster_name))
-        store = await stack.enter_async_context(connect(address, tls))
-        survey = Survey(api, pool, plan.Planner(definitions), job.patterns)
+        pool = await stack.enter_async_context(_pool(SourceConnection, endpoint, overview))
+        target = StoreTarget(await stack.enter_async_context(connect(address, tls)))
+        survey = Survey(api, pool, definitions, job.selection, FORWARD)
         await survey.list_queues()
-        survey.check_patterns()
+        survey.check_selection()
         if not job.moves:
-            await survey.measure(await _queues_if_running(store))
+            await survey.measure(await _queues_if_running(target))
             report["warnings"] += _risks(survey)
-            _show(report, survey, job)
+            _show(report, survey, job, FORWARD, await _dependencies(api, survey))
             return
-        slots = asyncio.Semaphore(CONCURRENT_BATCHES)
-        saved = SavedMessages(job.duplicates.with_name(DIRECTORY), overview.cluster_name)
-        shared = Shared(pool, slots, asyncio.Event(), SystemClock(), job.retry_seconds, job.duplicates, saved, warn)
-        migration = Migration(survey, store, shared)
+        shared = _shared(pool, overview, job, FORWARD)
+        migration = Migration(survey, target, shared)
         await migration.start()
         for risk in _risks(survey):
             echo(f"Warning: {risk}", err=True)
         try:
             await _move(migration, survey, shared.stopping, job)
         finally:
-            _show(report, survey, job)
+            _show(report, survey, job, FORWARD)
+    _check_complete(survey, FORWARD)
+
+
+async def return_to_rabbitmq(store: Endpoint, rabbitmq: Endpoint, job: Job) -> None:
+    """Move from a Store to RabbitMQ. Raises like `migrate_rabbitmq`."""
+    configure_logs("error")
+    async with AsyncExitStack() as stack:
+        session = await stack.enter_async_context(aiohttp.ClientSession())
+        api = ManagementApi(store, session)
+        target_api = ManagementApi(rabbitmq, session)
+        overview = await _checked_overview(api, store)
+        target_overview = await _checked_overview(target_api, rabbitmq)
+        pool = await stack.enter_async_context(_pool(SourceConnection, store, overview))
+        target_pool = await stack.enter_async_context(_pool(TargetConnection, rabbitmq, target_overview))
+        target = RabbitMqTarget(target_api, target_pool)
+        survey = Survey(api, pool, read_definitions(await api.definitions()), job.selection, BACK)
+        await survey.list_queues()
+        survey.check_selection()
+        if not job.moves:
+            await survey.measure(await target.queues())
+            dependencies = await _dependencies(api, survey)
+            _show({"warnings": await _count_internal_queues(api, survey)}, survey, job, BACK, dependencies)
+            return
+        shared = _shared(pool, overview, job, BACK)
+        migration = Migration(survey, target, shared)
+        await migration.start()
+        warnings = []
+        try:
+            await _move(migration, survey, shared.stopping, job)
+            warnings = await _count_internal_queues(api, survey)
+        finally:
+            _show({"warnings": warnings}, survey, job, BACK)
+    _check_complete(survey, BACK)
+
+
+async def _checked_overview(api: ManagementApi, endpoint: Endpoint) -> Overview:
+    """Refuse two URLs in the wrong order."""
+    overview = await api.overview()
+    if (overview.product_name == STORE_PRODUCT) != (endpoint.broker is STORE):
+        problem = f"{endpoint.broker.url_argument} {endpoint.api} is not {endpoint.broker.name}"
+        raise InputError(problem, "Specify the Store first, and then RabbitMQ.")
+    return overview
+
+
+def _pool(kind: Callable[[Endpoint, Listener, str], C], endpoint: Endpoint, overview: Overview) -> ConnectionPool[C]:
+    listener = endpoint.choose_listener([(each.protocol, each.port) for each in overview.listeners])
+    return ConnectionPool(kind, endpoint, listener, overview.cluster_name)
+
+
+def _shared(pool: ConnectionPool[SourceConnection], source: Overview, job: Job, direction: Direction) -> Shared:
+    slots = asyncio.Semaphore(CONCURRENT_BATCHES)
+    saved = SavedMessages(job.duplicates.with_name(DIRECTORY), source.cluster_name)
+    return Shared(
+        pool, slots, asyncio.Event(), SystemClock(), job.retry_seconds, job.duplicates, saved, warn, direction
+    )
+
+
+async def _count_internal_queues(store: ManagementApi, survey: Survey) -> list[str]:
+    """Add the messages that no client can consume to the counts, or return a warning if they are unknown."""
+    queues = await store.internal_queues()
+    if queues is None:
+        return [
+            f"this Store does not report {DELAYED_QUEUE} and its set-aside dead letters: see `forebay store queues`"
+        ]
+    for queue in filter(attrgetter("messages"), queues):
+        is_delayed = queue.name == DELAYED_QUEUE
+        # The delayed messages of all virtual hosts are in one queue.
+        if survey.selection.includes(queue.name) or (is_delayed and not survey.selection.patterns):
+            problem = NOT_DUE if is_delayed else SET_ASIDE
+            survey.counts[queue.name] = QueueCounts(queue.name, queue.messages, left=queue.messages, problem=problem)
+    return []
+
+
+def _check_complete(survey: Survey, direction: Direction) -> None:
     if count := sum(each.may_have_messages and each.problem != plan.EXCLUSIVE for each in survey.counts.values()):
-        problem = f"messages are left in {count:,} of RabbitMQ's queues"
+        problem = f"messages are left in {count:,} of {direction.source.name}'s queues"
         raise IncompleteError(problem, "Remove the causes, and run the command again.")
+
+
+async def _dependencies(api: ManagementApi, survey: Survey) -> list[Dependency]:
+    """Return those of the virtual hosts with selected queues."""
+    hosts = {split(name)[0] for name in survey.counts}
+    found = find_dependencies(survey.queues.values(), await api.exchanges(), await api.bindings())
+    return [each for each in found if each.virtual_host in hosts]
 
 
 def _import(export: str, job: Job) -> dict[str, Any]:
@@ -117,17 +204,16 @@ def _risks(survey: Survey) -> list[str]:
     """Name the quorum queues for which saving a message can come too late."""
     waiting = (name for name, counts in sorted(survey.counts.items()) if counts.left and name in survey.queues)
     names = [name for name in waiting if plan.may_drop_returns(survey.queues[name])]
-    others = f" and {len(names) - NAMED_QUEUES:,} more" * (len(names) > NAMED_QUEUES)
-    return [f"quorum queues {', '.join(map(repr, names[:NAMED_QUEUES]))}{others}: {AT_LIMIT}"] if names else []
+    return [f"quorum queues {name_some(names)}: {AT_LIMIT}"] if names else []
 
 
-async def _queues_if_running(store: Store) -> dict[str, pb.QueueStatus] | None:
+async def _queues_if_running(target: Target) -> dict[str, TargetQueue]:
     """A plan needs no Store, since it comes before the manifests."""
     try:
         async with asyncio.timeout(STORE_PROBE_SECONDS):
-            return {each.name: each for each in await store.queues()}
+            return await target.queues()
     except (ServiceError, TimeoutError):
-        return None
+        return {}
 
 
 async def _move(migration: Migration, survey: Survey, stopping: asyncio.Event, job: Job) -> None:
@@ -161,19 +247,31 @@ def _stopping_on_signals(stopping: asyncio.Event) -> Iterator[None]:
             signal.signal(number, handler)
 
 
-def _show(report: dict[str, Any], survey: Survey, job: Job) -> None:
+def _show(
+    report: dict[str, Any], survey: Survey, job: Job, direction: Direction, dependencies: Sequence[Dependency] = ()
+) -> None:
     queues = [survey.counts[name] for name in sorted(survey.counts)]
+    column = "in_store" if direction is FORWARD else "in_rabbitmq"
     if job.output is Output.JSON:
-        print_json(report | {"queues": [each.as_json() for each in queues]})
+        rows = [each.as_json() for each in queues]
+        for row in rows:
+            row[column] = row.pop("in_store")
+        planned = {} if job.moves else {"switch_together": [each._asdict() for each in dependencies]}
+        print_json(report | planned | {"queues": rows})
         return
-    (print_counts if job.moves else print_plan)(queues)
-    for line in (*report["warnings"], *_next_steps(queues, job)):
+    if job.moves:
+        print_counts(queues, column)
+    else:
+        print_plan(queues)
+        print_dependencies(dependencies)
+    for line in (*report["warnings"], *_next_steps(queues, job, direction)):
         echo_line(line)
 
 
-def _next_steps(queues: Sequence[QueueCounts], job: Job) -> Iterator[str]:
+def _next_steps(queues: Sequence[QueueCounts], job: Job, direction: Direction) -> Iterator[str]:
     if count := sum(each.possible_duplicates for each in queues):
-        yield f"RabbitMQ had delivered {count:,} of the messages before. {job.duplicates} names them."
+        cause = "RabbitMQ had delivered" if direction is FORWARD else "RabbitMQ or a consumer may have received"
+        yield f"{cause} {count:,} of the messages before. {job.duplicates} names them."
     if job.dry_run:
         yield "This was a dry run, so nothing was written or moved."
     elif not job.moves:

@@ -1,4 +1,4 @@
-"""A blocking AMQP connection that takes messages from RabbitMQ's queues, and never returns one while it is open.
+"""Blocking AMQP connections. That to the source takes messages, and never returns one while it is open.
 
 A quorum queue counts each return against its delivery limit, also that of a message which was on its way to a cancelled
 consumer. So a consumer asks for exactly as many messages as are ready, and is cancelled when it has them all.
@@ -9,14 +9,14 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 import amqp
 from amqp import spec
 
 from forebay.migration.rabbitmq.deliveries import Delivery, DeliveryAssembler
-from forebay.migration.rabbitmq.endpoint import AMQP_EXAMPLE, Endpoint, Listener
-from forebay.migration.rabbitmq.management import SourceQueue
+from forebay.migration.rabbitmq.endpoint import STORE, Endpoint, Listener
+from forebay.migration.rabbitmq.management import STORE_PRODUCT, SourceQueue
 from forebay.store.amqp_codec.frames import FRAME, FRAME_MAX, OVERHEAD
 from forebay.util.command_errors import CliError, InputError, UnreachableError
 
@@ -29,11 +29,10 @@ IDLE_SECONDS = 1.0
 SETTLE_SECONDS = 10.0
 BATCH_BYTES = 4 << 20
 RECEIVE_BYTES = 256 << 10
-WRONG_LISTENER = f"Specify RabbitMQ's AMQP listener, as in --amqp {AMQP_EXAMPLE}."
 
 
 class QueueError(CliError):
-    """A queue is missing, or RabbitMQ refuses access to it or to its virtual host."""
+    """A queue is missing, or the broker refuses access to it or to its virtual host."""
 
 
 class QueueDownError(QueueError, UnreachableError):
@@ -48,11 +47,19 @@ class Depth(NamedTuple):
     """A quorum queue includes the cancelled ones that have unacknowledged messages."""
 
 
-class _Client(amqp.Connection):  # type: ignore[misc]
-    """Reads many frames with each system call, and passes those of deliveries to an assembler."""
+class FrameReader(Protocol):
+    """A reader for the frames that the library must not decode."""
 
-    def __init__(self, assembler: DeliveryAssembler, **options: Any) -> None:
-        self._assembler = assembler
+    def feed(self, kind: int, payload: bytes) -> bool:
+        """Handle a frame, or return False to leave it to the library."""
+        ...
+
+
+class _Client(amqp.Connection):  # type: ignore[misc]
+    """Reads many frames with each system call, and offers each to a `FrameReader` first."""
+
+    def __init__(self, reader: FrameReader, **options: Any) -> None:
+        self._reader = reader
         self._received = b""
         self._offset = 0
         super().__init__(**options)
@@ -69,7 +76,7 @@ class _Client(amqp.Connection):  # type: ignore[misc]
         start = self._offset + FRAME.size
         self._offset += size + OVERHEAD
         payload = self._received[start : start + size]
-        return not self._assembler.feed(kind, payload) and self.on_inbound_frame((kind, channel, payload))
+        return not self._reader.feed(kind, payload) and self.on_inbound_frame((kind, channel, payload))
 
     def _receive(self, timeout: float | None) -> None:
         self.sock.settimeout(timeout or TIMEOUT_SECONDS)
@@ -83,24 +90,21 @@ class _Client(amqp.Connection):  # type: ignore[misc]
         self._offset = 0
 
 
-class SourceConnection:
+class BrokerConnection:
     """One channel in one virtual host. Methods raise `QueueError` or `UnreachableError`, and are then closed."""
 
-    def __init__(self, endpoint: Endpoint, listener: Listener, virtual_host: str) -> None:
+    def __init__(self, endpoint: Endpoint, listener: Listener, virtual_host: str, reader: FrameReader) -> None:
         self.virtual_host = virtual_host
         self.is_open = False
         self.is_closed = False
         """Unlike `not is_open`, this is False while it connects."""
+        self._broker = endpoint.broker
         self._listener = listener
+        self._wrong_listener = f"Specify {self._broker.name}'s AMQP listener, as in {self._broker.amqp_example}."
         self._lock = threading.RLock()
-        self._assembler = DeliveryAssembler(virtual_host)
         self._channel: Any = None
-        self._consumer = ""
-        self._expected = 0
-        """The assembler's count at which the consumer has all its messages."""
-        self._unacknowledged = 0
         self._client = _Client(
-            self._assembler,
+            reader,
             host=str(listener),
             userid=endpoint.username,
             password=endpoint.password,
@@ -118,25 +122,91 @@ class SourceConnection:
 
     @property
     def is_consuming(self) -> bool:
-        """Whether `take` has stopped at `BATCH_BYTES`. An acknowledgement would now ask for more messages."""
-        return bool(self._consumer)
+        """Whether deliveries are still on their way."""
+        return False
 
     def open(self, cluster_name: str) -> None:
-        """Connect. Raises `InputError` if the listener belongs to another broker, such as the Store itself."""
+        """Connect. Raises `InputError` if the listener belongs to another broker than the management API."""
         with self._guarded():
             self._client.connect()
             self._channel = self._client.channel()
             self.is_open = True
         found = self._client.server_properties
-        if found.get("product") == "Forebay" or found.get("cluster_name") != cluster_name:
+        if self._broker is STORE:
+            # Only a Store before 0.6.0 has its own name in `product`.
+            is_right = found.get("product_name", found.get("product")) == STORE_PRODUCT
+            expected = "a Store"
+        else:
+            is_right = found.get("cluster_name") == cluster_name
+            expected = f"the RabbitMQ cluster {cluster_name!r}"
+        if not is_right:
             self.close()
-            raise InputError(f"{self._listener} is not the RabbitMQ cluster {cluster_name!r}", WRONG_LISTENER)
+            raise InputError(f"{self._listener} is not {expected}", self._wrong_listener)
 
     def depth(self, queue: str) -> Depth:
         """Return the state of a queue."""
         with self._guarded():
             _, ready, consumers = self._channel.queue_declare(queue, passive=True)
         return Depth(ready, consumers)
+
+    def send_heartbeat(self) -> None:
+        """Keep the connection alive, unless another thread is using it. Its next use reports a failure."""
+        if self._lock.acquire(blocking=False):
+            with suppress(OSError, amqp.AMQPError):
+                if self.is_open:
+                    self._client.send_heartbeat()
+            self._lock.release()
+
+    def close(self) -> None:
+        """Wait until the broker has the acknowledgements, and disconnect. All other messages return to their queue."""
+        with self._lock:
+            # A consumer's remaining messages would have to be read first.
+            if self.is_open and not self.is_consuming:
+                with suppress(OSError, amqp.AMQPError):
+                    self._channel.close()
+                    self._client.close()
+            self.is_open = False
+            self.is_closed = True
+            with suppress(OSError):
+                self._client.collect()
+
+    @contextmanager
+    def _guarded(self) -> Iterator[None]:
+        with self._lock:
+            try:
+                yield
+            except (OSError, amqp.AMQPError) as error:
+                self.is_open &= isinstance(error, amqp.ChannelError)
+                self.close()
+                raise self._explain(error) from None
+
+    def _explain(self, error: Exception) -> CliError:
+        text = getattr(error, "reply_text", None) or getattr(error, "strerror", None) or str(error)
+        report = f"{self._broker.name} reports {text}"
+        if isinstance(error, amqp.NotFound) and "no queue" not in text:
+            return QueueDownError(report)
+        if isinstance(error, amqp.NotFound):
+            return QueueError(report)
+        if isinstance(error, amqp.AccessRefused | amqp.NotAllowed | amqp.ResourceLocked):
+            return QueueError(f"{report}: give the user permissions in the virtual host")
+        return UnreachableError(f"cannot reach {self._broker.name} at {self._listener}: {text}", self._wrong_listener)
+
+
+class SourceConnection(BrokerConnection):
+    """A connection that takes messages."""
+
+    def __init__(self, endpoint: Endpoint, listener: Listener, virtual_host: str) -> None:
+        self._assembler = DeliveryAssembler(virtual_host)
+        self._consumer = ""
+        self._expected = 0
+        """The assembler's count at which the consumer has all its messages."""
+        self._unacknowledged = 0
+        super().__init__(endpoint, listener, virtual_host, self._assembler)
+
+    @property
+    def is_consuming(self) -> bool:
+        """Whether `take` has stopped at `BATCH_BYTES`. An acknowledgement would now ask for more messages."""
+        return bool(self._consumer)
 
     def wait_for(self, queue: str, is_settled: Callable[[Depth], bool]) -> None:
         """Give a queue time to apply acknowledgements or returns, which AMQP does not confirm."""
@@ -149,7 +219,8 @@ class SourceConnection:
     def take(self, queue: SourceQueue, count: int) -> list[Delivery]:
         """Return up to `count` messages, which must be ready. While it `is_consuming`, it continues with those."""
         with self._guarded():
-            self._assembler.strips_counts = queue.type == "quorum"
+            # A Store also counts deliveries in a classic queue with a delivery limit.
+            self._assembler.strips_counts = queue.type == "quorum" or self._broker is STORE
             # The end of a consumer would delete an auto-delete queue.
             if queue.auto_delete:
                 self._get(queue.name, count)
@@ -194,47 +265,6 @@ class SourceConnection:
                 for tag in tags:
                     self._channel.basic_ack(tag)
             self._unacknowledged -= len(tags)
-
-    def send_heartbeat(self) -> None:
-        """Keep the connection alive, unless another thread is using it. Its next use reports a failure."""
-        if self._lock.acquire(blocking=False):
-            with suppress(OSError, amqp.AMQPError):
-                if self.is_open:
-                    self._client.send_heartbeat()
-            self._lock.release()
-
-    def close(self) -> None:
-        """Wait until RabbitMQ has the acknowledgements, and disconnect. All other messages return to their queue."""
-        with self._lock:
-            # A consumer's remaining messages would have to be read first.
-            if self.is_open and not self._consumer:
-                with suppress(OSError, amqp.AMQPError):
-                    self._channel.close()
-                    self._client.close()
-            self.is_open = False
-            self.is_closed = True
-            with suppress(OSError):
-                self._client.collect()
-
-    @contextmanager
-    def _guarded(self) -> Iterator[None]:
-        with self._lock:
-            try:
-                yield
-            except (OSError, amqp.AMQPError) as error:
-                self.is_open &= isinstance(error, amqp.ChannelError)
-                self.close()
-                raise self._explain(error) from None
-
-    def _explain(self, error: Exception) -> CliError:
-        text = getattr(error, "reply_text", None) or getattr(error, "strerror", None) or str(error)
-        if isinstance(error, amqp.NotFound) and "no queue" not in text:
-            return QueueDownError(f"RabbitMQ reports {text}")
-        if isinstance(error, amqp.NotFound):
-            return QueueError(f"RabbitMQ reports {text}")
-        if isinstance(error, amqp.AccessRefused | amqp.NotAllowed | amqp.ResourceLocked):
-            return QueueError(f"RabbitMQ reports {text}: give the user permissions in the virtual host")
-        return UnreachableError(f"cannot read from RabbitMQ at {self._listener}: {text}", WRONG_LISTENER)
 
 
 def _tls_options(endpoint: Endpoint, listener: Listener) -> dict[str, Any]:

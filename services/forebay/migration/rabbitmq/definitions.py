@@ -1,6 +1,7 @@
 """Reads RabbitMQ's definitions.json, as rabbitmqctl and the management API export it."""
 
 import re
+from functools import cached_property
 from typing import Annotated, Any, Literal
 
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, ValidationError
@@ -8,6 +9,9 @@ from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, ValidationEr
 from forebay.util.command_errors import InputError
 
 REMEDY = "Export the file again with `rabbitmqctl export_definitions FILE`."
+BUILT_IN_EXCHANGES = ("", "amq.direct", "amq.fanout", "amq.topic", "amq.headers", "amq.match")
+RESERVED = "amq."
+"""The prefix of the names that only a broker can give."""
 _SECTION = re.compile(r'"(?:rabbit(?:mq)?_version|vhosts|users|queues|exchanges|bindings|policies)"\s*:')
 
 
@@ -75,8 +79,8 @@ class Declaration(Entry):
 
     @property
     def is_permanent(self) -> bool:
-        """Whether it is durable and not auto-delete."""
-        return self.durable and not self.auto_delete
+        """Whether it stays although no application declares it again."""
+        return self.durable and not self.auto_delete and self.arguments.get("x-expires") is None
 
     @property
     def routing_type(self) -> object:
@@ -135,6 +139,20 @@ class Definitions(BaseModel):
     def is_version_4(self) -> bool:
         """Whether RabbitMQ 4.0 or later has written it."""
         return (self.rabbitmq_version or self.rabbit_version)[:2] not in ("", "0.", "2.", "3.")
+
+    @cached_property
+    def quorum_hosts(self) -> set[str]:
+        """The virtual hosts whose default queue type is quorum."""
+        return {each.name for each in self.vhosts if each.queue_type == "quorum"}
+
+    def queue_arguments(self, queue: Declaration) -> dict[str, Any]:
+        """Return the arguments that give a queue its settings and its type in the other broker."""
+        arguments = whole_numbers(queue.arguments)
+        stated = arguments.pop("x-queue-type", "undefined")
+        may_be_quorum = queue.durable and not queue.auto_delete
+        default = "quorum" if queue.vhost in self.quorum_hosts and may_be_quorum else "classic"
+        kind = queue.type or default if stated == "undefined" else stated
+        return arguments if (kind, default) == ("classic", "classic") else arguments | {"x-queue-type": kind}
 
 
 def whole_numbers(table: dict[str, Any]) -> dict[str, Any]:

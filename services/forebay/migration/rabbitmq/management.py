@@ -1,14 +1,15 @@
-"""Reads RabbitMQ's management API."""
+"""Reads the management API of RabbitMQ or of a Store."""
 
 import json
 from base64 import b64encode
+from http import HTTPStatus
 from typing import Any, TypeVar
 
 import aiohttp
-from pydantic import BaseModel, ValidationError
+from pydantic import BaseModel, RootModel, ValidationError
 
-from forebay.migration.rabbitmq.definitions import Table
-from forebay.migration.rabbitmq.endpoint import PASSWORD, Endpoint
+from forebay.migration.rabbitmq.definitions import Binding, Declaration, Table
+from forebay.migration.rabbitmq.endpoint import Endpoint
 from forebay.util.command_errors import CliError, UnreachableError
 from forebay.util.qualified_names import qualify
 
@@ -18,11 +19,11 @@ MAX_RESPONSE_BYTES = 256 << 20
 PAGE_SIZE = 500
 """The most that RabbitMQ allows."""
 TIMEOUT = aiohttp.ClientTimeout(sock_connect=10, sock_read=120)
-WRONG_URL = "Specify the URL of RabbitMQ's management plugin, which usually has the port 15672."
+STORE_PRODUCT = "Forebay"
 
 
 class SourceQueue(BaseModel):
-    """A queue of RabbitMQ. Its counts are some seconds old, and 0 if the broker collects no statistics."""
+    """A queue as the API lists it. Its counts are some seconds old, and 0 if the broker collects no statistics."""
 
     name: str
     vhost: str
@@ -34,6 +35,9 @@ class SourceQueue(BaseModel):
     effective_policy_definition: Table
     messages_ready: int = 0
     messages_unacknowledged: int = 0
+    messages_delayed: int = 0
+    messages_dlx: int = 0
+    consumers: int = 0
 
     @property
     def qualified_name(self) -> str:
@@ -42,8 +46,28 @@ class SourceQueue(BaseModel):
 
     @property
     def has_statistics(self) -> bool:
-        """Whether RabbitMQ has reported its counts."""
+        """Whether the broker has reported its counts."""
         return "messages_ready" in self.model_fields_set
+
+    @property
+    def held_messages(self) -> int:
+        """The messages that wait for a retry or for their dead-letter target, and so cannot be consumed now."""
+        return self.messages_delayed + self.messages_dlx
+
+    @property
+    def is_readable(self) -> bool:
+        """Whether a move can consume from it at all."""
+        return self.type in ("classic", "quorum") and not self.exclusive
+
+    @property
+    def is_temporary(self) -> bool:
+        """Whether it ends by itself when its application is gone."""
+        return self.exclusive or self.auto_delete or not self.durable or self.setting("expires") is not None
+
+    @property
+    def delays_messages(self) -> bool:
+        """Whether its messages go on to another queue after a time."""
+        return self.setting("message-ttl") is not None and isinstance(self.setting("dead-letter-exchange"), str)
 
     def setting(self, key: str) -> Any:
         """Return the value of an argument or else of a policy, given the policy's key; None if it has neither."""
@@ -55,15 +79,28 @@ class _Page(BaseModel):
     page_count: int
 
 
+class _Node(BaseModel):
+    mem_alarm: bool = False
+    disk_free_alarm: bool = False
+
+
 class _Listener(BaseModel):
     protocol: str
     port: int
+
+
+class InternalQueue(BaseModel):
+    """A queue that a Store keeps for itself, such as that of the delayed messages."""
+
+    name: str
+    messages: int
 
 
 class Overview(BaseModel):
     """The broker's identity and listeners."""
 
     cluster_name: str
+    product_name: str = ""
     listeners: list[_Listener] = []
 
 
@@ -74,6 +111,8 @@ class ManagementApi:
         self._endpoint = endpoint
         self._session = session
         self._tls = endpoint.tls_context() if endpoint.api.startswith("https:") else True
+        broker = endpoint.broker
+        self._wrong_url = f"Specify the URL of {broker.name}'s {broker.api_name}, which usually has the port 15672."
 
     async def definitions(self) -> str:
         """Return the export of the whole broker."""
@@ -95,13 +134,33 @@ class ManagementApi:
             number += 1
         return queues
 
+    async def exchanges(self) -> list[Declaration]:
+        """Return all exchanges, also the built-in ones."""
+        return self._parse(RootModel[list[Declaration]], await self._get("exchanges?disable_stats=true")).root
+
+    async def bindings(self) -> list[Binding]:
+        """Return all bindings, also those of exclusive queues, which the definitions lack."""
+        return self._parse(RootModel[list[Binding]], await self._get("bindings")).root
+
+    async def internal_queues(self) -> list[InternalQueue] | None:
+        """Return those of a Store; None if it is older than 0.6.0."""
+        body = await self._get("internal-queues", may_be_missing=True)
+        return self._parse(RootModel[list[InternalQueue]], body).root if body else None
+
+    async def has_alarm(self) -> bool:
+        """Return whether the broker blocks its publishers."""
+        nodes = self._parse(RootModel[list[_Node]], await self._get("nodes?columns=mem_alarm,disk_free_alarm")).root
+        return any(each.mem_alarm or each.disk_free_alarm for each in nodes)
+
     def _parse(self, model: type[M], body: bytes) -> M:
         try:
             return model.model_validate_json(body)
         except ValidationError:
-            raise CliError(f"{self._endpoint.api} does not answer like RabbitMQ", WRONG_URL) from None
+            raise CliError(
+                f"{self._endpoint.api} does not answer like {self._endpoint.broker.name}", self._wrong_url
+            ) from None
 
-    async def _get(self, path: str) -> bytes:
+    async def _get(self, path: str, *, may_be_missing: bool = False) -> bytes:
         endpoint = self._endpoint
         login = b64encode(f"{endpoint.username}:{endpoint.password}".encode(errors="surrogateescape")).decode()
         try:
@@ -116,26 +175,29 @@ class ManagementApi:
                 async for chunk in response.content.iter_any():
                     body += chunk
                     if len(body) > MAX_RESPONSE_BYTES:
-                        raise CliError(f"{endpoint.api} sent more than {MAX_RESPONSE_BYTES >> 20} MiB", WRONG_URL)
+                        raise CliError(f"{endpoint.api} sent more than {MAX_RESPONSE_BYTES >> 20} MiB", self._wrong_url)
         except aiohttp.ClientConnectorCertificateError as error:
             problem = f"the certificate of {endpoint.api} is not trusted: {error.certificate_error}"
-            raise CliError(problem, "Specify its authority with --ca-file, and use a name that it has.") from None
+            remedy = f"Specify its authority with {endpoint.broker.ca_option}, and use a name that it has."
+            raise CliError(problem, remedy) from None
         except (aiohttp.ClientError, TimeoutError) as error:
             cause = error.strerror if isinstance(error, OSError) and error.strerror else "no valid HTTP response"
-            raise UnreachableError(f"cannot read {endpoint.api}: {cause}", WRONG_URL) from None
+            raise UnreachableError(f"cannot read {endpoint.api}: {cause}", self._wrong_url) from None
+        if may_be_missing and response.status == HTTPStatus.NOT_FOUND:
+            return b""
         self._check_status(response.status, bytes(body))
         return bytes(body)
 
     def _check_status(self, status: int, body: bytes) -> None:
         endpoint = self._endpoint
         if status in (401, 403):
-            remedy = f"Check {PASSWORD}, and that the user has the tag administrator."
+            remedy = f"Check {endpoint.broker.password_variable}, and that the user has the tag administrator."
             raise CliError(f"{endpoint.api} refused the user {endpoint.username!r}: {_reason(body)}", remedy)
         # A page is out of range if queues were deleted since the previous one.
         if status >= 500 or b"page_out_of_range" in body[:100]:
             raise UnreachableError(f"{endpoint.api} answered with the status {status}", "Try again.")
         if status != 200:
-            raise CliError(f"{endpoint.api} answered with the status {status}", WRONG_URL)
+            raise CliError(f"{endpoint.api} answered with the status {status}", self._wrong_url)
 
 
 def _reason(body: bytes) -> str:

@@ -3,19 +3,20 @@
 import asyncio
 import math
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import TypeVar
 
-from forebay.client.store.client import Store
 from forebay.migration.counts import QueueCounts
-from forebay.migration.destination import TEMPORARY_ERRORS, QueueWriter
-from forebay.migration.rabbitmq.connection import QueueDownError
+from forebay.migration.destination import TEMPORARY_ERRORS
+from forebay.migration.outages import OutageReporter
+from forebay.migration.rabbitmq.connection import QueueDownError, QueueError
+from forebay.migration.rabbitmq.declarations import declarations_for, missing_queues
 from forebay.migration.rabbitmq.management import SourceQueue
 from forebay.migration.rabbitmq.queue_mover import RETRY_SECONDS, QueueMover, Shared
 from forebay.migration.rabbitmq.survey import Survey
-from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.migration.rabbitmq.targets import Target, TargetQueue
 from forebay.util.command_errors import UnreachableError
 from forebay.util.qualified_names import split
-from forebay.util.queue_depth import total_messages
 
 T = TypeVar("T")
 
@@ -27,37 +28,41 @@ STATISTICS_SECONDS = 12.0
 """RabbitMQ updates its statistics every five seconds by default."""
 STOP_SECONDS = 10.0
 """Time for the batches in flight after a stop."""
-UNACKNOWLEDGED = "a client of RabbitMQ has not acknowledged them: stop it, and run the command again"
+UNACKNOWLEDGED = "a client of {source} has not acknowledged them: stop it, and run the command again"
 ARRIVED = "they arrived late, or the run was stopped: run the command again, or use --follow"
-SAVED = "{count:,} reached RabbitMQ's delivery limit and are saved in {directory}, from where the next run moves them"
+HELD = "they wait for a retry or for their dead-letter target: use --follow until they are due"
+SAVED = "{count:,} reached {source}'s delivery limit and are saved in {directory}, from where the next run moves them"
 
 
 class Migration:
     """One run. Methods raise `UnreachableError` or `ServiceError` if a broker stays down for too long."""
 
-    def __init__(self, survey: Survey, store: Store, shared: Shared) -> None:
+    def __init__(self, survey: Survey, target: Target, shared: Shared) -> None:
         self._survey = survey
-        self._store = store
+        self._target = target
         self._shared = shared
         self._movers: dict[str, QueueMover] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
-        self._store_queues: dict[str, pb.QueueStatus] = {}
-        self._first_status: dict[str, pb.QueueStatus] = {}
+        self._target_queues: dict[str, TargetQueue] = {}
+        self._first_status: dict[str, TargetQueue] = {}
+        self._undeclared: set[str] = set()
+        """The queues that the target has refused to declare. They move if somebody else declares them."""
         self._listed_at = -math.inf
-        self._reported = ""
+        self._outages = OutageReporter(shared.clock, shared.warn)
 
     async def start(self) -> None:
         """Check that both brokers answer, without waiting for them."""
-        await self._list_store()
-        await self._survey.measure(self._store_queues)
-        self._first_status = self._store_queues
+        await self._list_target()
+        await self._survey.measure(self._target_queues)
+        self._first_status = self._target_queues
         for name, files in self._shared.saved.files.items():
-            if self._survey.is_selected(name):
+            if self._survey.selection.includes(name):
                 self._survey.counts.setdefault(name, QueueCounts(name)).before += len(files)
 
     async def move_waiting(self) -> None:
         """Move the messages that are there."""
         for _ in range(ROUNDS):
+            self._listed_at = -math.inf
             if self._shared.stopping.is_set() or not await self._start_movers():
                 break
             while self._tasks and not self._shared.stopping.is_set():
@@ -76,11 +81,11 @@ class Migration:
                 active_at = clock.monotonic()
             elif clock.monotonic() - active_at >= idle_seconds:
                 return
-            # With thousands of queues, asking them must not take all of RabbitMQ's time.
+            # With thousands of queues, asking them must not take all of the source's time.
             await self._shared.pause(max(POLL_SECONDS, min(clock.monotonic() - began, LISTING_SECONDS)))
 
     async def finish(self) -> None:
-        """Complete the batches in flight, and return all other messages to RabbitMQ."""
+        """Complete the batches in flight, and return all other messages to the source."""
         self._shared.stopping.set()
         if tasks := list(self._tasks.values()):
             await asyncio.wait(tasks, timeout=STOP_SECONDS)
@@ -94,22 +99,26 @@ class Migration:
         """After `finish`: ask both brokers what they hold now."""
         survey = self._survey
         saved = self._shared.saved
+        describe = self._shared.direction.describe
         problems = {name: mover.counts.problem or mover.saved_rejection for name, mover in self._movers.items()}
         await self._wait_for_statistics()
-        await self._list_store()
-        await survey.measure(self._store_queues)
+        self._target_queues = await self._target.queues(self._movers.keys())
+        await survey.measure(self._target_queues)
         for name, counts in survey.counts.items():
             ready = survey.ready.get(name)
+            held = survey.queues[name].held_messages if name in survey.queues else 0
             if name in survey.queues and ready is not None:
-                counts.left = ready + survey.queues[name].messages_unacknowledged
-            problem = counts.problem or problems.get(name) or (ARRIVED if ready else UNACKNOWLEDGED * bool(counts.left))
+                counts.left = ready + held + survey.queues[name].messages_unacknowledged
+            cause = ARRIVED if ready else HELD if held else describe(UNACKNOWLEDGED) * bool(counts.left)
+            problem = counts.problem or problems.get(name) or cause
             if count := saved.count(name):
                 counts.left += count
-                problem = "; ".join(filter(None, (problem, SAVED.format(count=count, directory=saved.directory))))
+                problem = "; ".join(filter(None, (problem, describe(SAVED, count=count, directory=saved.directory))))
             counts.problem = problem if counts.may_have_messages else ""
-            if status := self._store_queues.get(name):
-                counts.in_store = total_messages(status)
-                counts.discarded = max(0, _discarded(status) - _discarded(self._first_status.get(name, status)))
+            if status := self._target_queues.get(name):
+                first = self._first_status.get(name)
+                counts.in_store = status.messages
+                counts.discarded = max(0, status.discarded - (first.discarded if first else 0))
 
     async def _wait_for_statistics(self) -> None:
         """Wait until they no longer show this run's deliveries, so that those of other clients can be counted."""
@@ -133,7 +142,8 @@ class Migration:
         return bool(wanted)
 
     def _queues_with_saved_messages(self) -> list[str]:
-        names = self._shared.saved.files.keys() & self._survey.counts.keys() & self._store_queues.keys()
+        usable = self._target_queues.keys() | (self._survey.queues.keys() - self._undeclared)
+        names = self._shared.saved.files.keys() & self._survey.counts.keys() & usable
         movers = {name: self._mover(name) for name in names - self._tasks.keys()}
         return [name for name, mover in movers.items() if mover.waiting_files and not mover.has_given_up]
 
@@ -141,12 +151,13 @@ class Migration:
         now = self._shared.clock.monotonic()
         if now - self._listed_at >= LISTING_SECONDS:
             await self._survey.list_queues()
-            await self._list_store()
+            await self._list_target()
             self._listed_at = now
         given_up = {name for name, mover in self._movers.items() if mover.has_given_up}
         own = {name: mover.own_consumers for name, mover in self._movers.items()}
-        skipped = self._tasks.keys() | given_up | self._survey.unused_queues()
-        names = await self._survey.measure(self._store_queues, skipped, own)
+        self._undeclared.difference_update(self._target_queues)
+        skipped = self._tasks.keys() | given_up | self._undeclared | self._survey.unused_queues()
+        names = await self._survey.measure(self._target_queues, skipped, own)
         for name, mover in self._movers.items():
             if mover.rejected and name not in self._tasks:
                 mover.counts.left = self._survey.ready.get(name, 0) + mover.rejected
@@ -158,7 +169,7 @@ class Migration:
         # Saved messages can outlast their queue.
         queue = self._survey.queues.get(name) or SourceQueue.model_validate({"name": own_name, "vhost": host})
         if name not in self._movers:
-            writer = QueueWriter(self._store, name)
+            writer = self._target.writer(queue)
             self._movers[name] = QueueMover(queue, self._survey.counts[name], writer, self._shared)
         self._movers[name].queue = queue
         return self._movers[name]
@@ -178,18 +189,46 @@ class Migration:
             return True
 
         try:
-            while await self._retrying(attempt) is False:
-                pass
+            if await self._provide(mover):
+                while await self._retrying(attempt) is False:
+                    pass
         except QueueDownError as error:
             mover.counts.problem = error.message
+
+    async def _provide(self, mover: QueueMover) -> bool:
+        """Declare what the target lacks for the messages of a queue, and return whether they can move."""
+        survey = self._survey
+        # A later listing would hide the queues whose bindings a failed attempt has not declared.
+        existing = self._target_queues
+        if not missing_queues(mover.queue, survey.queues, survey.routes, existing):
+            return True
+        try:
+            await self._retrying(partial(self._declare, mover.queue, existing))
+        except QueueError as error:
+            if mover.counts.queue in existing:
+                return True  # Only a target of its dead letters is missing.
+            self._undeclared.add(mover.counts.queue)
+            problem = self._shared.direction.describe("{target} has no such queue, and it cannot be declared")
+            mover.counts.problem = f"{problem}: {error.message}"
+            return False
+        return True
+
+    async def _declare(self, queue: SourceQueue, existing: dict[str, TargetQueue]) -> None:
+        survey = self._survey
+        async with self._shared.slots:
+            await survey.update_routes()
+            if missing := missing_queues(queue, survey.queues, survey.routes, existing):
+                exchanges = await self._target.exchanges()
+                await self._target.declare(declarations_for(missing, survey.routes, existing, exchanges))
+                self._target_queues = dict.fromkeys(missing, TargetQueue(0, 0)) | self._target_queues
 
     def _reap(self) -> None:
         """Forget the finished tasks, and raise their errors."""
         for name in [name for name, task in self._tasks.items() if task.done()]:
             self._tasks.pop(name).result()
 
-    async def _list_store(self) -> None:
-        self._store_queues = {each.name: each for each in await self._store.queues()}
+    async def _list_target(self) -> None:
+        self._target_queues = await self._target.queues()
 
     async def _retrying(self, attempt: Callable[[], Awaitable[T]]) -> T | None:
         """Repeat a call while a broker is down. Returns None if the run is stopped first."""
@@ -201,13 +240,7 @@ class Migration:
             except (UnreachableError, *TEMPORARY_ERRORS) as error:
                 if shared.clock.monotonic() >= deadline:
                     raise
-                if str(error) != self._reported:
-                    self._reported = str(error)
-                    shared.warn(f"Waiting: {error}")
+                self._outages.report(error)
             await shared.pool.close_idle()
             await shared.pause(RETRY_SECONDS)
         return None
-
-
-def _discarded(status: pb.QueueStatus) -> int:
-    return status.counters.expired + status.counters.dropped

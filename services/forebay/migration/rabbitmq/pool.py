@@ -1,29 +1,33 @@
-"""Lends connections to RabbitMQ, and runs their blocking calls in threads."""
+"""Lends connections to a broker, and runs their blocking calls in threads."""
 
 import asyncio
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Self, TypeVar
+from typing import Generic, Self, TypeVar
 
-from forebay.migration.rabbitmq.connection import HEARTBEAT_SECONDS, SourceConnection
+from forebay.migration.rabbitmq.connection import HEARTBEAT_SECONDS, BrokerConnection
 from forebay.migration.rabbitmq.endpoint import Endpoint, Listener
 
 T = TypeVar("T")
+C = TypeVar("C", bound=BrokerConnection)
 
 MAX_IDLE_CONNECTIONS = 32
 THREADS = 16
 
 
-class ConnectionPool:
-    """An async context manager. It keeps all connections alive, also those whose borrowers wait for the Store."""
+class ConnectionPool(Generic[C]):
+    """An async context manager. It keeps all connections alive, also those whose borrowers are waiting."""
 
-    def __init__(self, endpoint: Endpoint, listener: Listener, cluster_name: str) -> None:
+    def __init__(
+        self, kind: Callable[[Endpoint, Listener, str], C], endpoint: Endpoint, listener: Listener, cluster_name: str
+    ) -> None:
+        self._kind = kind
         self._endpoint = endpoint
         self._listener = listener
         self._cluster_name = cluster_name
         self._threads = ThreadPoolExecutor(THREADS, "rabbitmq")
-        self._connections: set[SourceConnection] = set()
-        self._idle: list[SourceConnection] = []
+        self._connections: set[C] = set()
+        self._idle: list[C] = []
 
     async def __aenter__(self) -> Self:
         self._heartbeats = asyncio.create_task(self._send_heartbeats())
@@ -38,18 +42,18 @@ class ConnectionPool:
         """Call a method of a connection."""
         return await asyncio.get_running_loop().run_in_executor(self._threads, function, *arguments)
 
-    async def borrow(self, virtual_host: str) -> SourceConnection:
-        """Return an open connection. Raises like `SourceConnection.open`."""
+    async def borrow(self, virtual_host: str) -> C:
+        """Return an open connection. Raises like `BrokerConnection.open`."""
         for connection in reversed(self._idle):
             if connection.virtual_host == virtual_host:
                 self._idle.remove(connection)
                 return connection
-        connection = SourceConnection(self._endpoint, self._listener, virtual_host)
+        connection = self._kind(self._endpoint, self._listener, virtual_host)
         self._connections.add(connection)
         await self.run(connection.open, self._cluster_name)
         return connection
 
-    async def give_back(self, connection: SourceConnection) -> None:
+    async def give_back(self, connection: C) -> None:
         """Take back a connection that has no unacknowledged messages."""
         if connection.is_open:
             self._idle.append(connection)

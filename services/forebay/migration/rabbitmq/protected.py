@@ -22,12 +22,9 @@ def add_exchange(subject: Subject, exchange: Declaration, resources: Resources) 
 
 
 def add_queue(subject: Subject, queue: Declaration, resources: Resources) -> bool:
-    """Add a StoreQueue for a declaration with valid arguments."""
+    """Add a StoreQueue for a permanent queue with valid arguments."""
     spec = {"queueName": queue.name, "virtualHost": queue.vhost, **to_fields(complete(from_arguments(queue.arguments)))}
-    added = queue.is_permanent and _add(subject, "StoreQueue", spec, resources)
-    if added and "expires" in spec:
-        resources.note(subject, "x-expires", "an unused StoreQueue is emptied, not deleted")
-    return added
+    return _add(subject, "StoreQueue", spec, resources)
 
 
 def add_binding(destination: Subject, binding: Binding, resources: Resources) -> bool:

@@ -1,4 +1,4 @@
-"""Moves the messages of one queue in order: takes a batch, has the Store confirm it, and only then acknowledges it."""
+"""Moves the messages of one queue in order: takes a batch, has the target confirm it, and only then acknowledges it."""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -9,11 +9,12 @@ from pathlib import Path
 from google.protobuf.message import DecodeError
 
 from forebay.migration.counts import QueueCounts
-from forebay.migration.destination import Outcome, QueueWriter
+from forebay.migration.destination import Outcome, Writer
 from forebay.migration.duplicates import identify, record_duplicates
 from forebay.migration.rabbitmq import plan
 from forebay.migration.rabbitmq.connection import QueueError, SourceConnection
 from forebay.migration.rabbitmq.deliveries import Delivery
+from forebay.migration.rabbitmq.endpoint import FORWARD, Direction
 from forebay.migration.rabbitmq.management import SourceQueue
 from forebay.migration.rabbitmq.pool import ConnectionPool
 from forebay.migration.saved_messages import SavedMessages
@@ -23,7 +24,7 @@ from forebay.runtime.errors import NotFoundError, ServiceError
 from forebay.util.command_errors import UnreachableError
 
 MAX_REJECTED = 1000
-"""Messages of a queue that the Store may refuse for good before the queue is given up."""
+"""Messages of a queue that the target may refuse for good before the queue is given up."""
 RETRY_SECONDS = 0.5
 
 
@@ -31,7 +32,7 @@ RETRY_SECONDS = 0.5
 class Shared:
     """What the movers of all queues have in common."""
 
-    pool: ConnectionPool
+    pool: ConnectionPool[SourceConnection]
     slots: asyncio.Semaphore
     """Limits the batches in memory."""
     stopping: asyncio.Event
@@ -41,6 +42,7 @@ class Shared:
     saved: SavedMessages
     warn: Callable[[str], None]
     """Shows a line to the user."""
+    direction: Direction = FORWARD
 
     async def pause(self, seconds: float) -> None:
         """Wait, unless the run is stopping."""
@@ -54,17 +56,17 @@ class GivenUpError(Exception):
 
 
 class QueueMover:
-    """A message that the Store refuses stays unacknowledged, since each return would use up its delivery limit.
+    """A message that the target refuses stays unacknowledged, since each return would use up its delivery limit.
 
-    One that is at that limit would not survive a return, so it is saved on disk until the Store has confirmed it.
+    One that is at that limit would not survive a return, so it is saved on disk until the target has confirmed it.
     """
 
-    def __init__(self, queue: SourceQueue, counts: QueueCounts, writer: QueueWriter, shared: Shared) -> None:
+    def __init__(self, queue: SourceQueue, counts: QueueCounts, writer: Writer, shared: Shared) -> None:
         self.queue = queue
         self.counts = counts
         self.has_given_up = False
         self.rejected = 0
-        """Number of messages that it holds because the Store will never accept them."""
+        """Number of messages that it holds because the target will never accept them."""
         self.rejection = ""
         """Describes the first of those."""
         self._writer = writer
@@ -81,27 +83,27 @@ class QueueMover:
         self._holding: set[int] = set()
         """The numbers of those with rejected messages."""
         self._is_checked = False
-        """Whether the Store is known to have the queue, so that messages are not taken only to be returned."""
+        """Whether the target is known to have the queue, so that messages are not taken only to be returned."""
         self._previous_count = 0
         self._average_bytes = 0
 
     @property
     def own_consumers(self) -> int:
-        """How many of the consumers that RabbitMQ reports between two batches are its own."""
+        """How many of the consumers that the source reports between two batches are its own."""
         return len(self._holding) if self.queue.type == "quorum" else 0
 
     @property
     def waiting_files(self) -> list[Path]:
-        """Between two moves: the saved messages that the Store may still accept."""
+        """Between two moves: the saved messages that the target may still accept."""
         return [each for each in self._shared.saved.files.get(self.counts.queue, ()) if each not in self._refused_files]
 
     @property
     def saved_rejection(self) -> str:
-        """Why the Store refuses a saved message; empty if it has refused none."""
+        """Why the target refuses a saved message; empty if it has refused none."""
         return self.rejection if self._refused_files else ""
 
     async def move(self, count: int) -> None:
-        """Move about this many messages. Raises `UnreachableError` if RabbitMQ fails; it can then be repeated."""
+        """Move about this many messages. Raises `UnreachableError` if the source fails; it can then be repeated."""
         self._note_problem("")
         try:
             if not self._is_checked:
@@ -132,18 +134,18 @@ class QueueMover:
         self.counts.problem = problem
 
     async def _move_saved(self, file: Path) -> None:
-        """Send a message that RabbitMQ has discarded. It was ahead of those that are still there."""
+        """Send a message that the source has discarded. It was ahead of those that are still there."""
         shared = self._shared
         content = shared.saved.read(file)
         contents = dict.fromkeys(self._writer.number(1), content)
         deadline = shared.clock.monotonic() + shared.retry_seconds
-        while (outcome := await self._publish(contents, deadline)).problem or outcome.is_store_down:
+        while (outcome := await self._publish(contents, deadline)).problem or outcome.is_target_down:
             self._note_problem(outcome.problem)
             await self._wait_to_retry(deadline)
         self._note_problem("")
         if not outcome.stored:
             self._refused_files.add(file)
-            self.rejection = self.rejection or _describe_rejection(content, *outcome.rejected.values())
+            self.rejection = self.rejection or self._describe_rejection(content, *outcome.rejected.values())
             return
         record_duplicates(shared.duplicates, self.counts.queue, [_parse(content)])
         shared.saved.remove(self.counts.queue, file)
@@ -158,9 +160,9 @@ class QueueMover:
             if not is_unfinished and (wanted <= 0 or shared.stopping.is_set()):
                 return False
             has_taken = await self._take(wanted)
-            # While the whole Store is down, the slot keeps other queues from taking messages in vain.
+            # While the whole target is down, the slot keeps other queues from taking messages in vain.
             deadline = shared.clock.monotonic() + shared.retry_seconds
-            while (await self._send(deadline)).is_store_down:
+            while (await self._send(deadline)).is_target_down:
                 await self._wait_to_retry(deadline)
         while self._pending:
             await self._acknowledge()
@@ -168,6 +170,8 @@ class QueueMover:
             if (await self._send(deadline)).stored:
                 deadline = shared.clock.monotonic() + shared.retry_seconds
         await self._acknowledge()
+        if has_taken and self.queue.setting("expires") is not None:
+            await self._writer.check()  # Their TTL has started again, so the queue's time must too.
         if self.rejected >= MAX_REJECTED:
             raise GivenUpError(self.rejection)
         return has_taken
@@ -181,7 +185,7 @@ class QueueMover:
             depth = await pool.run(connection.depth, self.queue.name)
             self.counts.left = depth.ready + self.rejected
             if depth.consumers > self.own_consumers:
-                self.counts.problem = plan.CONSUMED
+                self.counts.problem = self._shared.direction.describe(plan.CONSUMED)
                 return False
             if not depth.ready:
                 return False
@@ -207,7 +211,7 @@ class QueueMover:
                     self._files[number] = saved.add(self.counts.queue, delivery.content)
         except OSError as error:
             # To stop now would return the message, which is what loses it.
-            risk = f"a message of {self.counts.queue!r} is at its delivery limit, and is lost unless the Store takes it"
+            risk = f"a message of {self.counts.queue!r} is at its delivery limit, and is lost unless it moves now"
             self._shared.warn(f"Warning: cannot write to {saved.directory}: {error.strerror}; {risk}")
 
     async def _publish(self, contents: dict[int, bytes], deadline: float) -> Outcome:
@@ -216,7 +220,7 @@ class QueueMover:
             async with asyncio.timeout(min(max(deadline - self._shared.clock.monotonic(), 30), 86_400)):
                 return await self._writer.send(contents, self._note_problem)
         except TimeoutError:
-            return Outcome(problem=self.counts.problem, is_store_down=True)
+            return Outcome(problem=self.counts.problem, is_target_down=True)
 
     async def _send(self, deadline: float) -> Outcome:
         if not self._pending:
@@ -227,11 +231,18 @@ class QueueMover:
             self._shared.saved.remove(self.counts.queue, self._files.pop(number))
         for number in self._files.keys() & outcome.rejected.keys():
             self._refused_files.add(self._files.pop(number))
+        self._count_repeated([self._pending[number] for number in outcome.stored if number in outcome.repeated])
         self._count_stored([self._pending.pop(number) for number in outcome.stored])
         for number, reason in outcome.rejected.items():
             self._reject(self._pending.pop(number), reason)
         self._note_problem(outcome.problem)
         return outcome
+
+    def _count_repeated(self, deliveries: Sequence[Delivery]) -> None:
+        """The redelivered ones are possible duplicates already."""
+        if messages := [_parse(each.content) for each in deliveries if not each.redelivered]:
+            record_duplicates(self._shared.duplicates, self.counts.queue, messages)
+            self.counts.possible_duplicates += len(messages)
 
     def _count_stored(self, deliveries: Sequence[Delivery]) -> None:
         self._stored_tags += [each.tag for each in deliveries]
@@ -241,9 +252,13 @@ class QueueMover:
 
     def _reject(self, delivery: Delivery, reason: str) -> None:
         if not self.rejected:
-            self.rejection = _describe_rejection(delivery.content, reason)
+            self.rejection = self._describe_rejection(delivery.content, reason)
         self.rejected += 1
         self._holding.add(self._consumers)
+
+    def _describe_rejection(self, content: bytes, reason: str) -> str:
+        names = ", ".join(f"{key} {value!r}" for key, value in identify(_parse(content)).items() if value)
+        return f"{self._shared.direction.target.name} refuses a message ({names}): {reason}"
 
     def _note_problem(self, problem: str) -> None:
         self.counts.problem = problem or (self.rejection if self.rejected else "")
@@ -268,7 +283,7 @@ class QueueMover:
             await self._shared.pool.give_back(connection)
 
     async def disconnect(self) -> None:
-        """Return the messages that are not stored, and wait until RabbitMQ counts them again."""
+        """Return the messages that are not stored, and wait until the source counts them again."""
         pool = self._shared.pool
         connection = self._connection
         tags = self._stored_tags
@@ -289,11 +304,6 @@ class QueueMover:
                 connection.wait_for, self.queue.name, lambda now: now.ready >= returned and not now.consumers
             )
             await pool.give_back(connection)
-
-
-def _describe_rejection(content: bytes, reason: str) -> str:
-    names = ", ".join(f"{key} {value!r}" for key, value in identify(_parse(content)).items() if value)
-    return f"the Store refuses a message ({names}): {reason}"
 
 
 def _parse(content: bytes) -> pb.Message:

@@ -1,24 +1,46 @@
-"""Finds the queues of RabbitMQ, and how many messages and consumers each has."""
+"""Finds the queues of the source, and how many messages and consumers each has."""
 
+import asyncio
 from collections.abc import Container, Mapping, Sequence
 from fnmatch import fnmatchcase
+from typing import NamedTuple
 
 from forebay.migration.counts import QueueCounts
 from forebay.migration.rabbitmq import plan
-from forebay.migration.rabbitmq.connection import QueueError
+from forebay.migration.rabbitmq.connection import QueueError, SourceConnection
+from forebay.migration.rabbitmq.definitions import Definitions, read_definitions
+from forebay.migration.rabbitmq.endpoint import Direction
 from forebay.migration.rabbitmq.management import ManagementApi, SourceQueue
 from forebay.migration.rabbitmq.pool import ConnectionPool
-from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.migration.rabbitmq.routes import Routes
+from forebay.migration.rabbitmq.targets import TargetQueue
 from forebay.util.command_errors import InputError
+from forebay.util.qualified_names import split
+
+
+class Selection(NamedTuple):
+    """The queues to move. An empty field allows all."""
+
+    virtual_hosts: Sequence[str] = ()
+    patterns: Sequence[str] = ()
+
+    def includes(self, name: str) -> bool:
+        """Return whether a queue is selected, given its qualified name."""
+        is_in_host = not self.virtual_hosts or split(name)[0] in self.virtual_hosts
+        return is_in_host and (not self.patterns or any(_matches(name, pattern) for pattern in self.patterns))
 
 
 class Survey:
     """The management API lists the queues, and AMQP gives their exact depths. Methods raise `UnreachableError`."""
 
     def __init__(
-        self, api: ManagementApi, pool: ConnectionPool, planner: plan.Planner, patterns: Sequence[str]
+        self,
+        api: ManagementApi,
+        pool: ConnectionPool[SourceConnection],
+        definitions: Definitions,
+        selection: Selection,
+        direction: Direction,
     ) -> None:
-        """`patterns` select the queues to move; all if there are none."""
         self.queues: dict[str, SourceQueue] = {}
         """All queues, also those that are not selected, by qualified name."""
         self.counts: dict[str, QueueCounts] = {}
@@ -26,31 +48,47 @@ class Survey:
         self.ready: dict[str, int] = {}
         """Ready messages of the queues that could be asked."""
         self.consumers: dict[str, int] = {}
+        self.routes = Routes(definitions)
+        self.selection = selection
         self._api = api
         self._pool = pool
-        self._planner = planner
-        self._patterns = patterns
+        self._direction = direction
+        self._has_current_routes = False
+        self._reading_routes = asyncio.Lock()
 
     async def list_queues(self) -> None:
         """Update `queues`."""
         self.queues = {each.qualified_name: each for each in await self._api.queues()}
+        self._has_current_routes = False
 
-    def check_patterns(self) -> None:
-        """Raise `InputError` for a pattern that selects nothing."""
-        for pattern in self._patterns:
+    async def update_routes(self) -> None:
+        """Make `routes` at least as new as `queues`."""
+        async with self._reading_routes:
+            if not self._has_current_routes:
+                self.routes = Routes(read_definitions(await self._api.definitions()))
+                self._has_current_routes = True
+
+    def check_selection(self) -> None:
+        """Raise `InputError` for an unknown virtual host, or a pattern that selects nothing."""
+        known = sorted({each.name for each in self.routes.definitions.vhosts})
+        for host in self.selection.virtual_hosts:
+            if host not in known:
+                problem = f"--virtual-host {host!r} does not exist in {self._direction.source.name}"
+                raise InputError(problem, f"Use one of {', '.join(known):.500}.")
+        for pattern in self.selection.patterns:
             if not any(_matches(name, pattern) for name in self.queues):
                 remedy = "Write a queue outside the virtual host / as HOST::NAME."
-                raise InputError(f"--queue {pattern!r} matches no queue of RabbitMQ", remedy)
+                raise InputError(f"--queue {pattern!r} matches no queue of {self._direction.source.name}", remedy)
 
     async def measure(
         self,
-        store: dict[str, pb.QueueStatus] | None,
+        target: Mapping[str, TargetQueue],
         busy: Container[str] = (),
         own_consumers: Mapping[str, int] | None = None,
     ) -> list[str]:
         """Update the counts of all queues but the `busy` ones, and return those that have messages to move."""
-        selected = {name: queue for name, queue in self.queues.items() if self.is_selected(name)}
-        targets = {target for queue in selected.values() for target in self._planner.retry_targets(queue)}
+        selected = {name: queue for name, queue in self.queues.items() if self.selection.includes(name)}
+        targets = {name for queue in selected.values() for name in self.routes.retry_targets(queue)}
         needed = selected.keys() | targets
         idle = {name: queue for name, queue in self.queues.items() if name in needed and name not in busy}
         problems = await self._ask_all(idle)
@@ -64,14 +102,16 @@ class Survey:
         for name, queue in idle.items():
             if name not in selected:
                 continue
-            left = self.ready.get(name, queue.messages_ready)
+            left = self.ready.get(name, queue.messages_ready) + queue.held_messages
             # The statistics lag, so without a consumer they may show the deliveries of this run or of a killed one.
             if self.consumers.get(name, 1):
                 left += queue.messages_unacknowledged
-            counts = self.counts.setdefault(name, QueueCounts(name, before=left, notice=plan.notice(queue)))
+            notice = plan.notice(queue, self._direction)
+            counts = self.counts.setdefault(name, QueueCounts(name, before=left, notice=notice))
             counts.left = left
             counts.is_counted = queue.has_statistics or name not in problems
-            counts.problem = problems.get(name) or self._planner.obstacle(queue, self.consumers, store)
+            obstacle = plan.obstacle(queue, self.routes, self.consumers, target, self._direction)
+            counts.problem = problems.get(name) or obstacle
             if self.ready.get(name) and not counts.problem:
                 movable.append(name)
         return movable
@@ -87,16 +127,12 @@ class Survey:
             and not queue.messages_ready
         }
 
-    def is_selected(self, name: str) -> bool:
-        """Return whether a queue is one of those to move."""
-        return not self._patterns or any(_matches(name, pattern) for pattern in self._patterns)
-
     async def _ask_all(self, queues: dict[str, SourceQueue]) -> dict[str, str]:
         """Update `ready` and `consumers`, and return the problems by queue."""
         problems: dict[str, str] = {}
         closed_hosts: dict[str, str] = {}
         for name, queue in queues.items():
-            if plan.is_readable(queue) and (problem := await self._ask(queue, closed_hosts)):
+            if queue.is_readable and (problem := await self._ask(queue, closed_hosts)):
                 problems[name] = problem
                 self.ready.pop(name, None)
                 self.consumers.pop(name, None)

@@ -1,17 +1,19 @@
-"""Converts RabbitMQ's exchanges, queues and bindings to StoreImports."""
+"""Converts RabbitMQ's exchanges, permanent queues and bindings to StoreImports."""
 
 import json
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 
 from forebay.api.model import MAX_LIST_LENGTH
 from forebay.api.queue_settings import BY_ARGUMENT, from_arguments
 from forebay.api.v1alpha1 import ExchangeType
 from forebay.migration.rabbitmq import protected
-from forebay.migration.rabbitmq.definitions import Binding, Declaration, Definitions, whole_numbers
+from forebay.migration.rabbitmq.definitions import BUILT_IN_EXCHANGES, RESERVED, Binding, Declaration, Definitions
 from forebay.migration.rabbitmq.resources import Manifest, Resources, Subject
 
-BUILT_IN_EXCHANGES = ("", "amq.direct", "amq.fanout", "amq.topic", "amq.headers", "amq.match")
+TEMPORARY = (
+    "they are auto-delete, expiring or not durable: their applications, or a move of their messages, declare them"
+)
 MAX_SPEC_BYTES = 100_000
 """`kubectl apply` keeps a copy of each resource in an annotation of at most 256 KiB."""
 
@@ -23,7 +25,6 @@ class TopologyConverter:
         self._definitions = definitions
         self._resources = resources
         self._protect = protect
-        self._quorum_hosts = {each.name for each in definitions.vhosts if each.queue_type == "quorum"}
         self._imported: set[Subject] = set()
         self._entries: dict[tuple[str, str], list[Manifest]] = defaultdict(list)
         """By kind and virtual host."""
@@ -33,10 +34,19 @@ class TopologyConverter:
         for exchange in (*self._definitions.exchanges, *self._unlisted_exchanges()):
             if exchange.name not in BUILT_IN_EXCHANGES:
                 self._add_exchange(exchange)
+        temporary = set()
         for queue in self._definitions.queues:
-            self._add_queue(queue)
+            if queue.is_permanent:
+                self._add_queue(queue)
+            else:
+                temporary.add(Subject("queue", queue.name, queue.vhost))
+        for host, count in sorted(Counter(each.vhost for each in temporary).items()):
+            self._resources.skip(f"temporary queues in {host} ({count:,})", TEMPORARY)
         for binding in self._definitions.bindings:
-            if binding.source:
+            if (
+                binding.source
+                and Subject(binding.destination_type, binding.destination, binding.vhost) not in temporary
+            ):
                 self._add_binding(binding)
         for (kind, host), entries in self._entries.items():
             for number, part in enumerate(_parts(entries), 1):
@@ -52,7 +62,7 @@ class TopologyConverter:
             if binding.destination_type == "exchange":
                 outgoing.setdefault((binding.vhost, binding.destination), [])
         for (host, name), bindings in outgoing.items():
-            if (host, name) not in listed and name and not name.startswith("amq."):
+            if (host, name) not in listed and name and not name.startswith(RESERVED):
                 kind = _likely_type(bindings)
                 reason = f"the export omits it; its bindings suggest an internal {kind} exchange"
                 self._resources.note(Subject("exchange", name, host), "type", f"{reason}: check that before you apply")
@@ -60,7 +70,7 @@ class TopologyConverter:
 
     def _add_exchange(self, exchange: Declaration) -> None:
         subject = Subject("exchange", exchange.name, exchange.vhost)
-        if exchange.name.startswith("amq."):
+        if exchange.name.startswith(RESERVED):
             self._resources.skip(subject, "it belongs to RabbitMQ itself")
         elif exchange.routing_type not in tuple(ExchangeType):
             self._resources.skip(subject, f"the Store has no exchanges of the type {exchange.routing_type!r}")
@@ -71,12 +81,7 @@ class TopologyConverter:
 
     def _add_queue(self, queue: Declaration) -> None:
         subject = Subject("queue", queue.name, queue.vhost)
-        queue.arguments = whole_numbers(queue.arguments)
-        stated = queue.arguments.pop("x-queue-type", "undefined")
-        default = "quorum" if queue.vhost in self._quorum_hosts and queue.is_permanent else "classic"
-        kind = queue.type or default if stated == "undefined" else stated
-        if (kind, default) != ("classic", "classic"):
-            queue.arguments["x-queue-type"] = kind
+        queue.arguments = self._definitions.queue_arguments(queue)
         try:
             from_arguments(queue.arguments)
         except ValueError as error:
@@ -86,7 +91,7 @@ class TopologyConverter:
             self._resources.note(subject, name, "has no effect in the Store")
         if self._protect and protected.add_queue(subject, queue, self._resources):
             self._imported.add(subject)
-            if kind == "quorum" and self._definitions.is_version_4:
+            if queue.arguments.get("x-queue-type") == "quorum" and self._definitions.is_version_4:
                 self._resources.note(
                     subject, "maxPriority", "set it before the first apply if publishers use priorities"
                 )

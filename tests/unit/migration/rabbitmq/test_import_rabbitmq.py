@@ -40,6 +40,7 @@ def test_real_export_keeps_exact_values_and_names_what_is_skipped(tmp_path, caps
     skipped = {each["place"] for each in json.loads(printed)["notes"] if each["subject"] == "(skipped)"}
     assert skipped - {"exchange amq.rabbitmq.log"} == {
         "queue log",
+        "temporary queues in / (1)",
         "binding '#' from events to queue log",
     }
     assert "c2FsdI" not in printed
@@ -109,6 +110,15 @@ def test_queue_with_an_inexpressible_argument_is_skipped(arguments):
     specs, notes = convert(queues=[{"name": "q", "arguments": arguments}])
     assert list(specs) == ["store main"]
     assert "'queue q', '(skipped)'" in notes
+
+
+@pytest.mark.parametrize("protect", [False, True])
+@pytest.mark.parametrize("fields", [{"auto_delete": True}, {"durable": False}, {"arguments": {"x-expires": 1000}}])
+def test_temporary_queue_and_its_bindings_are_not_imported(fields, protect):
+    binding = {"source": "amq.fanout", "destination": "q", "destination_type": "queue"}
+    specs, notes = convert(protect, queues=[{"name": "q", **fields}], bindings=[binding])
+    assert list(specs) == ["store main"]
+    assert ("temporary queues in / (1)" in notes, "binding" in notes) == (True, False)
 
 
 def test_invalid_topic_restriction_removes_access_to_its_virtual_host():

@@ -1,0 +1,48 @@
+"""Finds the queues and exchanges whose clients must switch to the Store at the same time. No I/O."""
+
+from collections import defaultdict
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from forebay.migration.rabbitmq.definitions import Binding, Declaration
+from forebay.migration.rabbitmq.management import SourceQueue
+from forebay.util.qualified_names import qualify
+
+REPLIES = "replies"
+BROADCASTS = "broadcasts"
+EITHER = "replies or broadcasts"
+HASHED = "consistent hash"
+
+
+class Dependency(NamedTuple):
+    """Queues or exchanges of one kind in one virtual host."""
+
+    virtual_host: str
+    kind: str
+    names: list[str]
+
+
+def find_dependencies(
+    queues: Iterable[SourceQueue], exchanges: Iterable[Declaration], bindings: Iterable[Binding]
+) -> list[Dependency]:
+    """Return the consistent-hash exchanges, and the queues that exist only in the broker that their consumer uses."""
+    found: dict[tuple[str, str], list[str]] = defaultdict(list)
+    types: dict[str, object] = {}
+    for exchange in exchanges:
+        types[qualify(exchange.vhost, exchange.name)] = exchange.routing_type
+        if exchange.routing_type == "x-consistent-hash":
+            found[exchange.vhost, HASHED].append(exchange.name)
+    sources: dict[str, set[object]] = defaultdict(set)
+    for binding in bindings:
+        if binding.source and binding.destination_type == "queue":
+            sources[qualify(binding.vhost, binding.destination)].add(types.get(qualify(binding.vhost, binding.source)))
+    for queue in queues:
+        if queue.is_temporary and not queue.delays_messages:
+            found[queue.vhost, _kind(sources[queue.qualified_name])].append(queue.name)
+    return [Dependency(host, kind, sorted(names)) for (host, kind), names in sorted(found.items())]
+
+
+def _kind(exchange_types: set[object]) -> str:
+    if "fanout" in exchange_types:
+        return BROADCASTS
+    return EITHER if exchange_types else REPLIES

@@ -1,0 +1,59 @@
+"""Follows the exchanges and bindings of the broker that messages leave. No I/O."""
+
+from collections import defaultdict
+from collections.abc import Iterator
+
+from forebay.migration.rabbitmq.definitions import Binding, Definitions
+from forebay.migration.rabbitmq.management import SourceQueue
+from forebay.util.qualified_names import qualify
+
+
+class Routes:
+    """An index of the definitions by qualified name."""
+
+    def __init__(self, definitions: Definitions) -> None:
+        self.definitions = definitions
+        self.exchanges = {qualify(each.vhost, each.name): each for each in definitions.exchanges}
+        self._from_exchange: dict[str, list[Binding]] = defaultdict(list)
+        self._to_queue: dict[str, list[Binding]] = defaultdict(list)
+        for binding in definitions.bindings:
+            self._from_exchange[qualify(binding.vhost, binding.source)].append(binding)
+            if binding.destination_type == "queue":
+                self._to_queue[qualify(binding.vhost, binding.destination)].append(binding)
+
+    def bindings_to(self, queue: str) -> list[Binding]:
+        """Return the bindings of a queue."""
+        return self._to_queue.get(queue, [])
+
+    def dead_letter_bindings(self, queue: SourceQueue) -> Iterator[Binding]:
+        """Yield the bindings that its dead letters may pass, also that of the default exchange."""
+        exchange = queue.setting("dead-letter-exchange")
+        key = queue.setting("dead-letter-routing-key")
+        if not isinstance(exchange, str):
+            return
+        if not exchange and isinstance(key, str):
+            yield Binding(vhost=queue.vhost, source="", destination=key, destination_type="queue", arguments={})
+        waiting = [exchange]
+        seen = {exchange}
+        while waiting:
+            for binding in self._matching(queue.vhost, waiting.pop(), key):
+                yield binding
+                if binding.destination_type == "exchange" and binding.destination not in seen:
+                    seen.add(binding.destination)
+                    waiting.append(binding.destination)
+
+    def dead_letter_targets(self, queue: SourceQueue) -> list[str]:
+        """Return the queues that may get its dead letters."""
+        bindings = self.dead_letter_bindings(queue)
+        return [qualify(each.vhost, each.destination) for each in bindings if each.destination_type == "queue"]
+
+    def retry_targets(self, queue: SourceQueue) -> list[str]:
+        """Return the queues for which this one delays messages."""
+        return self.dead_letter_targets(queue) if queue.delays_messages else []
+
+    def _matching(self, host: str, exchange: str, key: object) -> list[Binding]:
+        """Only a direct exchange is known to ignore some of its bindings."""
+        name = qualify(host, exchange)
+        is_direct = exchange == "amq.direct" or (name in self.exchanges and self.exchanges[name].type == "direct")
+        bindings = self._from_exchange.get(name, [])
+        return [each for each in bindings if each.routing_key == key] if is_direct and key is not None else bindings
