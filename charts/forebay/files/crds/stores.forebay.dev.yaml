@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:87533263c0f1c578ea570522ce05b55a7e87d1f7b3efdf60a74bfa35a3531aa5
+    forebay.dev/checksum: sha256:3887288c6bfa8df0011c887b4d5254d801d61470f9f150130f305ed399bf708d
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1944,6 +1944,19 @@ spec:
                     description: Whether a client whose user name has no password in the Store counts as one without credentials.
                     type: boolean
                     default: false
+                  usernameAsClientIdListeners:
+                    description: Listeners on which a client's user name replaces its client ID, so that each login has one
+                      session.
+                    type: array
+                    items:
+                      type: string
+                      enum:
+                      - mqtt
+                      - mqtts
+                      - ws
+                      - wss
+                    maxItems: 4
+                    x-kubernetes-list-type: atomic
                   maxSessionExpiry:
                     description: Time for which a persistent session is kept without a connection. An MQTT 5 client can ask
                       for less.

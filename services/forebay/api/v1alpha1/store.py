@@ -304,6 +304,8 @@ class MqttSettings(Model):
     """Listeners on which `anonymousUser` applies. Default: all."""
     ignore_unknown_logins: Flag = False
     """Whether a client whose user name has no password in the Store counts as one without credentials."""
+    username_as_client_id_listeners: Annotated[Items[MqttListenerName], Field(max_length=len(MqttListenerName))] = ()
+    """Listeners on which a client's user name replaces its client ID, so that each login has one session."""
     max_session_expiry: Annotated[timedelta, Duration("1s", "365d")] = timedelta(days=7)
     """Time for which a persistent session is kept without a connection. An MQTT 5 client can ask for less."""
     max_subscriptions: Annotated[int, Integer(1, 100_000, "subscriptions")] = 10_000

@@ -1,22 +1,26 @@
-"""Implements `forebay migrate mosquitto`: reads the file, then shows the plan or loads the state."""
+"""Implements `forebay migrate mosquitto`: reads the file, then rehearses the load or loads the state."""
 
-from collections.abc import Iterator
+import asyncio
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from forebay.cli.errors import IncompleteError, InputError
+from forebay.cli.migrate.rehearsal import RehearsalStore
 from forebay.cli.migrate.report import describe_progress, print_columns, warn
 from forebay.cli.options import Output
 from forebay.cli.output import print_json
-from forebay.cli.store.login import connect
+from forebay.cli.store.login import chosen_host, connect
 from forebay.cli.store.progress import showing_progress
 from forebay.cli.terminal import echo_line
+from forebay.client.store.client import Store
 from forebay.migration.mosquitto.counts import COLUMNS, Account
 from forebay.migration.mosquitto.database import MAGIC, Database, DatabaseError, parse_database
-from forebay.migration.mosquitto.migration import Migration
-from forebay.runtime import SystemClock, configure_logs
+from forebay.migration.mosquitto.migration import Migration, read_totals
+from forebay.runtime import ServiceError, SystemClock, configure_logs
 
 FILE_NAME = "mosquitto.db"
+STORE_PROBE_SECONDS = 3.0
 SNAPSHOT = "is a periodic snapshot, so it lacks what Mosquitto has received and delivered since"
 
 
@@ -29,6 +33,8 @@ class Job:
     allows_snapshot: bool
     retry_seconds: float
     output: Output
+    manifests: Sequence[Path] = ()
+    """Those of the Store, with which a dry run rehearses the load."""
 
 
 async def migrate_mosquitto(address: str, tls: Path | None, job: Job) -> None:
@@ -36,25 +42,56 @@ async def migrate_mosquitto(address: str, tls: Path | None, job: Job) -> None:
     configure_logs("error")
     database = read_database(job.path)
     account = Account.of(database)
-    if job.dry_run:
+    if job.manifests:
+        warnings = await _probe(address, tls)
+        async with (
+            RehearsalStore(job.manifests) as copy,
+            Store.connect(copy.address, virtual_host=chosen_host()) as store,
+        ):
+            await _load(store, database, account, job, *warnings)
+    elif job.dry_run:
         _show(database, account, job)
         return
-    if not (database.is_final or job.allows_snapshot):
+    elif database.is_final or job.allows_snapshot:
+        async with connect(address, tls) as store:
+            await _load(store, database, account, job)
+    else:
         remedy = "Stop Mosquitto, and use the file that it writes then. If it has crashed, add --allow-snapshot."
         raise InputError(f"{job.path} {SNAPSHOT}", remedy)
-    async with connect(address, tls) as store:
-        migration = Migration(store, account, SystemClock(), job.retry_seconds, warn)
-        await migration.start()
-        try:
-            async with showing_progress(lambda: describe_progress(account, "items")):
-                await migration.move(database)
-            await migration.reconcile()
-        finally:
-            _show(database, account, job)
-    if lost := account.queued.discarded:
+    _check_complete(account, job)
+
+
+async def _load(store: Store, database: Database, account: Account, job: Job, *warnings: str) -> None:
+    migration = Migration(store, account, SystemClock(), job.retry_seconds, warn)
+    await migration.start()
+    try:
+        async with showing_progress(lambda: describe_progress(account, "items")):
+            await migration.move(database)
+        await migration.reconcile()
+    finally:
+        _show(database, account, job, *warnings)
+
+
+async def _probe(address: str, tls: Path | None) -> list[str]:
+    """Return a warning unless the real Store would accept a load. A rehearsal may come before it runs."""
+    try:
+        async with asyncio.timeout(STORE_PROBE_SECONDS), connect(address, tls) as store:
+            await read_totals(store)
+    except (ServiceError, TimeoutError) as error:
+        return [f"the real load would fail now: {str(error) or f'the Store at {address} does not answer'}"]
+    return []
+
+
+def _check_complete(account: Account, job: Job) -> None:
+    lost = account.queued.discarded
+    left = sum(each.left for each in account)
+    if job.dry_run and (lost or left):
+        remedy = "Change the manifests, and repeat the dry run before you stop Mosquitto."
+        raise IncompleteError(f"{lost + left:,} items would be refused or dropped", remedy)
+    if lost:
         remedy = "Raise the limit that the Store's log names, and load the file into a new Store."
         raise IncompleteError(f"{lost:,} messages were dropped during the load, and no rerun restores them", remedy)
-    if left := sum(each.left for each in account):
+    if left:
         raise IncompleteError(f"{left:,} items were not loaded", "Remove the causes, and run the command again.")
 
 
@@ -72,12 +109,12 @@ def read_database(path: Path) -> Database:
         raise InputError(f"{path} {error}", error.remedy) from None
 
 
-def _show(database: Database, account: Account, job: Job) -> None:
-    warnings = list(_warnings(database, account))
+def _show(database: Database, account: Account, job: Job, *probed: str) -> None:
+    warnings = [*_warnings(database, account), *probed]
     if job.output is Output.JSON:
         print_json({"state": [each.as_json() for each in account], "warnings": warnings})
         return
-    print_columns("kind", COLUMNS[:1] if job.dry_run else COLUMNS, account)
+    print_columns("kind", COLUMNS[:1] if job.dry_run and not job.manifests else COLUMNS, account)
     for counts in account:
         for reason, count in counts.reasons.items():
             echo_line(f"{counts.queue}: {count:,} left: {reason}")
@@ -85,13 +122,17 @@ def _show(database: Database, account: Account, job: Job) -> None:
             echo_line(f"{counts.queue}: {others:,} more are left")
     for warning in warnings:
         echo_line(f"Warning: {warning}")
-    if job.dry_run:
-        echo_line("This was a dry run, so nothing was loaded.")
+    if job.manifests:
+        echo_line("This was a dry run: these are the counts of a temporary Store, which is deleted.")
+    elif job.dry_run:
+        echo_line("This was a dry run, so nothing was loaded. To see what the Store would refuse, add -f DIR.")
 
 
 def _warnings(database: Database, account: Account) -> Iterator[str]:
     if count := account.queued.discarded:
         yield f"sessions dropped {count:,} messages for lack of room meanwhile, which may be among the moved ones"
+    for reason, count in account.queued.undeliverable.items():
+        yield f"{count:,} queued messages will be dropped: {reason}"
     if not database.is_final:
         yield f"the file {SNAPSHOT}"
     if database.unused:

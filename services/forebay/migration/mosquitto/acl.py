@@ -23,8 +23,7 @@ class Entry(NamedTuple):
 class Acl:
     """The content of an ACL file. The constructor raises `InputError`."""
 
-    def __init__(self, lines: Iterable[Setting], client_id: str, notes: Notes) -> None:
-        """`client_id` is the placeholder for `%c`."""
+    def __init__(self, lines: Iterable[Setting], notes: Notes) -> None:
         self._patterns: list[Entry] = []
         self._anonymous: list[Entry] = []
         self._users: dict[str, list[Entry]] = {}
@@ -35,7 +34,7 @@ class Acl:
             elif line.name == "topic" and line.value:
                 section += _entries(line, {}, notes)
             elif line.name == "pattern" and line.value:
-                self._patterns += _entries(line, {"%u": USERNAME, "%c": client_id}, notes)
+                self._patterns += _entries(line, {"%u": USERNAME, "%c": "{clientId}"}, notes)
             else:
                 raise InputError(f"{line.file}:{line.line} is invalid", "Expected user, topic or pattern, and a value.")
 

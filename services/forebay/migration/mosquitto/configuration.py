@@ -20,7 +20,7 @@ SECURITY = ("allow_anonymous", "password_file", "acl_file")
 OF_LISTENER = (
     *("protocol", "certfile", "keyfile", "cafile", "require_certificate", "use_identity_as_username"),
     *("use_subject_as_username", "mount_point", "psk_hint", "max_connections", "bind_interface"),
-    *("listener_allow_anonymous", "websockets_origin"),
+    *("listener_allow_anonymous", "websockets_origin", "use_username_as_clientid"),
 )
 _OF_BRIDGE = (
     *("address", "bridge_", "cleansession", "clientid", "idle_timeout", "keepalive_interval", "local_", "notification"),
@@ -41,7 +41,10 @@ _REASONS = {
     ("tls_", "ciphers", "dhparamfile"): "the Store offers TLS 1.2 and 1.3 with Python's default ciphers",
     ("memory_limit",): "set spec.memory.limit, which covers the whole process",
     ("max_inflight_bytes",): "a client may have 4 MiB of unacknowledged messages",
-    ("use_username_as_clientid",): "client IDs are separate for each login; %c is imported as {username}",
+    ("upgrade_outgoing_qos",): "a message is delivered, and kept for an offline session, only with its publisher's QoS",
+    ("max_qos", "maximum_qos", "retain_available"): "clients may use every QoS, and retained messages",
+    ("allow_duplicate_messages",): "a client with overlapping subscriptions gets a message once",
+    ("check_retain_source",): "a retained message outlasts the permissions of its publisher",
     ("plugin", "auth_", "global_plugin"): "the logins and permissions of plugins are not imported",
 }
 """Why settings are dropped, by the start of their names."""

@@ -6,7 +6,7 @@ from typing import Any
 
 from forebay.api.password_file import parse_password_file
 from forebay.api.v1alpha1 import API_VERSION
-from forebay.migration.mosquitto.acl import USERNAME, Acl
+from forebay.migration.mosquitto.acl import Acl
 from forebay.migration.mosquitto.configuration import PLUGINS, Listener, read_configuration
 from forebay.migration.mosquitto.files import Files, Notes, Setting, is_configuration, settings_of
 from forebay.migration.mosquitto.limits import session_limits, store_limits, stricter_limits
@@ -51,9 +51,12 @@ class MosquittoImport:
 
     def _store_spec(self) -> Manifest:
         self._add_devices()
+        mqtt: Manifest = {"dropRefusedMessages": True} | self._add_anonymous()
+        if named := [kind for kind, each in self._listeners.items() if each.flag("use_username_as_clientid")]:
+            mqtt["usernameAsClientIdListeners"] = named
         return {
             "listeners": {kind: self._listener(kind, each) for kind, each in self._listeners.items()},
-            "mqtt": {"dropRefusedMessages": True} | self._add_anonymous() | session_limits(self._settings, self.notes),
+            "mqtt": mqtt | session_limits(self._settings, self.notes),
             **store_limits(self._settings, self._listeners.values(), self.notes),
         }
 
@@ -130,15 +133,12 @@ class MosquittoImport:
 
     def _acl(self, listener: Listener) -> Acl | None:
         """Return the restrictions of a listener's clients, if it has any."""
-        # With this setting a client cannot choose its ID, and the ACL may rely on that.
-        replaced = self._settings.get("use_username_as_clientid")
-        client_id = USERNAME if replaced and replaced.flag() else "{clientId}"
         if setting := listener.settings.get("acl_file"):
             path = self._files.require(setting)
-            return Acl(settings_of(path, self._files.read(path)), client_id, self.notes)
+            return Acl(settings_of(path, self._files.read(path)), self.notes)
         if plugin := next((self._settings[name] for name in PLUGINS if name in self._settings), None):
             self.notes.append(plugin.note("it may restrict topics, so the users have none: add their mqtt rules"))
-            return Acl((), client_id, self.notes)
+            return Acl((), self.notes)
         return None
 
     def _add_user(self, username: str, spec: Manifest, rules: list[Manifest] | None) -> None:

@@ -21,6 +21,8 @@ class StateCounts(QueueCounts):
     expired: int = 0
     reasons: Counter[str] = field(default_factory=Counter)
     """The first causes for which items are left, with their numbers."""
+    undeliverable: Counter[str] = field(default_factory=Counter)
+    """Likewise, the causes for which moved items will not reach their clients."""
 
     @property
     def in_file(self) -> int:
@@ -31,6 +33,8 @@ class StateCounts(QueueCounts):
         """Count items."""
         if outcome == pb.LOAD_OUTCOME_LOADED:
             self.moved += count
+            if reason:
+                _note(self.undeliverable, reason, count)
         elif outcome == pb.LOAD_OUTCOME_LOADED_BEFORE:
             self.moved_before += count
         elif outcome == pb.LOAD_OUTCOME_SUPERSEDED:
@@ -38,14 +42,18 @@ class StateCounts(QueueCounts):
         elif outcome == pb.LOAD_OUTCOME_EXPIRED:
             self.expired += count
         else:
-            if count and (reason in self.reasons or len(self.reasons) < MAX_REASONS):
-                self.reasons[reason] += count
+            _note(self.reasons, reason, count)
             return
         self.left -= count
 
     def as_json(self) -> dict[str, Any]:
         """Return all counts by name."""
         return {"kind": self.queue, **{name: getattr(self, name) for name in COLUMNS}, "reasons": dict(self.reasons)}
+
+
+def _note(reasons: Counter[str], reason: str, count: int) -> None:
+    if count and (reason in reasons or len(reasons) < MAX_REASONS):
+        reasons[reason] += count
 
 
 class Account(NamedTuple):

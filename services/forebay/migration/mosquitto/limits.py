@@ -16,11 +16,10 @@ from forebay.util.qualified_names import DEFAULT_HOST
 HOURS = {"h": 1, "d": 24, "w": 7 * 24, "m": 30 * 24, "y": 365 * 24}
 HEADER_BYTES = 1024
 """Room for the topic and the sender, which the Store's size limit includes."""
-_SESSION_LIMITS = (
-    ("max_queued_messages", "maxSessionMessages", (1, 10_000_000), "messages"),
-    ("max_queued_bytes", "maxSessionBytes", (1 << 10, 1 << 40), "bytes"),
-    ("max_inflight_messages", "maxInflightMessages", (1, 1000), "messages"),
-)
+STORED_BYTES = 4096
+"""Room for all but the payload of a queued message. A loaded one also names other recipients."""
+MAX_SESSION_MESSAGES = 10_000_000
+MAX_SESSION_BYTES = 1 << 40
 
 
 def session_limits(settings: Settings, notes: Notes) -> dict[str, Any]:
@@ -32,11 +31,35 @@ def session_limits(settings: Settings, notes: Notes) -> dict[str, Any]:
             raise expiry.invalid("a number with h, d, w, m or y, such as 14d")
         hours = _within(expiry, int(match[1]) * HOURS[match[2]], (1, HOURS["y"]), "hours", notes)
         limits["maxSessionExpiry"] = f"{hours}h" if hours % 24 else f"{hours // 24}d"
-    for name, field, bounds, unit in _SESSION_LIMITS:
-        limits[field] = _within(settings[name], settings[name].number(), bounds, unit, notes)
+    return limits | _backlog_limits(settings, notes)
+
+
+def _backlog_limits(settings: Settings, notes: Notes) -> dict[str, int]:
+    """Make room for a full session of Mosquitto, which holds more than its settings say.
+
+    It has its messages in flight, and while its client is connected it may queue as many again beyond the limit. The
+    limit in bytes counts only payloads, and admits one message that exceeds it.
+    """
+    window, messages, size = (
+        settings[f"max_{name}"] for name in ("inflight_messages", "queued_messages", "queued_bytes")
+    )
+    inflight = _within(window, window.number(), (1, 1000), "messages", notes)
+    count = _within(messages, messages.number(), (1, MAX_SESSION_MESSAGES), "messages", notes)
+    count = min(count + 2 * inflight, MAX_SESSION_MESSAGES)
     order = "a full session drops its oldest messages, where Mosquitto drops the newest"
-    notes.append(settings["max_queued_messages"].note(f"{limits['maxSessionMessages']:,} messages; {order}"))
-    return limits
+    notes.append(messages.note(f"{count:,} messages, with those that Mosquitto allows in flight; {order}"))
+    total = _within(size, size.number(), (1, MAX_SESSION_BYTES), "bytes", notes)
+    if total < MAX_SESSION_BYTES:
+        largest = min(total, limit) if (limit := _size_limit(settings).number()) > 0 else total
+        total = min(total + (inflight + 1) * largest + min(count, total) * STORED_BYTES, MAX_SESSION_BYTES)
+        notes.append(size.note(f"changed to {total:,} bytes, since a Store counts more than the payloads"))
+    return {"maxSessionMessages": count, "maxSessionBytes": total, "maxInflightMessages": inflight}
+
+
+def _size_limit(settings: Settings) -> Setting:
+    """Return the setting that limits the size of a message most."""
+    sizes = (settings[name] for name in ("message_size_limit", "max_packet_size") if name in settings)
+    return min(sizes, key=lambda each: (each.number() <= 0, each.number()))
 
 
 def stricter_limits(place: str, settings: Settings) -> Notes:
@@ -60,8 +83,7 @@ def stricter_limits(place: str, settings: Settings) -> Notes:
 
 def store_limits(settings: Settings, listeners: Collection[Listener], notes: Notes) -> dict[str, Any]:
     """Return fields of a Store's `spec`. Raises `InputError`."""
-    sizes = (settings[name] for name in ("message_size_limit", "max_packet_size") if name in settings)
-    size = min(sizes, key=lambda each: (each.number() <= 0, each.number()))
+    size = _size_limit(settings)
     max_size = _within(size, size.number(), (1, (64 << 20) - HEADER_BYTES), "bytes", notes) + HEADER_BYTES
     limits: dict[str, Any] = {"messages": {"maxSize": max_size}}
     stated = (listener.settings.get("max_connections") for listener in listeners)

@@ -7,10 +7,16 @@ from forebay.migration.destination import MAX_CONTENT_BYTES, TEMPORARY_ERRORS, T
 from forebay.migration.mosquitto import batches
 from forebay.migration.mosquitto.counts import Account, StateCounts
 from forebay.migration.mosquitto.database import Database, Session
+from forebay.migration.outages import OutageReporter
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
 
 RETRY_SECONDS = 1.0
+
+
+async def read_totals(store: Store) -> pb.MqttTotals:
+    """Return what a Store holds. Raises `ServiceError` if it would not accept a load."""
+    return (await store.load_mqtt_state(pb.LoadMqttStateRequest())).totals
 
 
 class Migration:
@@ -23,13 +29,12 @@ class Migration:
         self._account = account
         self._clock = clock
         self._retry_seconds = retry_seconds
-        self._warn = warn
-        self._reported = ""
+        self._outages = OutageReporter(clock, warn)
         self._dropped_before = 0
 
     async def start(self) -> None:
         """Check that the Store answers and accepts the caller, without waiting for it."""
-        self._dropped_before = (await self._store.load_mqtt_state(pb.LoadMqttStateRequest())).totals.dropped
+        self._dropped_before = (await read_totals(self._store)).dropped
 
     async def move(self, database: Database) -> None:
         """Load everything. The unreleased messages are the newest, and need the subscriptions."""
@@ -86,9 +91,7 @@ class Migration:
             except TEMPORARY_ERRORS as error:
                 if self._clock.monotonic() >= deadline:
                     raise
-                if str(error) != self._reported:
-                    self._reported = str(error)
-                    self._warn(f"Waiting: {error}")
+                self._outages.report(error)
             await self._clock.sleep(RETRY_SECONDS)
 
 

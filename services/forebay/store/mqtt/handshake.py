@@ -13,7 +13,7 @@ from forebay.store.mqtt.errors import MqttError, Reason
 from forebay.store.mqtt.fields import P, Properties
 from forebay.store.mqtt.link import Link
 from forebay.store.mqtt.messages import ClientKey, stored_message
-from forebay.store.mqtt.packets import VERSIONS, Connect, Publish
+from forebay.store.mqtt.packets import MAX_CLIENT_ID_BYTES, VERSIONS, Connect, Publish
 from forebay.store.mqtt.publishing import TOPIC_ALIAS_MAXIMUM
 from forebay.store.mqtt.receipts import RECEIVE_MAXIMUM
 from forebay.store.mqtt.session import SessionConnection
@@ -37,7 +37,8 @@ async def log_in(link: Link, broker: Broker, settings: MqttSettings, connect: Co
     user: Principal
     is_listed = settings.anonymous_listeners is None or client.listener in settings.anonymous_listeners
     ignored = is_listed and settings.ignore_unknown_logins and not client.has_password(name)
-    if client.has_certificate and (ignored or not connect.password):
+    by_certificate = client.has_certificate and (ignored or not connect.password)
+    if by_certificate:
         user = await client.login("", None)
     elif (name or connect.password) and not ignored:
         user = await client.login(name, connect.password or b"")
@@ -47,8 +48,18 @@ async def log_in(link: Link, broker: Broker, settings: MqttSettings, connect: Co
         problem = "the client has no credentials: log in as a StoreUser, or set spec.mqtt.anonymousUser for this port"
         raise MqttError(Reason.NOT_AUTHORIZED, problem, "LOGIN_FAILED")
     client_id = connect.client_id or f"auto-{secrets.token_hex(9)}"
+    if client.listener in settings.username_as_client_id_listeners:
+        client_id = client.client_id = _name_as_client_id(connect.username, user, has_certificate=by_certificate)
     link.access = Session(broker, user.for_client(client_id))
     return ClientKey(host or default_host(broker.mqtt_state, user), user.name, user.device, client_id)
+
+
+def _name_as_client_id(stated: str, user: "Principal", *, has_certificate: bool) -> str:
+    name = (user.device or user.name) if has_certificate else stated
+    if not 0 < len(name.encode()) <= MAX_CLIENT_ID_BYTES:
+        problem = f"this port uses the user name as the client ID: state one of 1 to {MAX_CLIENT_ID_BYTES} bytes"
+        raise MqttError(Reason.NOT_AUTHORIZED, problem, "LOGIN_FAILED")
+    return name
 
 
 def limit_expiry(settings: MqttSettings, seconds: int) -> int:

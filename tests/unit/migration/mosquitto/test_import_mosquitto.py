@@ -81,11 +81,15 @@ def test_users_with_alike_topics_share_a_rule(run):
     [
         (SECURED, "", {}),
         ("listener 1\npassword_file passwd\nplugin acl.so", "", {}),
-        (SECURED + "use_username_as_clientid true", "pattern write %c", {"publish": ["{username}"]}),
     ],
 )
 def test_import_gives_no_further_topics(run, configuration, acl, rule):
     assert run(configuration, acl=acl)[0]["main-devices"]["permissions"] == [{"mqtt": [rule]}]
+
+
+def test_user_name_replaces_the_client_id_only_on_its_listener(run):
+    found, _ = run(SECURED + "use_username_as_clientid true\nlistener 2\nprotocol websockets")
+    assert found["main"]["mqtt"]["usernameAsClientIdListeners"] == ["mqtt"]
 
 
 def test_each_listener_keeps_its_security_or_is_skipped(run):
@@ -134,7 +138,7 @@ def test_invalid_line_is_named(run, configuration, acl, problem):
 
 def test_implicit_limits_are_carried_over_and_stricter_ones_are_named(run):
     found, notes = run("listener 1 127.0.0.1\nprotocol websockets\nallow_anonymous true")
-    limits = {"maxSessionMessages": 1000, "maxSessionBytes": 1 << 40, "maxInflightMessages": 20}
+    limits = {"maxSessionMessages": 1040, "maxSessionBytes": 1 << 40, "maxInflightMessages": 20}
     assert found["main"]["mqtt"].items() >= limits.items()
     assert found["main"]["messages"] == {"maxSize": 64 << 20}
     assert "spec.listeners.ws.allowedOrigins" in notes["websockets_origin"]

@@ -31,6 +31,11 @@ class Logins:
             raise MqttError(Reason.NOT_AUTHORIZED, f"{problem}: name theirs, or change the user's permissions")
         return ClientKey(host, username, device, client_id)
 
+    def may_receive(self, key: ClientKey, address: str) -> bool:
+        """Return whether the present permissions let a client receive a message."""
+        client = self._authenticator.principal(key.user, key.device).for_client(key.client_id)
+        return client.may_receive(key.exchange, address)
+
     def heeded(self, login: str) -> str:
         """Return a login, or an empty one if the Store ignores it, because both then have the same sessions."""
         settings = self._context.settings

@@ -178,6 +178,9 @@ class MessageLoader:
             else:
                 message.mqtt.recipients.append(recipient)
                 accepted.append(item)
+                if not self._logins.may_receive(session.key, message.address):
+                    client = f"the client {session.key.client_id!r} of the user {session.key.user!r}"
+                    self._outcomes.warn(item, f"{client} may not read their topics: allow that before it connects")
         return accepted
 
     def _find_recipients(

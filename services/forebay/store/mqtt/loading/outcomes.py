@@ -34,6 +34,10 @@ class Outcomes:
         """Like `set`, for items that a later request may load."""
         self.set(items, pb.LOAD_OUTCOME_REFUSED, str(cause))
 
+    def warn(self, item: int, reason: str) -> None:
+        """Note why an item is of no use to its client, although it is loaded."""
+        self._reasons[item] = reason
+
     @property
     def refused(self) -> list[int]:
         """The items that are refused so far."""
