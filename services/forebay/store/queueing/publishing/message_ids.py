@@ -22,7 +22,7 @@ MAX_IDS = 1_000_000
 """IDs of one queue. A mirror that catches up receives all marks of a queue in one request."""
 EXPIRED_AT_ONCE = 4096
 """IDs after which `expire` lets other work run."""
-ID_BYTES, BLOCK_BYTES = 220, 300
+ID_BYTES, BLOCK_BYTES = 240, 300
 """Estimated memory, in the queue and its index, of each ID and of each block."""
 ARCHIVE_REPLAY_HEADER = "x-forebay-replay"
 
