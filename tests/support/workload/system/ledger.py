@@ -2,7 +2,7 @@
 
 import json
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
 from itertools import pairwise
 from typing import Any, NamedTuple
@@ -43,6 +43,8 @@ class Ledger:
         self._dropped = 0
         self._entries: dict[str, dict[bytes, Entry]] = defaultdict(dict)
         self._first_deliveries: dict[str, list[Entry]] = defaultdict(list)
+        self._first_copies: dict[str, list[Entry]] = defaultdict(list)
+        """Like `_first_deliveries`, including those that were flagged as redelivered."""
         self._allowed_repeats = Counter[tuple[str, int]]()
         """By destination and step."""
 
@@ -77,6 +79,8 @@ class Ledger:
         sent = properties_of(entry.number)
         for name, value in (arrival.properties or {}).items():
             assert name not in entry.properties or value == sent[name], f"{subject} with the {name} {value!r}"
+        if entry.copies == 1:
+            self._first_copies[destination].append(entry)
         if entry.copies == 1 and not arrival.redelivered:
             self._first_deliveries[destination].append(entry)
 
@@ -112,6 +116,15 @@ class Ledger:
         entries = [each for each in self._first_deliveries[destination] if each.confirmed and each.step == self.step]
         for earlier, later in pairwise(each.number for each in entries):
             assert earlier < later, f"{destination} got message {earlier} before {later}"
+
+    def assert_ordered_by_key(self, destination: str, key_of: Callable[[int], object]) -> None:
+        """Assert that no confirmed message of this step has overtaken one with its key, not even a redelivered one."""
+        latest: dict[object, int] = {}
+        for entry in self._first_copies[destination]:
+            if entry.confirmed and entry.step == self.step:
+                earlier = latest.get(key := key_of(entry.number), 0)
+                assert earlier < entry.number, f"{destination} got message {earlier} of key {key} before {entry.number}"
+                latest[key] = entry.number
 
     def summary(self) -> str:
         copies = [each.copies for entries in self._entries.values() for each in entries.values() if each.copies]
