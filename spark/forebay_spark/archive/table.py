@@ -2,7 +2,7 @@
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from datetime import date, datetime, timedelta
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -115,10 +115,22 @@ def retention(table: "DeltaTable") -> timedelta:
     return max(total, MIN_RETENTION) if terms else DEFAULT_RETENTION
 
 
-def table_files(table: "DeltaTable", root: Location) -> list[TableFile]:
-    """Return the files of the loaded version."""
+def live_paths(table: "DeltaTable", root: Location, paths: Collection[str]) -> set[str]:
+    """Return those of some names in the log whose files are in the loaded version."""
+    return set(_add_actions(table, root, paths)["path"].to_pylist())
+
+
+def _add_actions(table: "DeltaTable", root: Location, paths: Collection[str] | None) -> pa.Table:
     with delta_errors(f"read the table {root}"):
         actions = pa.table(table.get_add_actions(flatten=True))
+    if paths is None:
+        return actions
+    return actions.filter(pc.is_in(actions["path"], pa.array(list(paths), actions["path"].type)))
+
+
+def table_files(table: "DeltaTable", root: Location, paths: Collection[str] | None = None) -> list[TableFile]:
+    """Return the files of the loaded version, or only those with these names in the log."""
+    actions = _add_actions(table, root, paths)
     lacks_bounds = pa.repeat(False, len(actions))
     for name in actions.column_names:
         kind, _, column = name.partition(".")
@@ -128,6 +140,11 @@ def table_files(table: "DeltaTable", root: Location) -> list[TableFile]:
     wanted = [name for name in actions.column_names if name.partition(".")[2] in ("", *PARTITION_COLUMNS, *_DESCRIBED)]
     batches = actions.select(wanted).append_column("lacks_bounds", lacks_bounds).to_batches(1024)
     return [_describe(action, root) for batch in batches for action in batch.to_pylist()]
+
+
+def commit_file(root: Location, version: int) -> Location:
+    """Return the file of a version in the log."""
+    return root / LOG / f"{version:020}.json"
 
 
 def read_entries(storage: Storage, commit: Location, containing: bytes) -> list[dict[str, Any]]:

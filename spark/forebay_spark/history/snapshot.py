@@ -1,7 +1,7 @@
 """The latest version of a table, arranged by series."""
 
-from collections import defaultdict
-from collections.abc import Iterable
+import json
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 from typing import NamedTuple, Self
 
@@ -12,14 +12,18 @@ from forebay_spark.archive.delta_records import Record, read_record, record_numb
 from forebay_spark.archive.frontiers import Frontier, read_frontiers
 from forebay_spark.archive.progress import WORK, QueueLayout
 from forebay_spark.archive.replay_key import read_marks
-from forebay_spark.archive.table import LOG, TableFile, check_table, delta_errors, table_files, table_schema
+from forebay_spark.archive.table import check_table, commit_file, delta_errors, table_files, table_schema
 from forebay_spark.connector.ranges import overlap
 from forebay_spark.connector.replay_marks import ReplayMarks
 from forebay_spark.errors import OptionError
+from forebay_spark.history.file_index import FileIndex
 from forebay_spark.history.offsets import Series
 from forebay_spark.history.pieces import Piece, PieceReader
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import ArrowFiles, arrow_files, delta_location, open_storage
+
+MAX_FOLLOWED_VERSIONS = 100
+"""More new versions than this take longer to read than the list of all files."""
 
 
 @dataclass(frozen=True)
@@ -49,12 +53,9 @@ class Snapshot:
     """One version at a time. Methods raise `ForebayError` and `OSError`."""
 
     def __init__(self, access: TableAccess) -> None:
-        self._files: dict[str, list[TableFile]] | None = None
-        self._series: dict[str, dict[Series, list[Piece]]] = {}
+        self._index: FileIndex | None = None
         self._records: dict[str, Record] = {}
         self._marks = ReplayMarks()
-        self._pieces: dict[str, dict[Location, list[Piece]]] = {}
-        """By queue. They outlast a version, since a file never changes."""
         self._open(access)
 
     @property
@@ -65,39 +66,33 @@ class Snapshot:
     def refresh(self, access: TableAccess) -> bool:
         """Load the latest version, and return whether it is another."""
         before = self._commit
-        if access != self.access or not self._advance():  # credentials may be temporary
+        has_advanced = self._advance(access)
+        if not has_advanced:
             self._open(access)
-        if self._commit == before:
+        if has_advanced and self._commit == before:
             return False
         check_table(self.table, access.root)
-        self._files = None
-        self._series = {}
+        if index := self._index:
+            self._index = None  # until it is complete again
+            paths = self._changed_paths(before.version) if has_advanced else None
+            index.update(table_files(self.table, access.root, paths), paths)
+            self._index = index
         self._records = {}
         self._marks = ReplayMarks()
-        return True
+        return self._commit != before
 
-    def series(self, queue: str) -> dict[Series, list[Piece]]:
-        """Return the pieces of a queue."""
-        if queue not in self._series:
-            known = self._pieces.get(queue, {})
-            self._pieces[queue] = {
-                file.location: known.get(file.location) or self.reader.pieces(file)
-                for file in self._files_by_queue().get(queue, ())
-            }
-            series = defaultdict(list)
-            for pieces in self._pieces[queue].values():
-                for piece in pieces:
-                    series[piece.series].append(piece)
-            self._series[queue] = dict(series)
-        return self._series[queue]
+    def series(self, queue: str) -> Collection[Series]:
+        """Return the series that have rows in a queue."""
+        return self._files().series(queue, self.reader).keys()
 
     def pieces(self, series: Series, positions: range, since: int | None) -> list[Piece]:
         """Return the pieces that can have rows in a range, in the order of their first positions."""
-        return select_pieces(self.series(series.queue).get(series, ()), positions, since)
+        pieces = self._files().series(series.queue, self.reader).get(series)
+        return select_pieces(pieces.ending_after(positions.start), positions, since) if pieces else []
 
     def search(self, series: Series, positions: range, since: int | None) -> list[Piece]:
         """Like `pieces`, for a single look: it examines only the files that can have the positions."""
-        files = self._files_by_queue().get(series.queue, ())
+        files = self._files().of_queue(series.queue)
         near = (file for file in files if file.positions is None or overlap(file.positions, positions))
         pieces = (piece for file in near for piece in self.reader.pieces(file) if piece.series == series)
         return select_pieces(pieces, positions, since)
@@ -105,7 +100,7 @@ class Snapshot:
     def archived_queues(self) -> set[str]:
         """Return the queues that the archive has opened, also those without rows. This needs the driver."""
         root = self.access.root
-        return {*self._files_by_queue(), *open_storage(None, root).directories(root / WORK)}
+        return {*self._files().queues(), *open_storage(None, root).directories(root / WORK)}
 
     def record(self, queue: str) -> Record:
         """Return how far the archive has read a queue in each Store. This needs the driver."""
@@ -140,31 +135,46 @@ class Snapshot:
         self._file_system = access.files.open()
         self._commit = self._find_commit(self.table.version())
 
-    def _advance(self) -> bool:
+    def _advance(self, access: TableAccess) -> bool:
         """Apply the later commits, and return False if the log no longer has the one that they must follow.
 
         A table that is restored or created again reuses its versions, which deltalake does not notice.
         """
-        if self._find_commit(self._commit.version) != self._commit:
+        if access != self.access or self._find_commit(self._commit.version) != self._commit:  # credentials may expire
             return False
-        with delta_errors(f"read the table {self.access.root}"):
+        with delta_errors(f"read the table {access.root}"):
             self.table.update_incremental()
         if self.table.version() != self._commit.version:
             self._commit = self._find_commit(self.table.version())
         return True
 
     def _find_commit(self, version: int) -> _Commit:
-        file = self._file_system.get_file_info(self.access.files.path(self.access.root / LOG / f"{version:020}.json"))
+        file = self._file_system.get_file_info(self.access.files.path(commit_file(self.access.root, version)))
         return _Commit(version, file.size, file.mtime_ns)
 
-    def _files_by_queue(self) -> dict[str, list[TableFile]]:
-        if self._files is None:
-            files: dict[str, list[TableFile]] = {}
-            for file in table_files(self.table, self.access.root):
-                if file.queue:
-                    files.setdefault(file.queue, []).append(file)
-            self._files = files
-        return self._files
+    def _changed_paths(self, since: int) -> set[str] | None:
+        """Return the files that the versions after one have added or removed, or None to compare all files."""
+        versions = range(since + 1, self._commit.version + 1)
+        if len(versions) > MAX_FOLLOWED_VERSIONS:
+            return None
+        paths: set[str] = set()
+        for version in versions:
+            try:
+                with self._file_system.open_input_file(
+                    self.access.files.path(commit_file(self.access.root, version))
+                ) as file:
+                    entries = [json.loads(line) for line in file.read().splitlines() if b'"path"' in line]
+            except (FileNotFoundError, ValueError):
+                return None
+            paths.update(entry[kind]["path"] for entry in entries for kind in ("add", "remove") if entry.get(kind))
+        return paths
+
+    def _files(self) -> FileIndex:
+        if self._index is None:
+            index = FileIndex()
+            index.update(table_files(self.table, self.access.root), None)
+            self._index = index
+        return self._index
 
 
 def select_pieces(pieces: Iterable[Piece], positions: range, since: int | None) -> list[Piece]:
