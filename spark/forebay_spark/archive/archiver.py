@@ -9,7 +9,7 @@ import logging
 import time
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import AbstractContextManager, ExitStack, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
@@ -69,7 +69,16 @@ class _Session:
 class QueueArchiver:
     """Archives one source. It stays open between calls; after an error, the next call starts from the stored state."""
 
-    def __init__(self, run: ArchiveRun, source: Source, count: Count) -> None:
+    def __init__(
+        self,
+        run: ArchiveRun,
+        source: Source,
+        count: Count,
+        committing: Callable[[], AbstractContextManager[object]] = nullcontext,
+    ) -> None:
+        """`committing` surrounds each commit, which may wait for the batches of other sources."""
+        self._committing = committing
+        self._known_gaps: tuple[Gap, ...] = ()
         self._run = run
         self._count = count
         self._resources = ExitStack()
@@ -96,8 +105,8 @@ class QueueArchiver:
         """Move the messages that the queue holds now. Raises `ForebayError` or `OSError`."""
         try:
             self._session = self._session or self._open()
-            if self.gaps:
-                self.gaps = self._cleared.remaining(self._session.ledger.progress)
+            self._session.ledger.refresh()
+            self._update_gaps(self._session.ledger.progress)
             self._write_batches(self._session, stopping)
             if compact and not stopping():
                 self._session.ledger.compact(self._count)
@@ -136,9 +145,15 @@ class QueueArchiver:
             self._cleared.clear(progress, self._run.clear_gaps_until)
         self.gaps = self._cleared.remaining(progress)
         if self._earlier_gaps is None:
-            self._earlier_gaps = progress.gaps[-1].number if progress.gaps else 0
-            if self.gaps:
+            found = self._run.archive.found_gaps
+            self._earlier_gaps = max((gap.number for gap in progress.gaps if gap not in found), default=0)
+            if self.gaps != self.new_gaps:
                 log.warning("%s: earlier runs have recorded gaps: see `forebay spark gaps`", self.source)
+
+    def _update_gaps(self, progress: Progress) -> None:
+        if self.gaps or progress.gaps != self._known_gaps:
+            self.gaps = self._cleared.remaining(progress)
+            self._known_gaps = progress.gaps
 
     def _write_batches(self, session: _Session, stopping: Callable[[], bool]) -> None:
         cursor, ends = session.cursor, None
@@ -172,6 +187,7 @@ class QueueArchiver:
                     session.ledger, batch, files, max((each.largest_body for each in results), default=0), gaps
                 )
             except RulesChangedError:
+                self._update_gaps(session.ledger.progress)
                 continue
             self._note_misfits(figures)
             self._note_replays(figures)
@@ -223,7 +239,8 @@ class QueueArchiver:
         cleared = self._cleared.last(progress) if gaps else 0
         for gap in gaps:
             progress = replace(progress, gaps=append_gap(progress.gaps, gap, cleared))
-        ledger.commit(progress, files)
+        with self._committing():
+            ledger.commit(progress, files)
         if gaps:
             self.gaps = tuple(gap for gap in progress.gaps if gap.number > cleared)
             log.warning("%s: the archive has recorded a gap, and continues: see `forebay spark gaps`", self.source)

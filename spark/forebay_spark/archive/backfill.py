@@ -77,6 +77,7 @@ class Backfill:
                 replacement.rewrites.clear()
             return replacement.prepare(table)
 
+        self._log.reload()
         self._log.commit(prepare)
         replaced = {rewrite.old[0] for rewrite in replacement.rewrites}
         for file, result in results.items():

@@ -1,10 +1,13 @@
 """Describes files for a Delta table's log."""
 
 import time
+from collections.abc import Iterable
 from typing import Any
 from urllib.parse import quote
+from uuid import uuid4
 
 import pyarrow as pa  # type: ignore[import-untyped]
+from deltalake import Transaction
 from deltalake.transaction import AddAction
 
 from forebay_spark.archive.files import DataFile
@@ -15,6 +18,7 @@ from forebay_spark.runtime.locations import Location
 Entry = dict[str, dict[str, Any]]
 """An action as a line of the log has it."""
 
+ENGINE = "Forebay"
 _UNESCAPED = "/!$&'()+,:;=@"
 """As in deltalake, so that its DELETE names a file as the log does."""
 
@@ -42,9 +46,25 @@ def remove_entry(file: TableFile, *, data_change: bool) -> Entry:
     return {"remove": _file_fields(file.logged_path, file.queue, file, data_change) | details}
 
 
-def commit_entry() -> Entry:
-    """Return the entry that describes a commit in the table's history."""
-    return {"commitInfo": {"timestamp": _now_ms(), "operation": "WRITE", "engineInfo": "Forebay"}}
+def change_data_entry(root: Location, queue: str, file: DataFile) -> Entry:
+    """Return the entry that adds a file to the table's change data feed."""
+    return {"cdc": _file_fields(logged_path(root, file), queue, file, data_change=False)}
+
+
+def append_entries(actions: Iterable[AddAction], transactions: Iterable[Transaction]) -> list[Entry]:
+    """Return the entries that deltalake would write for new rows and positions."""
+    entries: list[Entry] = []
+    for action in actions:
+        file = {"path": quote(action.path, _UNESCAPED), "partitionValues": action.partition_values, "size": action.size}
+        details = {"dataChange": action.data_change, "modificationTime": action.modification_time}
+        entries.append({"add": file | details | {"stats": action.stats}})
+    return [*entries, *({"txn": {"appId": each.app_id, "version": each.version}} for each in transactions)]
+
+
+def commit_entry(operation: str, parameters: dict[str, str]) -> Entry:
+    """Return the entry that describes a commit in the table's history. No two are equal."""
+    details = {"operation": operation, "operationParameters": parameters, "engineInfo": ENGINE, "txnId": str(uuid4())}
+    return {"commitInfo": {"timestamp": _now_ms(), **details}}
 
 
 def _file_fields(path: str, queue: str, file: DataFile | TableFile, data_change: bool) -> dict[str, Any]:

@@ -1,6 +1,7 @@
 """Commits to a Delta table by compare-and-swap, durably, from any thread."""
 
 import json
+import logging
 import random
 import threading
 import time
@@ -9,27 +10,32 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple, TypeVar
 
-from deltalake import CommitProperties, DeltaTable, PostCommitHookProperties, Schema, Transaction
+from deltalake import CommitProperties, DeltaTable, Schema, Transaction
 from deltalake.exceptions import CommitFailedError, DeltaError
 from deltalake.transaction import AddAction, create_table_with_add_actions
 
 from forebay.api.table_schema import Column
+from forebay.runtime import ForebayError
 from forebay_spark.archive.columns import PARTITION_COLUMNS, full_schema
-from forebay_spark.archive.delta_actions import Entry, commit_entry
+from forebay_spark.archive.commit_copies import CommitCopies
+from forebay_spark.archive.delta_actions import Entry, append_entries, commit_entry
 from forebay_spark.archive.delta_protocol import check_removals, check_writable
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import sync
 from forebay_spark.archive.statistics import STATISTICS_PROPERTY, bounded_columns
-from forebay_spark.archive.table import LOG, check_table, delta_errors, open_table
+from forebay_spark.archive.table import LOG, check_table, commit_file, delta_errors, open_table
 from forebay_spark.errors import BusyError
-from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import delta_location
 from forebay_spark.storage.base import ConflictError
+
+log = logging.getLogger(__name__)
 
 T = TypeVar("T")
 
 COMMIT_ATTEMPTS = 30
 MAX_BACKOFF_SECONDS = 2.0
+CHECKPOINT_VERSIONS = 100
+"""The distance between checkpoints, unless the table sets `delta.checkpointInterval`."""
 SYNCED_VERSIONS = 20
 """Versions before the loaded one that are made durable, in case their writer was killed before it did so."""
 
@@ -42,9 +48,11 @@ class Change(NamedTuple):
 
 
 class Revision(NamedTuple):
-    """A commit that changes what a table has. deltalake would encode its paths again, and cannot change a type."""
+    """A commit that changes what a table has."""
 
     entries: Sequence[Entry]
+    condition: str = ""
+    """That of the rows which it deletes."""
 
 
 def create_table(
@@ -86,6 +94,10 @@ class DeltaLog:
         self._table: DeltaTable | None = None
         self._access: object = None
         self._synced = -1
+        self._head: str | None = None
+        """The storage's version of the loaded commit's file."""
+        self._needs_checkpoint = False
+        self.copies = CommitCopies(destination.storage, destination.root)
 
     @contextmanager
     def latest(self) -> Iterator[DeltaTable]:
@@ -94,43 +106,47 @@ class DeltaLog:
         with self._lock, delta_errors(f"access the table {root}"):
             table, self._table = self._table, None  # after an error, it is reloaded
             access = delta_location(root, spark)
-            if table is None or access != self._access:  # credentials may be temporary
+            # Credentials may be temporary, and deltalake does not notice that a version was overwritten.
+            if table is None or access != self._access or self._file_version(table) != self._head:
                 table, self._access = open_table(root, spark), access
+                self._head = self._file_version(table)
             else:
-                table.update_incremental()
+                self._advance(table)
                 check_table(table, root)
             check_writable(table, root)
             self._sync(table.version())
             yield table
             self._table = table
 
+    def reload(self) -> None:
+        """Read the log anew at its next use, since another engine may have overwritten an earlier version."""
+        with self._lock:
+            self._table = None
+
     def commit(self, prepare: Callable[[DeltaTable], Change | Revision | None]) -> None:
         """Commit a change as the very next version after the one that it was prepared for.
 
-        If another writer takes that version, `prepare` is called again. It returns None if nothing is left to do:
-        a commit whose answer was lost looks like another writer's.
+        If another writer takes that version, `prepare` is called again. It returns None if nothing is left to do.
         """
 
         def attempt(table: DeltaTable) -> None:
             if (change := prepare(table)) is None:
                 return
+            entries = _entries(change)
+            check_removals(table, self._destination.root, entries)
             version = table.version() + 1
-            if isinstance(change, Revision):
-                check_removals(table, self._destination.root, change.entries)
-                lines = "".join(f"{json.dumps(entry)}\n" for entry in (commit_entry(), *change.entries))
-                self._destination.storage.replace(self._file(version, "json"), lines.encode(), None)
-                return
-            table.create_write_transaction(
-                list(change.actions),
-                "append",
-                table.schema(),
-                list(PARTITION_COLUMNS),
-                commit_properties=CommitProperties(max_commit_retries=0, app_transactions=list(change.transactions)),
-                post_commithook_properties=PostCommitHookProperties(cleanup_expired_logs=False),
-            )
-            self._sync(version)
+            data = "".join(f"{json.dumps(entry, separators=(',', ':'))}\n" for entry in entries).encode()
+            self._write(version, data)
+            self.copies.add(str(table.metadata().id), version, data)
+            self._needs_checkpoint |= (version + 1) % _checkpoint_interval(table) == 0
 
         self.update(attempt)
+        if self._needs_checkpoint:
+            self._needs_checkpoint = False
+            try:
+                self.checkpoint()
+            except (ForebayError, OSError) as error:  # the commit has succeeded nevertheless
+                log.warning("the table's log gets no checkpoint this time: %s", error)
 
     def update(self, operation: Callable[[DeltaTable], T]) -> T:
         """Apply an operation to the latest version, again and again while it conflicts with other writers."""
@@ -140,7 +156,7 @@ class DeltaLog:
                 try:
                     return operation(table)
                 except (CommitFailedError, ConflictError):
-                    table.update_incremental()
+                    self._advance(table)
                     if table.version() == version:  # not a conflict
                         raise
             time.sleep(random.uniform(0, min(0.02 * 2**attempt, MAX_BACKOFF_SECONDS)))  # noqa: S311
@@ -148,25 +164,53 @@ class DeltaLog:
 
     def checkpoint(self) -> None:
         """Summarize the latest version, without which no earlier one can ever leave the log."""
+        self.reload()
         with self.latest() as table:
-            file = self._file(table.version(), "checkpoint.parquet")
+            file = self._destination.root / LOG / f"{table.version():020}.checkpoint.parquet"
             if not self._destination.storage.exists(file):
                 table.create_checkpoint()
                 self._synced = table.version() - 1
                 self._sync(table.version())
 
-    def _file(self, version: int, kind: str) -> Location:
-        return self._destination.root / LOG / f"{version:020}.{kind}"
+    def _write(self, version: int, data: bytes) -> None:
+        """Raise `ConflictError` if another writer has taken the version."""
+        storage, file = self._destination.storage, commit_file(self._destination.root, version)
+        try:
+            storage.replace(file, data, None)
+        except ConflictError:
+            if storage.read(file) != data:  # otherwise the answer was lost, and the request was repeated
+                raise
+
+    def _advance(self, table: DeltaTable) -> None:
+        before = table.version()
+        table.update_incremental()
+        if table.version() != before:
+            self._head = self._file_version(table)
+
+    def _file_version(self, table: DeltaTable) -> str | None:
+        return self._destination.storage.version(commit_file(self._destination.root, table.version()))
 
     def _sync(self, version: int) -> None:
         """Make a local log durable up to a version, which deltalake does not do."""
         if not self._destination.root.is_local or version == self._synced:
             return
-        log = Path(self._destination.root.path, LOG)
+        directory = Path(self._destination.root.path, LOG)
         numbers = range(max(self._synced + 1, version - SYNCED_VERSIONS, 0), version + 1)
         names = [f"{number:020}.{kind}" for number in numbers for kind in ("json", "checkpoint.parquet")]
         for name in (*names, "_last_checkpoint"):
             with suppress(FileNotFoundError):
-                sync(log / name)
-        sync(log, log.parent)
+                sync(directory / name)
+        sync(directory, directory.parent)
         self._synced = version
+
+
+def _entries(change: Change | Revision) -> list[Entry]:
+    if isinstance(change, Change):
+        return [commit_entry("WRITE", {"mode": "Append"}), *append_entries(change.actions, change.transactions)]
+    summary = commit_entry("DELETE", {"predicate": change.condition}) if change.condition else commit_entry("WRITE", {})
+    return [summary, *change.entries]
+
+
+def _checkpoint_interval(table: DeltaTable) -> int:
+    text = table.metadata().configuration.get("delta.checkpointInterval", "")
+    return (text.isdecimal() and int(text)) or CHECKPOINT_VERSIONS

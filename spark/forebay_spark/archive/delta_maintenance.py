@@ -123,5 +123,6 @@ class Maintenance:
         written = destination.run_tasks(tasks)
         merged = verify_files(destination.arrow_files(), written)
         replacement.rewrites = [Rewrite(group, [file]) for group, file in zip(groups, merged, strict=True)]
+        self._log.reload()
         self._log.commit(replacement.prepare)
         return sum(len(rewrite.old) for rewrite in replacement.rewrites)

@@ -15,6 +15,8 @@ from forebay_spark.archive.progress import ArchiveError, Progress, QueueLayout
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import Storage
 
+_PREFIX = "forebay/"
+
 Record = Mapping[str, Progress]
 """The progress of one queue name, by Store."""
 
@@ -52,5 +54,38 @@ def largest_body(table: DeltaTable, storage: Storage, root: Location, queues: It
     return max((progress.largest_body for record in records for progress in record.values()), default=0)
 
 
+def recorded_queue(application_id: str) -> str | None:
+    """Return the queue whose record a transaction names, or None for another transaction."""
+    return application_id.removeprefix(_PREFIX) if application_id.startswith(_PREFIX) else None
+
+
 def _application_id(queue: str) -> str:
-    return f"forebay/{queue}"
+    return _PREFIX + queue
+
+
+class Records:
+    """The records of one version, read on demand, and the changes that a commit makes to them."""
+
+    def __init__(self, storage: Storage, root: Location, table: DeltaTable) -> None:
+        self._storage = storage
+        self._root = root
+        self._table = table
+        self._stored: dict[str, tuple[int, Record]] = {}
+        self._changed: dict[str, dict[str, Progress]] = {}
+
+    def __getitem__(self, queue: str) -> dict[str, Progress]:
+        """Return a queue's record, which the caller may change. Raises `ArchiveError` or `OSError`."""
+        if queue not in self._stored:
+            number = record_number(self._table, queue)
+            record = read_record(self._storage, QueueLayout(self._root, queue), number)
+            self._stored[queue] = number, record
+            self._changed[queue] = dict(record)
+        return self._changed[queue]
+
+    def write(self) -> list[Transaction]:
+        """Store the records that have changed, and return their transactions. Raises `OSError`."""
+        return [
+            write_record(self._storage, QueueLayout(self._root, queue), number, self._changed[queue])
+            for queue, (number, record) in self._stored.items()
+            if self._changed[queue] != record
+        ]

@@ -11,7 +11,7 @@ from forebay.runtime import ForebayError
 from forebay_spark.archive.delta_actions import Entry, add_entry, logged_path, remove_entry
 from forebay_spark.archive.delta_log import Revision
 from forebay_spark.archive.files import DataFile
-from forebay_spark.archive.table import TableFile, retention, table_files, table_schema
+from forebay_spark.archive.table import TableFile, live_paths, retention, table_schema
 from forebay_spark.archive.tasks import SparkStoppedError
 from forebay_spark.runtime.locations import Location
 
@@ -42,11 +42,13 @@ class Replacement:
 
     def prepare(self, table: DeltaTable) -> Revision | None:
         """Return the change, and drop those `rewrites` of which another writer has removed a file meanwhile."""
-        live = {file.location for file in table_files(table, self._root)}
-        if any(file.location in live for rewrite in self.rewrites for file in rewrite.new):  # its answer was lost
+        new = {logged_path(self._root, file) for rewrite in self.rewrites for file in rewrite.new}
+        old = {file.logged_path for rewrite in self.rewrites for file in rewrite.old}
+        live = live_paths(table, self._root, new | old)
+        if live & new:  # its answer was lost
             return None
         in_time = time.time() - self._began < retention(table).total_seconds() / 2  # see `Vacuum`
-        self.rewrites = [each for each in self.rewrites if in_time and live >= {file.location for file in each.old}]
+        self.rewrites = [each for each in self.rewrites if in_time and live >= {file.logged_path for file in each.old}]
         schema = table_schema(table)
         entries: list[Entry] = []
         for rewrite in self.rewrites:

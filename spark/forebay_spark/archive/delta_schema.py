@@ -3,7 +3,7 @@
 import json
 import logging
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa  # type: ignore[import-untyped]
@@ -14,7 +14,7 @@ from forebay_spark.archive.columns import file_schema, optional_fields
 from forebay_spark.archive.delta_actions import Entry
 from forebay_spark.archive.delta_log import DeltaLog, Revision
 from forebay_spark.archive.delta_rewrites import Rewrite
-from forebay_spark.archive.delta_settings import Settings, TableOptions
+from forebay_spark.archive.delta_settings import TableOptions
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import DataFile, verify_files
 from forebay_spark.archive.progress import WORK, ArchiveError
@@ -44,20 +44,20 @@ def apply_options(destination: Destination, delta_log: DeltaLog, options: TableO
             return None
         wider = [field.name for field in changed if field.name in stored]
         rewrites = widening.entries(table, settings.schema, wider) if wider else []
-        return Revision([_metadata_entry(table, changed, settings), *rewrites])
+        return Revision([_metadata_entry(table, changed, settings.properties), *rewrites])
 
     delta_log.commit(prepare)
 
 
-def add_optional_columns(table: DeltaTable, names: set[str], written: pa.Schema) -> None:
-    """Add missing optional columns, under the names that they have in `written`. Raises `OptionError`."""
+def add_optional_columns(table: DeltaTable, names: set[str], written: pa.Schema) -> Revision | None:
+    """Return the commit that adds missing optional columns, under their names in `written`. Raises `OptionError`."""
     schema = table_schema(table)
     wanted = [field for name, field in optional_fields(written).items() if name in names]
     for field in wanted:
         if field not in optional_fields(schema).values():
             raise OptionError(f"another job has added the typed column {field.name} to the table: restart this job")
-    if missing := [field for field in wanted if field.name not in schema.names]:
-        table.alter.add_columns(Schema.from_arrow(pa.schema(missing)).fields)
+    missing = [field for field in wanted if field.name not in schema.names]
+    return Revision([_metadata_entry(table, missing, table.metadata().configuration)]) if missing else None
 
 
 class _Widening:
@@ -99,7 +99,7 @@ class _Widening:
         self._copies.update({file.location: [copy] for file, copy in zip(files, copies, strict=True)})
 
 
-def _metadata_entry(table: DeltaTable, changed: Sequence[pa.Field], settings: Settings) -> Entry:
+def _metadata_entry(table: DeltaTable, changed: Sequence[pa.Field], properties: Mapping[str, str]) -> Entry:
     metadata = table.metadata()
     fields = json.loads(Schema.from_arrow(pa.schema(changed)).to_json())
     return {
@@ -111,7 +111,7 @@ def _metadata_entry(table: DeltaTable, changed: Sequence[pa.Field], settings: Se
             "format": {"provider": "parquet", "options": {}},
             "partitionColumns": metadata.partition_columns,
             "schemaString": json.dumps(_merged(json.loads(table.schema().to_json()), fields)),
-            "configuration": settings.properties,
+            "configuration": properties,
         }
     }
 

@@ -1,6 +1,6 @@
 """What the two formats of an archive have in common: the means to write one, and the interface of its commits."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Protocol, Self, TypeVar
@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Protocol, Self, TypeVar
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay_spark.archive.expressions import EvaluatorCache
 from forebay_spark.archive.files import DataFile, Target, verify_files
+from forebay_spark.archive.gaps import Gap
 from forebay_spark.archive.progress import Progress, QueueLayout
 from forebay_spark.archive.rows import TableRows
 from forebay_spark.archive.sources import Source
@@ -25,7 +26,7 @@ Count = Callable[[Mapping[str, int]], None]
 
 
 class RulesChangedError(JobError):
-    """A table's constraints or column definitions changed while a batch was written, so it must be written again."""
+    """A table's constraints, columns or gaps changed while a batch was written, so it must be written again."""
 
 
 @dataclass(frozen=True)
@@ -84,6 +85,9 @@ class Ledger(Protocol):
     def progress(self) -> Progress:
         """What was last loaded or committed."""
 
+    def refresh(self) -> None:
+        """Repair what other engines have undone, and adopt the gaps that this has added to `progress`."""
+
     def rules(self) -> TableRows | None:
         """Return how messages become the rows of the next commit; None in the format `parquet`."""
 
@@ -102,6 +106,16 @@ class Ledger(Protocol):
 
 class Archive(Protocol):
     """An archive in either format. Its methods raise `ForebayError` and `OSError`, and may be called by any thread."""
+
+    @property
+    def found_gaps(self) -> Collection[Gap]:
+        """The gaps that this run has recorded apart from its batches."""
+
+    def begin_round(self, sources: Collection[Source], seconds: float) -> None:
+        """Let the next commit wait for a batch of each of these sources, at most for some time. It does not block."""
+
+    def end_turn(self, source: Source) -> None:
+        """Stop waiting for a source in this round."""
 
     def open(self, source: Source, positions: pb.GetPositionsResponse) -> AbstractContextManager[Ledger]:
         """Load the progress of a source, or record a new one."""

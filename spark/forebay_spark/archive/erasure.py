@@ -1,15 +1,22 @@
 """Deletes rows from a table and from its rejected rows, beside running jobs."""
 
+from typing import TYPE_CHECKING
+
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.locations import Location
 
+if TYPE_CHECKING:
+    from pyspark.sql import SparkSession
 
-def delete_rows(table: str | Location, condition: str) -> int:
+
+def delete_rows(table: str | Location, condition: str, *, spark: "SparkSession | None" = None) -> int:
     """Delete the rows that match a condition, including those that a constraint has kept out of the table.
 
     Args:
         table: The path or URI of an archive's Delta table.
         condition: An SQL condition, as deltalake's `delete` takes it.
+        spark: A session whose executors rewrite the files, and whose settings for S3 apply. Without one, this process
+            rewrites them.
 
     Returns:
         The number of deleted rows.
@@ -20,14 +27,18 @@ def delete_rows(table: str | Location, condition: str) -> int:
         OSError: The location cannot be accessed, or the condition is invalid.
     """
     # Executors import this package, and need not have deltalake.
+    from forebay_spark.archive.conditions import Deletion
+    from forebay_spark.archive.delta_audit import Audit
+    from forebay_spark.archive.delta_deletion import TableDeletion
     from forebay_spark.archive.delta_log import DeltaLog
     from forebay_spark.archive.destination import Destination
-    from forebay_spark.archive.rejected_rows import Deletion, RejectedRows
+    from forebay_spark.archive.rejected_rows import RejectedRows
 
     if not condition.strip():
         raise OptionError("the condition is empty: specify one such as customer_id = 42")
-    destination = Destination.open(Location.parse(table) if isinstance(table, str) else table, None)
+    destination = Destination.open(Location.parse(table) if isinstance(table, str) else table, spark)
     log = DeltaLog(destination)
-    deleted: int = log.update(lambda latest: latest.delete(condition)).get("num_deleted_rows") or 0
+    Audit(destination, log).repeat_lost_commits(thorough=True)
+    deleted = TableDeletion(destination, log, condition).run()
     with log.latest() as latest:
         return deleted + RejectedRows(destination.storage, destination.root).delete(latest, Deletion(condition))

@@ -39,6 +39,8 @@ class Target:
     directory: Location
     by_date: bool
     """Whether the files go into `date=` directories."""
+    tag: str = ""
+    """The hexadecimal digits with which the files' names begin, so that those of a failed job can be found."""
 
 
 class WrittenFile(NamedTuple):
@@ -115,7 +117,7 @@ class FileWriter:
             day, tables = self._buffers.popitem()
             if day not in self._open:
                 directory = self._target.directory / (f"{DATE_PREFIX}{day}" if self._target.by_date else "")
-                self._open[day] = _OpenFile(self._target.files, self._file_system, directory, tables[0].schema)
+                self._open[day] = _OpenFile(self._target, self._file_system, directory, tables[0].schema)
             size = self._open[day].write(pa.concat_tables(tables))
             if size >= self._max_file_bytes or len(self._open) > MAX_OPEN_FILES:
                 self._close(day)
@@ -129,12 +131,12 @@ class FileWriter:
 
 
 class _OpenFile:
-    def __init__(self, files: ArrowFiles, file_system: Any, directory: Location, schema: pa.Schema) -> None:
-        self.location = directory / f"part-{uuid4().hex}.parquet"
+    def __init__(self, target: Target, file_system: Any, directory: Location, schema: pa.Schema) -> None:
+        self.location = directory / f"part-{target.tag}{uuid4().hex[len(target.tag) :]}.parquet"
         self.rows = 0
         if directory.is_local:
             Path(directory.path).mkdir(parents=True, exist_ok=True)
-        self._stream = file_system.open_output_stream(files.path(self.location))
+        self._stream = file_system.open_output_stream(target.files.path(self.location))
         # A dictionary of bodies or positions costs time, and is then abandoned for its size.
         dictionary = [name for name in schema.names if name not in ("body", "position")] + list(_HEADER_COLUMNS)
         # The bounds of floats omit NaN, and some readers skip rows by them nevertheless.

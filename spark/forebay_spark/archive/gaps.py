@@ -1,17 +1,25 @@
-"""The gaps of an archive: messages that left their queue before they were archived. No I/O."""
+"""The gaps of an archive: messages that left their queue, and are not in the archive. No I/O."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
+from enum import StrEnum
 from typing import Any, Self
 
 MAX_GAPS = 100
 """Gaps that stay apart for one queue. Their record is written again with each batch."""
 
 
+class Cause(StrEnum):
+    """How messages that were archived have left the table."""
+
+    TABLE_RESTORED = "tableRestored"
+    COMMIT_OVERWRITTEN = "commitOverwritten"
+
+
 @dataclass(frozen=True)
 class Gap:
-    """What one batch has found missing."""
+    """Messages that were found missing at one time."""
 
     found_at: datetime
     """In whole seconds."""
@@ -24,6 +32,26 @@ class Gap:
     """Whether the queue was restored or created again, which may have removed any number of messages."""
     number: int = 0
     """Counts the gaps of a queue from 1."""
+    cause: str = ""
+    """A `Cause`. Empty if the messages left their queue before they were archived."""
+    version: int = 0
+    """The version of the table that has the cause."""
+
+    @property
+    def explanation(self) -> str:
+        """What the cause has done, and how to get the rows back. Empty without a cause."""
+        if self.cause == Cause.TABLE_RESTORED:
+            return (
+                f"the RESTORE of version {self.version} has removed {self.messages} archived messages from the table: "
+                f"within the table's retention, insert their rows again from version {self.version - 1}"
+            )
+        if self.cause == Cause.COMMIT_OVERWRITTEN:
+            return (
+                f"another engine has overwritten version {self.version}, and {self.messages} of its messages cannot be "
+                "added again, because their files are gone or a later DELETE may apply to them: "
+                "insert the wanted rows from the files that the job's log names, or from a backup"
+            )
+        return ""
 
     def to_json(self) -> dict[str, Any]:
         """Return the stored form."""
@@ -34,6 +62,7 @@ class Gap:
             "incarnation": self.incarnation,
             "positions": [[each.start, each.stop] for each in self.positions],
             "replaced": self.replaced,
+            **({"cause": self.cause, "version": self.version} if self.cause else {}),
         }
 
     @classmethod
@@ -46,6 +75,8 @@ class Gap:
             tuple(range(start, stop) for start, stop in fields["positions"]),
             bool(fields["replaced"]),
             int(fields["number"]),
+            str(fields.get("cause", "")),
+            int(fields.get("version", 0)),
         )
 
 

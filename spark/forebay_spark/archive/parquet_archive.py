@@ -5,7 +5,7 @@ recorded before it is made, and every later run completes it: a name gets one co
 A name that was deleted is never used for other rows.
 """
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from datetime import date
@@ -33,10 +33,18 @@ from forebay_spark.storage import ConflictError
 class ParquetArchive:
     """Date-partitioned Parquet files, with a progress record for each queue."""
 
+    found_gaps = ()
+
     def __init__(self, destination: Destination, *, fenced: bool) -> None:
         """`fenced` is false for a server without conditional writes, where only the lock excludes other runs."""
         self._destination = destination
         self._fenced = fenced
+
+    def begin_round(self, sources: Collection[Source], seconds: float) -> None:
+        """Do nothing: each queue commits by itself."""
+
+    def end_turn(self, source: Source) -> None:
+        """Do nothing."""
 
     @contextmanager
     def open(self, source: Source, positions: pb.GetPositionsResponse) -> Iterator["ParquetLedger"]:
@@ -94,6 +102,9 @@ class ParquetLedger:
             self._delete_leftovers(found)
         for file in staged:
             storage.delete(file.location)
+
+    def refresh(self) -> None:
+        """Do nothing: no other engine writes this format."""
 
     def rules(self) -> None:
         """Return None: the files have no typed columns."""

@@ -5,8 +5,8 @@ import math
 import threading
 import time
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
 
 from forebay.runtime import ForebayError
@@ -19,6 +19,8 @@ log = logging.getLogger(__name__)
 
 QUEUES_PER_STORE = 4
 """Queues of one Store that are archived at the same time."""
+GATHERING_SECONDS = 5.0
+"""The longest time from the start of a round for which a batch waits to be committed together with the others."""
 COMPACTION_SECONDS = 600.0
 STOP_SECONDS = 20.0
 """Time for the batches in progress once the job is told to stop. Abandoning them is as safe as a crash."""
@@ -69,6 +71,16 @@ class _Worker:
         self.error = error
 
 
+@contextmanager
+def _released(slot: threading.Semaphore) -> Iterator[None]:
+    """Let another queue write its batch during a block."""
+    slot.release()
+    try:
+        yield
+    finally:
+        slot.acquire()
+
+
 class Rounds:
     """The progress of a job. Setting `stop` ends it after the batches in progress."""
 
@@ -80,13 +92,16 @@ class Rounds:
         self._stop = stop
         self._lock = threading.Lock()
         self._totals = Counter(dict.fromkeys(COUNTER_NAMES, 0))
-        self._archivers = [QueueArchiver(run, source, self._count) for source in sources]
+        self._slots = {source.store: threading.Semaphore(QUEUES_PER_STORE) for source in sources}
+        self._archivers = [
+            QueueArchiver(run, source, self._count, partial(_released, self._slots[source.store])) for source in sources
+        ]
         self._compaction_due: set[Source] = set()
         self._reported: ArchiveStatus | None = None
 
     def run(self, interval: float | None) -> ArchiveStatus:
         """Archive once, or every `interval` seconds, and return the final status. Raises `SparkStoppedError`."""
-        slots = {archiver.source.store: threading.Semaphore(QUEUES_PER_STORE) for archiver in self._archivers}
+        slots = self._slots
         once = interval is None
         self._workers = [
             _Worker(str(each.source), partial(self._archive, each, once=once), slots[each.source.store], quiet=once)
@@ -108,8 +123,7 @@ class Rounds:
             if compact := began >= next_compaction:
                 next_compaction = began + COMPACTION_SECONDS
                 self._compaction_due.update(archiver.source for archiver in self._archivers)
-            for worker in self._workers:
-                worker.start()
+            self._start_round(min(GATHERING_SECONDS, interval or math.inf))
             deadline = began + (math.inf if interval is None else interval)
             self._wait(self._workers, deadline)
             if compact:
@@ -121,6 +135,14 @@ class Rounds:
             if not self._stop.wait(deadline - time.monotonic()):
                 self._check_spark()
 
+    def _start_round(self, seconds: float) -> None:
+        """Start the idle workers. Nobody waits for one that has failed, or is still busy with an earlier round."""
+        pairs = zip(self._archivers, self._workers, strict=True)
+        healthy = [archiver.source for archiver, worker in pairs if not worker.busy and not worker.error]
+        self._run.archive.begin_round(healthy, seconds)
+        for worker in self._workers:
+            worker.start()
+
     def _check_spark(self) -> None:
         """Raise `SparkStoppedError` if retries are futile. A dead JVM gives the errors of any unreachable server."""
         spark = self._run.destination.spark
@@ -128,11 +150,13 @@ class Rounds:
             raise SparkStoppedError("Spark has ended: look for the cause in its log, and start the job again")
 
     def _archive(self, archiver: QueueArchiver, *, once: bool) -> None:
-        if self._stop.is_set():
-            return
         compact = archiver.source in self._compaction_due
         self._compaction_due.discard(archiver.source)
-        archiver.archive(self._stop.is_set, compact=compact)
+        try:
+            if not self._stop.is_set():
+                archiver.archive(self._stop.is_set, compact=compact)
+        finally:
+            self._run.archive.end_turn(archiver.source)
         if once:
             archiver.close()
 

@@ -174,10 +174,13 @@ def _announce(destination: Destination, sources: Sequence[Source], interval: flo
 
 
 def _describe_new_gaps(queue: QueueStatus) -> str:
-    if not (lost := sum(gap.messages for gap in queue.new_gaps)):
+    problems = [gap.explanation for gap in queue.new_gaps if gap.explanation]
+    if lost := sum(gap.messages for gap in queue.new_gaps if not gap.explanation):
+        problems.append(f"the queue lost {lost} unread messages: {LOSS_CAUSES}")
+    if not problems:
         return ""
     return (
-        f"the queue lost {lost} unread messages: {LOSS_CAUSES}. The others are archived. "
+        f"{'; '.join(problems)}. The others are archived. "
         "List and clear the gap with `forebay spark gaps`; with --allow-data-loss, a gap does not fail the run"
     )
 

@@ -43,7 +43,9 @@ def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
             cleared.clear(progress)
         last = cleared.last(progress)
         source = {"store": store, "queue": layout.queue}
-        listed += [{**source, **gap.to_json(), "cleared": gap.number <= last} for gap in progress.gaps]
+        for gap in progress.gaps:
+            explanation = {"explanation": gap.explanation} if gap.explanation else {}
+            listed.append({**source, **gap.to_json(), **explanation, "cleared": gap.number <= last})
     return JobResult({"gaps": sum(not gap["cleared"] for gap in listed)}, details={"recorded": listed})
 
 

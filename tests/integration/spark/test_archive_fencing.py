@@ -8,8 +8,6 @@ from functools import partial
 from unittest.mock import patch
 
 import pytest
-from deltalake import DeltaTable
-from deltalake.exceptions import CommitFailedError
 
 from forebay_spark.archive.tasks import MergeTask, run_here
 from forebay_spark.storage import ConflictError
@@ -45,7 +43,7 @@ class DelayingStorage:
         return write(*arguments, **options)
 
     def deliver(self):
-        with suppress(ConflictError, CommitFailedError):
+        with suppress(ConflictError):
             self._delayed()
 
 
@@ -53,17 +51,13 @@ class DelayingStorage:
 @pytest.mark.parametrize("arrival", ["before", "after"])
 def test_each_message_is_archived_once_whichever_write_arrives_late(store, tmp_path, kind, arrival):
     """The write arrives before or after the next run, which divides the messages differently."""
-    commit, queue = DeltaTable.create_write_transaction, store.new_queue()
+    queue = store.new_queue()
     for writes in itertools.count():
         output, storage = tmp_path / str(writes), DelayingStorage(writes)
         archive = partial(run_archive, "--store", store.server.address, "--queue", queue, "--output", output)
         store.call(lambda client: client.release(queue))
         store.publish(queue, numbered(2))
-        delayed_commit = partial(storage.send, commit)
-        with (
-            patch.object(DeltaTable, "create_write_transaction", autospec=True, side_effect=delayed_commit),
-            suppress(Killed),
-        ):
+        with suppress(Killed):
             archive("--format", kind, "--max-rows-per-batch", 4, storage=storage)
             break
         if arrival == "before":
@@ -138,13 +132,15 @@ def test_jobs_that_create_and_fill_one_table_at_the_same_time_all_succeed(store,
 
 
 def test_delta_commit_whose_response_was_lost_is_not_duplicated(store, tmp_path):
-    def commit_and_fail(table, *arguments, **options):
-        commit(table, *arguments, **options)
-        raise CommitFailedError("the version exists")  # as S3 answers the client's retry
+    def commit_and_fail(storage, file, *arguments):
+        version = commit(storage, file, *arguments)
+        if file.parent.name == "_delta_log":
+            raise ConflictError.at(file)  # as S3 answers the client's retry
+        return version
 
-    commit, queue = DeltaTable.create_write_transaction, store.new_queue()
+    commit, queue = LocalStorage.replace, store.new_queue()
     store.publish(queue, numbered(4))
     job = "--store", store.server.address, "--queue", queue, "--output", tmp_path, "--max-rows-per-batch", 2
-    with patch.object(DeltaTable, "create_write_transaction", commit_and_fail):
+    with patch.object(LocalStorage, "replace", commit_and_fail):
         result = run_archive(*job, "--format", "delta")
     assert (result.failures, result.values["rows"], committed_bodies(tmp_path)) == ([], 4, numbered(4))

@@ -111,7 +111,7 @@ def test_a_failed_commit_does_not_block_the_next_while_the_clock_is_behind(store
     store.publish(queue, numbered(1))
     with patch("forebay_spark.archive.delta_records.time") as clock:
         clock.time_ns.return_value = 0
-        with patch("deltalake.DeltaTable.create_write_transaction", side_effect=Killed), pytest.raises(Killed):
+        with patch("forebay_spark.archive.delta_log.DeltaLog._write", side_effect=Killed), pytest.raises(Killed):
             archive()
         assert not archive().failures
     assert committed_bodies(lake) == numbered(1)
@@ -277,7 +277,7 @@ def test_a_batch_that_a_vacuum_could_have_deleted_is_not_committed(store, queue,
         return run_here(tasks)
 
     store.publish(queue, numbered(2))
-    with patch("forebay_spark.archive.delta_archive.time") as clock:
+    with patch("forebay_spark.archive.delta_ledger.time") as clock:
         clock.time.return_value = 0
         (failure,) = archive(run_tasks=run_slowly).failures
     assert "raise --retention" in failure

@@ -11,7 +11,7 @@ import pytest
 from deltalake import DeltaTable, Field, write_deltalake
 
 from forebay.runtime import ForebayError
-from forebay_spark.archive import read_archive
+from forebay_spark.archive import delete_rows, read_archive
 from forebay_spark.archive.columns import TABLE_SCHEMA
 from forebay_spark.archive.delta_actions import add_action, logged_path
 from forebay_spark.archive.delta_log import create_table
@@ -20,7 +20,7 @@ from forebay_spark.archive.progress import QueueLayout
 from forebay_spark.runtime.locations import Location
 from support.common.environment import CHECKOUT
 from support.spark.archive_files import row, write_rows
-from support.spark.archives import committed_files
+from support.spark.archives import committed_files, run_archive
 from support.spark.tables import before_first_commit
 
 pytestmark = pytest.mark.slow
@@ -39,6 +39,40 @@ def change_column(table, name, change):
     schema = json.loads(metadata["schemaString"])
     change(next(field for field in schema["fields"] if field["name"] == name))
     commit(table, metaData=metadata | {"schemaString": json.dumps(schema)})
+
+
+def test_restore_fails_one_run_with_a_gap_that_names_the_version_with_the_rows(table):
+    table.publish({"n": 1})
+    table.archive("--schema", "n INT")
+    target = table.delta.version()
+    table.publish({"n": 2}, {"n": 3})
+    table.archive()
+    table.delta.restore(target)
+    version = table.delta.version()
+    table.publish({"n": 4})
+
+    (failure,) = run_archive(*table.source, "--output", table.path).failures
+    assert f"the RESTORE of version {version} has removed 2 archived messages" in failure
+    assert f"from version {version - 1}" in failure
+    assert (table.archive()["gaps"], table.rows("n")) == (1, [(1,), (4,)])
+
+
+def test_round_commits_more_queues_than_it_writes_at_once_as_one_version(table, monkeypatch):
+    monkeypatch.setattr("forebay_spark.archive.rounds.GATHERING_SECONDS", 600)
+    queues = [table.store.new_queue() for _ in range(5)]
+    for queue in queues:
+        table.store.publish(queue, [b"1"])
+    assert table.archive(*(f"--queue={queue}" for queue in queues))["rows"] == 5
+    added = [file.read_text().count('{"add"') for file in table.path.glob("_delta_log/*.json")]
+    assert [count for count in added if count] == [5]
+
+
+def test_deletion_rewrites_files_on_the_executors(spark, table):
+    table.publish({"n": 1}, {"n": 2})
+    table.archive("--schema", "n INT")
+    with patch("forebay_spark.archive.row_filter.FileWriter", side_effect=AssertionError("on the driver")):
+        assert delete_rows(str(table.path), "n = 1", spark=spark) == 1
+    assert table.rows("n") == [(2,)]
 
 
 def test_a_constraint_applies_to_the_batch_during_which_it_is_added(spark, table):

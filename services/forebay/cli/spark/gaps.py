@@ -12,6 +12,9 @@ def print_gaps(result: Mapping[str, Any]) -> None:
     if result["recorded"]:
         headers = ("store", "queue", "found", ">messages", "positions", "cleared")
         print_table("", headers, map(_row, result["recorded"]))
+        for gap in result["recorded"]:
+            if "explanation" in gap and not gap["cleared"]:
+                echo(f"{gap['store']}/{gap['queue']}: {gap['explanation']}")
     else:
         echo("The archive has no gaps.")
 

@@ -4,13 +4,15 @@ It needs PySpark 4.0, Java 17 or 21, and Maven Central. `make test-delta-spark` 
 """
 
 import random
+import re
 import sys
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from forebay_spark.archive import read_archive
+from forebay_spark.archive import delete_rows, read_archive
 from forebay_spark.runtime.session import spark_session
-from support.common.environment import SEED
+from support.common.environment import CHECKOUT, SEED
+from support.spark.archives import run_archive
 from support.spark.queues import blocking_store
 from support.spark.random_tables import SCHEMA, encode, random_filters, random_rows, wrong_answers
 from support.spark.tables import QueueTable
@@ -60,10 +62,54 @@ def check(spark, table):
     return all(results)
 
 
+def check_maintenance(spark, table):
+    """Let delta-spark overwrite a commit, as it can on S3, and then undo a DELETE with RESTORE."""
+    name = f"delta.`{table.path}`"
+
+    def archive(*ids):
+        table.publish(*({"id": each} for each in ids))
+        return run_archive(
+            *table.source, "--output", table.path, "--format=delta", "--schema=id INT", "--file-size=1KiB"
+        )
+
+    def stored_ids():
+        return sorted(row.id for row in spark.read.format("delta").load(str(table.path)).select("id").collect())
+
+    archive(0)
+    archive(1)
+    spark.sql(f"OPTIMIZE {name}")
+    # Its files are held back, so that they arrive after the archive has taken the same version.
+    delayed = {file: file.read_bytes() for file in table.path.glob(f"_delta_log/*{table.delta.version():020}.*")}
+    for file in delayed:
+        file.unlink()
+    archive(2)
+    for file, data in delayed.items():
+        file.write_bytes(data)
+    assert stored_ids() == [0, 1]
+    assert not archive(3).failures
+    assert stored_ids() == [0, 1, 2, 3]
+
+    target = table.delta.version()
+    spark.sql(f"DELETE FROM {name} WHERE id < 2")  # noqa: S608
+    archive(4, 5, 6)
+    assert delete_rows(str(table.path), "id = 5", spark=spark) == 1
+    spark.sql(f"RESTORE TABLE {name} TO VERSION AS OF {target}")
+    version = table.delta.version()
+    (failure,) = archive(7).failures
+    assert f"RESTORE of version {version} has removed 2 archived messages" in failure, failure
+    assert stored_ids() == [0, 1, 2, 3, 7]
+    manual = (CHECKOUT / "docs/store/shared-tables.md").read_text()
+    remedy = re.search(r"INSERT INTO.*?(?=```)", manual, re.DOTALL)[0]
+    spark.sql(remedy.replace("delta.`s3a://lake/shop`", name).replace("AS OF 41", f"AS OF {version - 1}"))
+    assert stored_ids() == [0, 1, 2, 3, 4, 6, 7]
+    sys.stdout.write("an overwritten commit and a RESTORE are noticed\n")
+
+
 if __name__ == "__main__":
     with (
         TemporaryDirectory() as directory,
         blocking_store(StoreServer(Path(directory))) as store,
         spark_session("delta-spark", 1, conf=SETTINGS) as session,
     ):
+        check_maintenance(session, QueueTable(store, Path(directory, "maintained")))
         sys.exit(0 if check(session, QueueTable(store, Path(directory, "lake"))) else 1)

@@ -9,13 +9,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from forebay_spark.archive import delta_archive
+from forebay_spark.archive import delta_ledger
 from forebay_spark.archive.columns import TABLE_SCHEMA
 from forebay_spark.archive.delta_actions import add_action
-from forebay_spark.archive.delta_archive import DeltaLedger
 from forebay_spark.archive.delta_log import Change, DeltaLog
 from forebay_spark.archive.delta_maintenance import Maintenance
-from forebay_spark.archive.delta_settings import TableOptions
 from forebay_spark.archive.delta_vacuum import Vacuum
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.progress import ArchiveError
@@ -23,6 +21,7 @@ from forebay_spark.errors import BusyError
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import DAY, create_with_rows, row, write_part, write_rows
 from support.spark.archives import committed_bodies, delta_table
+from support.spark.ledgers import advance, open_ledger
 
 pytestmark = pytest.mark.usefixtures("without_syncs")
 
@@ -32,16 +31,6 @@ def table(tmp_path):
     destination = Destination.open(Location.of(tmp_path), None)
     create_with_rows(destination, [row(0)])
     return destination
-
-
-def open_ledger(table, store="main"):
-    ledger = DeltaLedger(table, DeltaLog(table), SimpleNamespace(queue="orders", store=store), TableOptions().rows)
-    ledger.load(lambda *_: False)
-    return ledger
-
-
-def advance(ledger, *files):
-    ledger.commit(replace(ledger.progress, batch=ledger.progress.batch + 1), files)
 
 
 def vacuum(table):
@@ -96,9 +85,7 @@ def test_vacuum_keeps_a_file_that_is_committed_while_it_lists_the_table(table, t
 
 def test_batch_that_a_vacuum_could_have_deleted_is_not_committed(table, monkeypatch):
     ledger = open_ledger(table)
-    ledger.rules()
-    ledger.target()
-    monkeypatch.setattr(delta_archive, "time", SimpleNamespace(time=lambda: time.time() + 4 * DAY))
+    monkeypatch.setattr(delta_ledger, "time", SimpleNamespace(time=lambda: time.time() + 4 * DAY))
     with pytest.raises(ArchiveError, match="raise --retention"):
         advance(ledger, write_rows(table, [row(1)]))
 
@@ -114,8 +101,6 @@ def test_commit_replaces_neither_the_progress_of_a_later_run_nor_that_of_another
 def test_repeated_commit_adds_its_files_once(table, tmp_path):
     """A commit whose reply was lost is prepared again."""
     ledger = open_ledger(table)
-    ledger.rules()
-    ledger.target()
     before, file = ledger.progress, write_rows(table, [row(1)])
     for _ in range(2):
         ledger.progress = before

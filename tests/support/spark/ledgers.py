@@ -1,0 +1,44 @@
+"""Commits batches to a table as the job does, without a Store, and commits as other engines do."""
+
+import json
+from dataclasses import replace
+from pathlib import Path
+
+from forebay_spark.archive.delta_ledger import DeltaLedger, TableCommits
+from forebay_spark.archive.delta_log import DeltaLog
+from forebay_spark.archive.delta_settings import TableOptions
+from forebay_spark.archive.sources import Source
+from support.spark.archive_files import row, write_rows
+from support.spark.archives import delta_table
+
+
+def start_job(destination):
+    commits = TableCommits(destination, DeltaLog(destination))
+    commits.audit.run(thorough=True)
+    return commits
+
+
+def open_ledger(destination, store="main", queue="orders", job=None):
+    ledger = DeltaLedger(job or start_job(destination), Source(store, queue, None), TableOptions().rows)
+    ledger.load(lambda *_: False)
+    ledger.rules()
+    ledger.target()
+    return ledger
+
+
+def advance(ledger, *files):
+    ledger.commit(replace(ledger.progress, batch=ledger.progress.batch + 1), files)
+
+
+def commit_rows(destination, ledger, positions, **columns):
+    """Commit a batch, and return its version."""
+    advance(
+        ledger, write_rows(destination, [row(each, store="main", incarnation="a", **columns) for each in positions])
+    )
+    return delta_table(destination.root.path).version()
+
+
+def write_version(destination, version, **summary):
+    """Write a commit that changes nothing, whether the version is taken or not."""
+    summary = {"timestamp": 1, "operation": "VACUUM START"} | summary
+    Path(destination.root.path, "_delta_log", f"{version:020}.json").write_text(json.dumps({"commitInfo": summary}))

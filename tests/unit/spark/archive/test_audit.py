@@ -1,0 +1,149 @@
+"""The archive notices each commit of its own that another engine overwrites or undoes."""
+
+import time
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from forebay.api.table_schema import parse_schema
+from forebay_spark.archive import commit_copies, delete_rows
+from forebay_spark.archive.delta_maintenance import Maintenance
+from forebay_spark.archive.delta_schema import apply_options
+from forebay_spark.archive.delta_settings import TableOptions
+from forebay_spark.archive.destination import Destination, RulesChangedError
+from forebay_spark.archive.schema_history import BodySchema
+from forebay_spark.runtime.locations import Location
+from support.spark.archive_files import create_with_rows, row, write_rows
+from support.spark.archives import committed_bodies, delta_table
+from support.spark.ledgers import commit_rows, open_ledger, start_job, write_version
+
+pytestmark = pytest.mark.usefixtures("without_syncs")
+
+
+@pytest.fixture
+def table(tmp_path):
+    destination = Destination.open(Location.of(tmp_path), None)
+    create_with_rows(destination, [row(0, store="main", incarnation="a")])
+    return destination
+
+
+@pytest.fixture
+def job(table):
+    return start_job(table)
+
+
+@pytest.fixture
+def ledger(table, job):
+    return open_ledger(table, job=job)
+
+
+def positions(table):
+    return sorted(map(int, committed_bodies(table.root.path)))
+
+
+def merge(table, job):
+    Maintenance(table, job.log, ["orders"]).run(lambda _: None, lambda: False)
+
+
+def gaps(table):
+    return [(gap.cause, gap.version, gap.messages, gap.positions) for gap in open_ledger(table).progress.gaps]
+
+
+def test_next_commit_repeats_an_overwritten_one(table, ledger):
+    write_version(table, commit_rows(table, ledger, [1, 2]))
+    commit_rows(table, ledger, [3])
+    assert (positions(table), gaps(table)) == ([0, 1, 2, 3], [])
+
+
+def test_next_run_repeats_overwritten_commits_with_their_progress(table, ledger):
+    versions = [commit_rows(table, ledger, [position]) for position in (1, 2, 3)]
+    write_version(table, versions[0])
+    write_version(table, versions[2])
+    assert open_ledger(table).progress == ledger.progress
+    assert positions(table) == [0, 1, 2, 3]
+
+
+def test_idle_job_notices_a_late_overwrite_and_deletes_settled_copies(table, job, ledger, tmp_path, monkeypatch):
+    first = commit_rows(table, ledger, [1])
+    commit_rows(table, ledger, [2])
+    job.audit.run(thorough=False)
+    write_version(table, first)
+    monkeypatch.setattr(commit_copies, "time", SimpleNamespace(time=lambda: time.time() + 1000))
+    job.audit.run(thorough=False)
+    assert positions(table) == [0, 1, 2]
+    assert len(list(tmp_path.glob("_forebay_commits/*"))) == 1  # that of the repetition
+
+
+def test_repair_that_is_interrupted_doubles_no_row_after_a_merge(table, job, ledger, tmp_path):
+    write_version(table, commit_rows(table, ledger, [1]))
+    copies = {file: file.read_bytes() for file in tmp_path.glob("_forebay_commits/*")}
+    merge(table, start_job(table))
+    for file, data in copies.items():
+        file.write_bytes(data)
+    start_job(table)
+    assert positions(table) == [0, 1]
+
+
+def test_batch_that_another_run_has_written_again_is_not_repeated(table, ledger):
+    other = open_ledger(table)
+    write_version(table, commit_rows(table, ledger, [1]))
+    file = write_rows(table, [row(1), row(2)])
+    other.commit(replace(other.progress, batch=1, committed_at=row(0)["timestamp"]), [file])
+    start_job(table)
+    assert positions(table) == [0, 1, 2]
+
+
+def test_repeated_commit_omits_the_rows_of_a_later_delete(table, ledger, tmp_path):
+    write_version(table, commit_rows(table, ledger, [1, 2, 3]))
+    delta_table(tmp_path).delete("position % 2 = 0")
+    assert (gaps(table), positions(table)) == ([], [1, 3])
+
+
+def test_rows_that_an_inexact_delete_may_cover_become_a_gap(table, ledger, caplog):
+    version = commit_rows(table, ledger, [1, 2])
+    write_version(table, version)
+    write_version(table, version + 1, operation="DELETE", operationParameters={"predicate": '["(name#1 = Ann)"]'})
+    assert (gaps(table), positions(table)) == ([("commitOverwritten", version, 2, ())], [0])
+    assert ".parquet cannot be added" in caplog.text
+
+
+def test_overwritten_deletion_is_repeated(table, ledger, tmp_path):
+    commit_rows(table, ledger, [1, 2])
+    delete_rows(table.root, "position = 1")
+    write_version(table, delta_table(tmp_path).version())
+    start_job(table)
+    assert positions(table) == [0, 2]
+
+
+def test_overwritten_change_of_the_schema_is_repeated(table, job, tmp_path):
+    apply_options(table, job.log, TableOptions(BodySchema(parse_schema("id INT"))), ["orders"])
+    write_version(table, 1)
+    start_job(table)
+    assert delta_table(tmp_path).schema().fields[-1].name == "id"
+
+
+def test_restore_becomes_one_gap_without_the_rows_that_were_deleted_or_merged(table, job, ledger, tmp_path):
+    target = commit_rows(table, ledger, [1, 2])
+    delete_rows(table.root, "position = 1")
+    commit_rows(table, ledger, range(3, 8))
+    delete_rows(table.root, "position = 5")
+    merge(table, job)
+    delta_table(tmp_path).restore(target)
+    version = delta_table(tmp_path).version()
+    assert gaps(table) == gaps(table) == [("tableRestored", version, 4, (range(3, 8),))]
+    assert positions(table) == [0, 1, 2]
+
+    with pytest.raises(RulesChangedError):  # this batch would remove the gap
+        commit_rows(table, ledger, [8])
+    commit_rows(table, ledger, [8])
+    job.audit.run(thorough=True)
+    (gap,) = open_ledger(table).progress.gaps
+    assert f"from version {version - 1}" in gap.explanation
+
+
+def test_restore_that_only_undoes_a_delete_is_no_gap(table, ledger, tmp_path):
+    target = commit_rows(table, ledger, [1, 2])
+    delta_table(tmp_path).delete("position = 1")
+    delta_table(tmp_path).restore(target)
+    assert gaps(table) == []

@@ -1,0 +1,102 @@
+"""`delete_rows` commits beside a busy archive, and leaves no copies if it fails."""
+
+from dataclasses import replace
+
+import pyarrow as pa
+import pytest
+
+from forebay_spark.archive import delete_rows
+from forebay_spark.archive.delta_deletion import TableDeletion
+from forebay_spark.archive.delta_log import DeltaLog
+from forebay_spark.archive.delta_maintenance import Maintenance
+from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.progress import ArchiveError
+from forebay_spark.archive.tasks import run_here
+from forebay_spark.runtime.locations import Location
+from support.spark.archive_files import DAY, append_to_table, create_with_rows, row
+from support.spark.archives import committed_bodies, delta_table
+from support.spark.ledgers import commit_rows, open_ledger
+from support.spark.tables import before_first_commit
+
+pytestmark = pytest.mark.usefixtures("without_syncs")
+
+
+@pytest.fixture
+def table(tmp_path):
+    destination = Destination.open(Location.of(tmp_path), None)
+    create_with_rows(destination, [row(0), row(1)], [row(2), row(3)], [row(4, DAY)])
+    return destination
+
+
+def delete(table, condition, run_tasks):
+    return TableDeletion(replace(table, run_tasks=run_tasks), DeltaLog(table), condition).run()
+
+
+def positions(table):
+    return sorted(map(int, committed_bodies(table.root.path)))
+
+
+def test_each_file_is_rewritten_once_while_matching_rows_keep_arriving(table):
+    ledger, rewritten = open_ledger(table), []
+
+    def run(tasks):
+        rewritten.extend(task.file.location for task in tasks)
+        commit_rows(table, ledger, [10 * len(rewritten), 10 * len(rewritten) + 1])
+        return run_here(tasks)
+
+    assert delete(table, "position % 2 = 0", run) == 4
+    assert (positions(table), len(rewritten), len(set(rewritten))) == ([1, 3, 31, 40, 41], 4, 4)
+
+
+def test_rows_that_a_merge_moves_meanwhile_are_deleted_and_their_first_copies_too(table, tmp_path):
+    merge = before_first_commit(lambda: Maintenance(table, DeltaLog(table), ["orders"]).run(id, lambda: False))
+    assert delete(table, "position IN (0, 2)", merge) == 2
+    assert positions(table) == [1, 3, 4]
+    assert len(list(tmp_path.glob("queue=*/*/*"))) == 5  # the three originals, the merged file and its copy
+
+
+def test_failed_attempt_leaves_no_copies(table, tmp_path):
+    def fail(tasks):
+        run_here(tasks)
+        raise OSError("an executor is lost")
+
+    before = set(tmp_path.rglob("*.parquet"))
+    with pytest.raises(OSError, match="executor"):
+        delete(table, "position % 2 = 0", fail)
+    assert set(tmp_path.rglob("*.parquet")) == before
+
+
+@pytest.mark.parametrize(
+    ("condition", "remaining"),
+    [
+        ("date < '2026-03-02'", [4]),
+        ("body = '1' OR store = 'eu'", [0, 2, 3, 4]),
+        ("timestamp >= '2026-03-02T00:00:00Z' OR \"position\" = '3'", [0, 1, 2]),
+        ("store IS NULL AND NOT position BETWEEN 1 AND 3", [1, 2, 3]),
+        ("store <> 'eu'", [0, 1, 2, 3, 4]),
+    ],
+)
+def test_condition_means_what_it_does_in_deltalake(table, condition, remaining):
+    assert delete_rows(table.root, condition) == 5 - len(remaining)
+    assert positions(table) == remaining
+
+
+def test_invalid_condition_and_append_only_table_are_refused(table, tmp_path):
+    with pytest.raises(OSError, match="customer"):
+        delete_rows(table.root, "customer = 1")
+    delta_table(tmp_path).alter.set_table_properties({"delta.appendOnly": "true"})
+    with pytest.raises(ArchiveError, match="appendOnly"):
+        delete_rows(table.root, "position = 1")
+
+
+def test_rows_of_other_engines_are_deleted_also_without_a_partition(table, tmp_path):
+    append_to_table(tmp_path, [row(5), row(6), row(7, queue=None), row(8, queue="a b:c"), row(9, queue="a b:c")])
+    assert delete_rows(table.root, "position IN (6, 7, 8)") == 3
+    assert positions(table) == [0, 1, 2, 3, 4, 5, 9]
+
+
+def test_change_data_feed_has_only_the_deleted_rows(table, tmp_path):
+    delta_table(tmp_path).alter.set_table_properties({"delta.enableChangeDataFeed": "true"})
+    delete_rows(table.root, "position IN (1, 4)")
+    changes = pa.table(delta_table(tmp_path).load_cdf(2, columns=["position", "_change_type"]).read_all())
+    assert sorted(zip(*changes.to_pydict().values(), strict=True)) == [(1, "delete"), (4, "delete")]
