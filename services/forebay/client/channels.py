@@ -10,11 +10,13 @@ from grpc.aio import AioRpcError, Channel
 
 from forebay.client.clean_exit import prevent_hang_at_exit
 from forebay.client.failures import explain
+from forebay.client.urls import Destination, parse_destination
 from forebay.runtime import AddressError, CertificateDirectory, ChannelSettings, ClientChannel, parse_address
 from forebay.runtime.arguments import Directory, as_tls_directory
 from forebay.runtime.grpc.cancellation import cancellable
 from forebay.runtime.grpc.limits import MESSAGE_LIMIT
 from forebay.runtime.grpc.login_metadata import AUTHORIZATION, Metadata
+from forebay.runtime.network.address import without_password
 from forebay.runtime.security.certificates import AuthorityDirectory
 from forebay.util.aliases import renamed
 
@@ -37,11 +39,22 @@ class FastReconnectSettings(ChannelSettings):
         ]
 
 
-def parse_target(address: str) -> tuple[str, str]:
+def parse_target(address: str, *, has_tls: bool = True) -> tuple[str, str]:
     """Return the gRPC target of a client's address, and the name to verify if it has one. Raises `AddressError`."""
-    if not isinstance(address, str) or ("://" in address and not address.startswith("unix:")):
-        raise AddressError(f"invalid address {address!r}: expected a str with host:port or unix:/path, and no scheme")
+    if not isinstance(address, str):
+        raise AddressError(
+            f"invalid address {without_password(repr(address))}: expected a str with host:port or unix:/path"
+        )
+    destination = parse_destination(address, has_tls=has_tls)
+    address = destination.address
+    if destination != Destination(address):
+        raise AddressError(
+            f"the URL of {address} has a login or a virtual host, which only a Store's client and "
+            "`forebay store` accept: remove it"
+        )
     name, _, location = ("", "", address) if address.startswith("unix:") else address.rpartition("@")
+    if name.count(":") == 1:  # An IPv6 address has more.
+        raise AddressError(f"invalid address {without_password(address)!r}: begin an address with a login with grpc://")
     parsed = parse_address(location)
     return str(parsed) if parsed.is_unix else f"dns:///{parsed}", name
 
@@ -49,18 +62,24 @@ def parse_target(address: str) -> tuple[str, str]:
 def open_channel(
     address: str, tls: Directory | None = None, limit: int = MESSAGE_LIMIT, metadata: Metadata = ()
 ) -> ClientChannel:
-    """Create a channel to `host:port` or `unix:/path`, which connects on first use.
+    """Create a channel to `host:port`, `unix:/path` or a URL, which connects on first use.
 
     `name@host:port` verifies the server certificate against `name` instead of the host, as a tunnel requires. `tls` is
     a certificate directory, and `limit` the maximum gRPC message size in bytes. `metadata` is from `login_metadata`.
     Raises `AddressError` or `CertificateError`.
     """
-    target, name = parse_target(address)
+    target, name = parse_target(address, has_tls=bool(tls))
     prevent_hang_at_exit()
     directory = as_tls_directory(tls)
     settings = FastReconnectSettings(server_name=name, receive_limit=limit, send_limit=limit)
     load = AuthorityDirectory if AUTHORIZATION in dict(metadata) else CertificateDirectory
     return ClientChannel(target, load(directory) if directory else None, settings, metadata=metadata)
+
+
+def refuse_address(argument: object, client: type) -> None:
+    """Raise `TypeError` if a client's constructor was called in place of its `connect`."""
+    if isinstance(argument, str):
+        raise TypeError(f"{client.__name__}() does not take an address: use {client.__name__}.connect(address)")
 
 
 class CurrentStub:

@@ -2,7 +2,7 @@
 
 from typing import ClassVar, Self
 
-from forebay.client.channels import open_channel
+from forebay.client.channels import open_channel, refuse_address
 from forebay.client.secret import read_secret
 from forebay.runtime import ClientChannel
 from forebay.runtime.arguments import Directory
@@ -17,7 +17,8 @@ class ServiceClient(Closing):
     """Maximum size of a gRPC message in bytes, in either direction."""
 
     def __init__(self, channel: ClientChannel) -> None:
-        """Take ownership of `channel`."""
+        """Take ownership of `channel`. Applications use `connect`."""
+        refuse_address(channel, type(self))
         self._channel = channel
 
     @classmethod
@@ -25,8 +26,8 @@ class ServiceClient(Closing):
         """Create a client. It connects on first use.
 
         Args:
-            address: `host:port` or `unix:/path`. With `name@host:port`, the server certificate is verified against
-                `name`.
+            address: `host:port`, `unix:/path` or `grpc://host:port`. With `name@host:port`, the server certificate is
+                verified against `name`.
             tls: directory with `tls.crt`, `tls.key` and `ca.crt`, for mutual TLS.
 
         Returns:

@@ -7,7 +7,7 @@ from weakref import WeakSet
 
 from grpc.aio import AioRpcError
 
-from forebay.client.channels import open_channel
+from forebay.client.channels import open_channel, refuse_address
 from forebay.client.errors import ProtocolError
 from forebay.client.failures import explain
 from forebay.client.secret import choose_host, read_secret
@@ -22,6 +22,7 @@ from forebay.client.store.publisher import Publisher
 from forebay.client.store.replies import Requester, send_reply
 from forebay.client.store.topology import TIMEOUT, TopologyCalls
 from forebay.client.store.worker import Handler, Worker
+from forebay.client.urls import parse_destination
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime import ClientChannel
@@ -75,6 +76,7 @@ class Store(TopologyCalls, Closing):
         consume_settings: ConsumeSettings | None = None,
     ) -> None:
         """Take ownership of `route`. Applications use `connect`."""
+        refuse_address(route, type(self))
         self._route = route
         self._publish_settings = publish_settings
         self._consume_settings = consume_settings
@@ -100,7 +102,7 @@ class Store(TopologyCalls, Closing):
         """Create a client. It connects on first use.
 
         Args:
-            address: `host:port` or `unix:/path`.
+            address: `host:port`, `unix:/path`, or a URL such as `grpc://user:password@host:port/vhost`.
             tls: Directory with tls.crt, tls.key and ca.crt. If None, the connection is not encrypted.
             username: Login name of a StoreUser. With it, `tls` needs only ca.crt.
             password: That user's password.
@@ -118,7 +120,10 @@ class Store(TopologyCalls, Closing):
             CertificateError: The TLS files are missing or invalid.
         """
         directory = as_tls_directory(tls)
-        metadata = login_metadata(username, password, virtual_host)
+        to = parse_destination(
+            address, has_tls=bool(directory), username=username, password=password, virtual_host=virtual_host
+        )
+        metadata = login_metadata(to.username, to.password, to.virtual_host)
         if retry_timeout is not None:
             seconds = as_seconds("retry_timeout", retry_timeout)
             publish_settings = replace(publish_settings or PublishSettings(), retry_timeout=seconds)
@@ -127,8 +132,8 @@ class Store(TopologyCalls, Closing):
         def connect(target: str) -> ClientChannel:
             return open_channel(target, directory, LARGE_MESSAGE_LIMIT, metadata)
 
-        store = cls(PrimaryRoute(connect(address), connect), publish_settings, consume_settings)
-        store._has_chosen_host = bool(virtual_host)
+        store = cls(PrimaryRoute(connect(to.address), connect), publish_settings, consume_settings)
+        store._has_chosen_host = bool(to.virtual_host)
         return store
 
     @classmethod

@@ -106,7 +106,7 @@ class SyncClient(ABC, Generic[C]):
         Raises:
             AddressError: The address is malformed.
         """
-        parse_target(address)
+        parse_target(address, has_tls=bool(tls))
         self._address = address
         self._tls = as_tls_directory(tls)
         self._timeout = None if timeout is None else as_seconds("timeout", timeout)

@@ -20,6 +20,7 @@ from forebay.client.store.publisher import Publisher
 from forebay.client.store.topology import Arguments
 from forebay.client.sync.background import DEFAULT_TIMEOUT, LOOP, SyncClient, chunks
 from forebay.client.sync.blocking_publish import BlockingPublish
+from forebay.client.urls import parse_destination
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.arguments import Body, Directory, Seconds, as_seconds
 from forebay.runtime.errors import DeadlineExceededError, ForebayError
@@ -153,7 +154,7 @@ class SyncStore(SyncClient[Store]):
         """Create a client. It starts no thread or connection until its first call, so it may be created before a fork.
 
         Args:
-            address: `host:port` or `unix:/path`.
+            address: `host:port`, `unix:/path`, or a URL such as `grpc://user:password@host:port/vhost`.
             tls: Directory with tls.crt, tls.key and ca.crt. If None, the connection is not encrypted.
             username: Login name of a StoreUser. With it, `tls` needs only ca.crt.
             password: That user's password.
@@ -166,11 +167,14 @@ class SyncStore(SyncClient[Store]):
         Raises:
             AddressError: The address is malformed.
         """
-        super().__init__(address, tls, timeout=timeout)
-        login_metadata(username, password, virtual_host)  # It reports invalid values now.
-        self._username = username
-        self._password = password
-        self._virtual_host = virtual_host
+        to = parse_destination(
+            address, has_tls=bool(tls), username=username, password=password, virtual_host=virtual_host
+        )
+        super().__init__(to.address, tls, timeout=timeout)
+        login_metadata(to.username, to.password, to.virtual_host)  # It reports invalid values now.
+        self._username = to.username
+        self._password = to.password
+        self._virtual_host = to.virtual_host
         self._retry_timeout = None if retry_timeout is None else as_seconds("retry_timeout", retry_timeout)
         self._publish_settings = publish_settings
         self._consume_settings = consume_settings

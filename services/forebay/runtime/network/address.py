@@ -1,5 +1,6 @@
 """Parses and validates listen addresses: `host:port`, `[v6]:port` or `unix:/path`."""
 
+import re
 from collections.abc import Mapping
 from ipaddress import ip_address
 from typing import NamedTuple
@@ -41,8 +42,15 @@ def parse_address(text: str) -> Address:
         return Address(text, 0)
     host, colon, port = text.rpartition(":")
     if not host or not colon or not (port.isascii() and port.isdigit()) or int(port) > 65535:
-        raise AddressError(f"invalid address {text!r}: expected host:port, [IPv6 address]:port or unix:/path")
+        raise AddressError(
+            f"invalid address {without_password(text)!r}: expected host:port, [IPv6 address]:port or unix:/path"
+        )
     return Address(host.removeprefix("[").removesuffix("]"), int(port))
+
+
+def without_password(text: str) -> str:
+    """Return an address for an error message. It may be a URL with a login, also where none is allowed."""
+    return re.sub(r":(?!//).*@", ":***@", text, flags=re.DOTALL)
 
 
 def check_plaintext(address: Address, allowed: bool) -> None:

@@ -1,0 +1,58 @@
+"""Reads an address in the form `grpc://USER:PASSWORD@HOST:PORT/VIRTUAL_HOST`. No error shows any part of it."""
+
+from dataclasses import dataclass, field
+from urllib.parse import unquote
+
+from forebay.runtime.errors import AddressError
+from forebay.runtime.network.address import parse_address
+
+PLAIN_SCHEME, TLS_SCHEME = "grpc", "grpcs"
+
+
+@dataclass(frozen=True)
+class Destination:
+    """A service's address, with the login and the virtual host that a client uses there."""
+
+    address: str
+    username: str | None = None
+    password: str | None = field(default=None, repr=False)
+    virtual_host: str | None = None
+
+
+def is_url(address: object) -> bool:
+    """Return whether a client's address has a scheme."""
+    return isinstance(address, str) and "://" in address and not address.startswith("unix:")
+
+
+def parse_destination(
+    address: str,
+    *,
+    has_tls: bool,
+    username: str | None = None,
+    password: str | None = None,
+    virtual_host: str | None = None,
+) -> Destination:
+    """Split a URL, or keep any other address. The arguments replace the parts of a URL. Raises `AddressError`."""
+    if not is_url(address):
+        return Destination(address, username, password, virtual_host)
+    scheme, _, rest = address.partition("://")
+    if scheme.lower() not in (PLAIN_SCHEME, TLS_SCHEME):
+        raise AddressError("the URL has an unknown scheme: use grpc://, grpcs://, or host:port with no scheme")
+    if scheme.lower() == TLS_SCHEME and not has_tls:
+        raise AddressError("a grpcs:// URL needs a certificate directory with at least ca.crt: give it as tls or --tls")
+    # Unlike with `urlsplit`, a password that is not percent-encoded cannot be taken for the host.
+    login, _, rest = rest.rpartition("@")
+    location, _, path = rest.partition("/")
+    try:
+        parse_address(location)
+    except AddressError:
+        raise AddressError("the URL has no valid host and port: use grpc://USER:PASSWORD@HOST:PORT/VHOST") from None
+    if "?" in path or "#" in path:
+        raise AddressError("the URL has a query or a fragment: remove it, or percent-encode the virtual host")
+    name, _, secret = login.partition(":")
+    return Destination(
+        location,
+        username or unquote(name) or username,
+        password or unquote(secret) or password,
+        virtual_host or unquote(path) or virtual_host,
+    )
