@@ -1,6 +1,6 @@
 """Computes the addresses at which services reach each other."""
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -26,12 +26,6 @@ def grpc_address(resource: ServiceResource) -> str:
     return join_host_port(connect_address(listener.address or ""), listener.port)
 
 
-def client_address(resource: ServiceResource, tls: Path | None) -> str:
-    """Return the address for calling a local service. With TLS, it includes a name from the certificate."""
-    name = certificate_name(tls) if tls else ""
-    return f"{name}@{grpc_address(resource)}" if name else grpc_address(resource)
-
-
 def certificate_name(directory: Path) -> str:
     """Return a DNS name that a certificate is valid for. It is empty if there is none, or the file is unreadable."""
     from cryptography import x509
@@ -43,9 +37,11 @@ def certificate_name(directory: Path) -> str:
     return next((name.replace("*", "console") for name in names if ":" not in name), "")
 
 
-def names_by_address(resources: Iterable[ServiceResource]) -> dict[str, str]:
+def names_by_address(
+    resources: Iterable[ServiceResource], address_of: Callable[[ServiceResource], str] = grpc_address
+) -> dict[str, str]:
     """Return the kind and name of local services, by gRPC address."""
-    return {grpc_address(each): f"{each.kind} {each.metadata.name}" for each in resources}
+    return {address_of(each): f"{each.kind} {each.metadata.name}" for each in resources}
 
 
 def cluster_address(resource: ServiceResource, replica: int | None) -> str:

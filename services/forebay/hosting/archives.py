@@ -17,7 +17,6 @@ from forebay.api import ApiError, read_files
 from forebay.api.archive_job import STEADY_UPTIME, archive_arguments, restart_delay, store_arguments
 from forebay.api.table_schema import HIGH_MISFIT_PERCENT
 from forebay.api.v1alpha1 import Compaction, CompactionSpec
-from forebay.hosting.addresses import client_address
 from forebay.hosting.host_options import HostOptions
 from forebay.hosting.spark_program import PROGRAM, check_installed, format_options, last_error_line
 from forebay.util.command_errors import InputError
@@ -66,7 +65,7 @@ def job_command(
     for name in spec.archived_queues:
         if (store := services.get(("Store", compaction.metadata.namespace, name))) is None:
             return JobCommand(problem=f"Store {name} is not run by this process; add it to the manifests, and restart")
-        addresses[name] = client_address(store, hosting.tls)
+        addresses[name] = hosting.client_address(store)
     conf = {"spark.driver.memory": f"{spec.driver.memory // 1024**2}m", **spec.spark_conf}
     options = {
         "--output": local_output(spec, hosting.data),

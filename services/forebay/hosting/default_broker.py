@@ -22,10 +22,9 @@ from forebay.hosting.ports import STOP_OTHER, bind_error
 from forebay.runtime.network.address import Address
 from forebay.util.command_errors import CliError, InputError
 from forebay.util.examples import examples_root
-from forebay.util.password_variable import PASSWORD
+from forebay.util.password_variable import PASSWORD, USERNAME
 from forebay.util.sizes import MEBIBYTE
 
-USERNAME = "FOREBAY_USERNAME"
 LOOPBACK = "127.0.0.1"
 URLS = {
     "amqp": "amqp://{login}{address}",
@@ -99,6 +98,11 @@ class DefaultBroker:
         if self.is_public and login is None:
             raise InputError(
                 f"listening on {host} admits other machines, so it requires a user and a password",
+                f"Set the environment variables {USERNAME} and {PASSWORD}.",
+            )
+        if hosting.require_login and login is None:
+            raise InputError(
+                "--require-login needs a user and a password, since anybody can log in as guest",
                 f"Set the environment variables {USERNAME} and {PASSWORD}.",
             )
         store, user, secret = yaml.safe_load_all((examples_root() / "broker" / "store.yaml").read_text())

@@ -5,9 +5,10 @@ from pathlib import Path
 
 from forebay.api.v1alpha1 import Outfeed, Store
 from forebay.api.v1alpha1 import Service as ServiceResource
-from forebay.hosting.addresses import join_host_port
+from forebay.hosting.addresses import certificate_name, grpc_address, join_host_port
 from forebay.hosting.service_kind import service_kind
 from forebay.runtime import DrainSettings, GrpcSettings, HostSettings
+from forebay.runtime.network.address import parse_address
 from forebay.runtime.network.dual_stack import EVERYWHERE
 
 
@@ -27,6 +28,35 @@ class HostOptions:
     """Address for health checks and metrics. If empty, the manifest's address is used."""
     login_host: str = ""
     """Address on which gRPC without TLS serves other machines if they have a password."""
+    require_login: bool = False
+    """Whether the gRPC callers of a Store must log in on loopback too. With TLS, none is trusted anyway."""
+
+    def trusted_socket(self, resource: ServiceResource) -> Path | None:
+        """Return the Unix socket on which a service trusts its callers, if it does not trust those on loopback."""
+        if self.tls or not (self.require_login and isinstance(resource, Store)):
+            return None
+        return self.data.absolute() / "sockets" / f"{resource.metadata.namespace}.{resource.metadata.name}"
+
+    def local_address(self, resource: ServiceResource) -> str:
+        """Return the gRPC address at which the programs of this host call a service without a login."""
+        socket = self.trusted_socket(resource)
+        return f"unix:{socket}" if socket else grpc_address(resource)
+
+    def client_address(self, resource: ServiceResource) -> str:
+        """Like `local_address`. With TLS, it includes a name from the certificate."""
+        name = certificate_name(self.tls) if self.tls else ""
+        return f"{name}@{grpc_address(resource)}" if name else self.local_address(resource)
+
+    def describe_trust(self, resource: ServiceResource) -> str:
+        """Return who may call a Store without a login; empty with TLS, where nobody may."""
+        if self.tls:
+            return ""
+        if self.trusted_socket(resource):
+            return f"gRPC clients must log in, except on the private socket {self.local_address(resource)}."
+        trusted = "gRPC clients on this machine, including a proxy and its callers, need no login"
+        if self.insecure and not parse_address(self.settings(resource).grpc.listen).is_loopback and not self.login_host:
+            trusted = "gRPC clients need no login, also on other machines"
+        return f"{trusted}. To change that, add --require-login."
 
     def directory(self, resource: ServiceResource) -> Path:
         """Return the data directory of a service."""
@@ -51,6 +81,7 @@ class HostOptions:
                 limits_each_connection=isinstance(resource, Store),
                 requires_login=bool(self.login_host),
                 login_listen=self._login_listen(resource),
+                trusted_socket=self.trusted_socket(resource),
             ),
             http=self.http or join_host_port(listeners.health.address or default, listeners.health.port),
             drain=self.drain,

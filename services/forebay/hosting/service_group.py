@@ -12,7 +12,7 @@ import structlog
 from forebay.api import ApiError, Manifests, read_files, with_uids
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.api.v1alpha1 import Shovel, Spill, Store
-from forebay.hosting.addresses import names_by_address, nntp_host, service_aliases
+from forebay.hosting.addresses import grpc_address, names_by_address, nntp_host, service_aliases
 from forebay.hosting.data_directories import warn_of_unused
 from forebay.hosting.default_broker import DefaultBroker
 from forebay.hosting.defaults import Risk, summarize, unchosen_defaults
@@ -178,6 +178,8 @@ class ServiceGroup:
         identity = resource.metadata.namespace, resource.metadata.name
         # With TLS the host name is checked against the certificate, so it must stay as written.
         aliases = {} if hosting.tls else service_aliases(self.resources.values(), resource.metadata.namespace)
+        for each in filter(hosting.trusted_socket, self.resources.values()):
+            aliases[grpc_address(each)] = hosting.local_address(each)
         environment = OutfeedEnvironment(self._managed_url, nntp_host, aliases=aliases)
         service = service_kind(resource).make(identity, hosting.directory(resource), environment, hosting.tls)
         return DelayedHost(service, hosting.settings(resource), document)
@@ -212,7 +214,7 @@ async def open_service_group(config: ServiceGroupConfig, select: ServiceSelector
         group = ServiceGroup(config, select, valkeys)
         if not config.redis:
             await valkeys.start(referenced_spills(group.manifests, group.resources.values()))
-        with recorded(data, names_by_address(group.resources.values())):
+        with recorded(data, names_by_address(group.resources.values(), config.hosting.local_address)):
             yield group
     finally:
         await valkeys.stop()

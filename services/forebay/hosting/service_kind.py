@@ -89,12 +89,18 @@ def make_conduitnode(
     return ConduitNodeService(identity, directory, service_environment)
 
 
-def make_shovel(identity: tuple[str, str], directory: Path, _: OutfeedEnvironment, tls: Path | None) -> ResourceService:
+def make_shovel(
+    identity: tuple[str, str], directory: Path, environment: OutfeedEnvironment, tls: Path | None
+) -> ResourceService:
     """Create a Shovel service whose endpoints run on this host."""
     from forebay.shovel.configuration import ShovelEnvironment
     from forebay.shovel.service import ShovelService
 
-    return ShovelService(identity, directory, ShovelEnvironment(lambda service, _: grpc_address(service), tls))
+    def address_of(service: ServiceResource, _: object) -> str:
+        address = grpc_address(service)
+        return environment.aliases.get(address, address)
+
+    return ShovelService(identity, directory, ShovelEnvironment(address_of, tls))
 
 
 OUTFEED = ServiceKind("Outfeed", Outfeed, make_outfeed, MESSAGE_LIMIT)

@@ -131,6 +131,7 @@ class Host:
         authorizer = Authorizer(self.service.access, self.settings.operator, self.service.watched)
         authorizer.is_unlisted = self.service.is_unlisted_client
         authorizer.requires_login = self.settings.grpc.requires_login
+        authorizer.trusts_loopback = self.settings.grpc.trusted_socket is None
         return CallGuard(
             calls=self._calls,
             admit=self.state.admit,

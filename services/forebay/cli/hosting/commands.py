@@ -32,6 +32,16 @@ if TYPE_CHECKING:
 BROKER_PANEL = "Without -f"
 FEED_PANEL = "Feeding an Outfeed"
 
+RequireLoginOption = Annotated[
+    bool,
+    typer.Option(
+        "--require-login",
+        envvar="FOREBAY_REQUIRE_LOGIN",
+        help="Make the gRPC clients of a Store log in on loopback too, as a proxy on this machine requires. Only a "
+        "Unix socket in the data directory then needs no login.",
+    ),
+]
+
 
 def up(
     files: AnyFilesOption = None,
@@ -112,6 +122,7 @@ def up(
     no_console: Annotated[bool, typer.Option("--no-console", help="Do not serve the web console.")] = False,
     tls: TlsOption = None,
     insecure: InsecureOption = False,
+    require_login: RequireLoginOption = False,
     operator: OperatorOption = "",
     traces: TracesOption = "",
     output: OutputOption = Output.TABLE,
@@ -134,7 +145,7 @@ def up(
         raise InputError("--listen and --port cannot be combined with -f", "Set spec.listeners in the manifests.")
     if offer and not files:
         raise InputError("--offer requires -f", "Write example manifests with `forebay init outfeed DIR`.")
-    hosting = HostOptions(data, tls, insecure, operator, traces)
+    hosting = HostOptions(data, tls, insecure, operator, traces, require_login=require_login)
     broker = None
     if not files:
         broker = DefaultBroker(hosting, parse_host(listen), parse_ports(port or ()), read_login(os.environ))
@@ -200,6 +211,7 @@ def _add(title: str, example: str, *, uses_redis: bool = True) -> None:
         redis: RedisOption = "",
         tls: TlsOption = None,
         insecure: InsecureOption = False,
+        require_login: RequireLoginOption = False,
         operator: OperatorOption = "",
         traces: TracesOption = "",
         http: HttpOption = "",
@@ -212,14 +224,14 @@ def _add(title: str, example: str, *, uses_redis: bool = True) -> None:
         from forebay.runtime import DrainSettings
 
         drain = DrainSettings(drain_endpoints, drain_calls, drain_total)
-        hosting = HostOptions(data, tls, insecure, operator, traces, drain, http)
+        hosting = HostOptions(data, tls, insecure, operator, traces, drain, http, require_login=require_login)
         _serve(KINDS[title], hosting, files, config, name, redis)
 
-    if not uses_redis:
-        # Typer derives the options from the signature.
-        signature = inspect.signature(run)
-        options = [option for option in signature.parameters.values() if option.name != "redis"]
-        run.__signature__ = signature.replace(parameters=options)  # type: ignore[attr-defined]
+    # Typer derives the options from the signature.
+    signature = inspect.signature(run)
+    applies = {"redis": uses_redis, "require_login": title == "Store"}
+    options = [option for option in signature.parameters.values() if applies.get(option.name, True)]
+    run.__signature__ = signature.replace(parameters=options)  # type: ignore[attr-defined]
     description = f"""Run one {title} from manifest files or from a pod's mounted configuration.
 
     Send SIGHUP or run `forebay apply` to apply changes to the files. SIGTERM or Ctrl-C shuts down gracefully.

@@ -13,7 +13,6 @@ from forebay.cli.hosting.summary import listener_addresses
 from forebay.cli.kubectl import objects
 from forebay.console.server import ConsoleServer
 from forebay.console.source import ConsoleError, Endpoint, Ref, Resource
-from forebay.hosting.addresses import client_address
 from forebay.hosting.host_options import HostOptions
 from forebay.runtime.errors import AddressError
 from forebay.runtime.network.address import Address, parse_address
@@ -35,7 +34,7 @@ class LocalSource:
     def __init__(self, group: "ServiceGroup", hosting: HostOptions, archives: "LocalArchives | None" = None) -> None:
         self.title = f"forebay up · {hosting.data}"
         self._group = group
-        self._tls = hosting.tls
+        self._hosting = hosting
         self._jobs = archives.jobs if archives else {}
         self._revisions: list[int] = []
         self._resources: list[Resource] = []
@@ -56,8 +55,9 @@ class LocalSource:
         """Yield a service's address. With TLS, the console presents the certificate of the services themselves."""
         if not self._group.hosts[service].started.is_set():
             raise ConsoleError("the service has not started yet", "Wait for its --start-later delay.")
-        address = client_address(self._group.resources[service], self._tls)
-        yield Endpoint(address, self._tls, address.rpartition("@")[0])
+        address = self._hosting.client_address(self._group.resources[service])
+        tls = self._hosting.tls
+        yield Endpoint(address, tls, address.rpartition("@")[0] if tls else "")
 
     def diagnose(self, service: Ref) -> str:
         """Return the remedy for an unreachable service."""

@@ -1,9 +1,11 @@
 """The summary that `forebay up` prints once its services have started."""
 
 import sys
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 
-from forebay.api.v1alpha1 import Service
+import structlog
+
+from forebay.api.v1alpha1 import Service, Store, StoreUser
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
@@ -16,6 +18,8 @@ from forebay.runtime import ResourceResult
 from forebay.runtime.config.changes import Identity
 
 LABELS = {"grpc": "gRPC", "amqp": "AMQP", "mqtt": "MQTT", "ws": "WebSocket", "management": "Management"}
+
+log = structlog.stdlib.get_logger(__name__)
 
 
 def listener_addresses(resource: Service, hosting: HostOptions) -> dict[str, str]:
@@ -73,12 +77,26 @@ def warn_if_refused(service: Identity, results: Iterable[ResourceResult]) -> Non
             echo(f"Warning: {result.kind} {result.name}: {each.field}: {each.description}", err=True)
 
 
+def trust_notes(group: ServiceGroup, config: ServiceGroupConfig) -> Iterator[str]:
+    """Yield who needs no login, for each Store whose passwords suggest that everybody does."""
+    hosting = config.hosting
+    has_password = config.broker.has_login if config.broker else bool(group.manifests.of(StoreUser))
+    for resource in group.resources.values() if has_password or hosting.require_login else ():
+        if isinstance(resource, Store) and (note := hosting.describe_trust(resource)):
+            yield note if config.broker else f"Store {resource.metadata.name}: {note}"
+
+
 def report_start(group: ServiceGroup, config: ServiceGroupConfig, output: Output, console: str) -> None:
     """Print the summary of a group that has started, with the URL of the `console`, and then its warnings."""
     urls = config.broker.urls() if config.broker else None
     print_summary(group.resources.values(), config.hosting, config.delays, output, console, urls)
     for note in config.broker.notes() if config.broker else ():
         echo(note, err=True)
+    for note in trust_notes(group, config):
+        if output is Output.TABLE or config.broker:
+            echo(note, err=True)
+        else:
+            log.info(note)
     if output is not Output.TABLE:
         log_risks(group.risks)
         return

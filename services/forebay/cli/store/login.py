@@ -5,16 +5,19 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any, cast
 
 import typer
 
 from forebay.cli.errors import InputError
-from forebay.util.password_variable import PASSWORD
+from forebay.util.password_variable import PASSWORD, USERNAME
 from forebay.util.qualified_names import DEFAULT_HOST
 
 if TYPE_CHECKING:
     from forebay.client.store.client import Store
+
+PROBE_SECONDS = 10.0
+"""Time for a local Store to say whether it needs a login."""
 
 UsernameOption = Annotated[
     str,
@@ -22,7 +25,7 @@ UsernameOption = Annotated[
         "--username",
         metavar="NAME",
         envvar="FOREBAY_STORE_USERNAME",
-        help=f"Log in as this StoreUser, with the password in {PASSWORD}.",
+        help=f"Log in as this StoreUser, with the password in {PASSWORD}. Default where a login is needed: {USERNAME}.",
     ),
 ]
 
@@ -34,8 +37,7 @@ def logged_in(username: str, virtual_host: str) -> Iterator[None]:
     """Apply both to `connect`. The password is in the environment, since a command line is public."""
     options = {"virtual_host": virtual_host}
     if username:
-        # A file of variables may have CRLF line endings.
-        if not (password := os.environ.get(PASSWORD, "").rstrip("\r\n")):
+        if not (password := _variable(PASSWORD)):
             raise InputError(f"--username needs a password, but {PASSWORD} is empty or not set", f"Set {PASSWORD}.")
         options |= {"username": username, "password": password}
     token = _options.set(options)
@@ -45,13 +47,57 @@ def logged_in(username: str, virtual_host: str) -> Iterator[None]:
         _options.reset(token)
 
 
-def chosen_host() -> str:
+def chosen_host(address: str) -> str:
     """Return the virtual host of names that state none."""
-    return (_options.get() or {}).get("virtual_host") or DEFAULT_HOST
+    from forebay.client.urls import parse_destination
+
+    option = (_options.get() or {}).get("virtual_host")
+    return parse_destination(address, has_tls=True, virtual_host=option).virtual_host or DEFAULT_HOST
 
 
 def connect(address: str, tls: Path | None, **options: Any) -> "Store":
     """Create a client like `Store.connect`."""
     from forebay.client.store.client import Store
 
-    return Store.connect(address, tls, **options | dict(_options.get() or {}))
+    return Store.connect(address, tls, **options | _login_from_environment(address, tls) | dict(_options.get() or {}))
+
+
+def _login_from_environment(address: str, tls: Path | None) -> dict[str, str]:
+    """Return the login of a command that has neither another login nor a certificate, if it needs one."""
+    from forebay.client.urls import parse_destination
+    from forebay.runtime.security.certificates import CHAIN
+
+    given = parse_destination(address, has_tls=bool(tls))
+    username, password = _variable(USERNAME), _variable(PASSWORD)
+    if given.username:
+        return {"password": password} if password and not given.password else {}
+    if not (username and password) or (_options.get() or {}).get("username"):
+        return {}
+    is_needed = not (tls.expanduser() / CHAIN).exists() if tls else not _is_trusted(given.address)
+    return {"username": username, "password": password} if is_needed else {}
+
+
+def _is_trusted(address: str) -> bool:
+    """Return whether a Store on this machine needs no login. The variables may be meant for another program then."""
+    import grpc
+
+    from forebay.client.channels import parse_target
+    from forebay.pb.store.v1 import store_pb2, store_pb2_grpc
+    from forebay.runtime.network.address import parse_address
+    from forebay.runtime.network.proxy import grpc_proxy_options
+
+    target, _ = parse_target(address)
+    if not parse_address(target.removeprefix("dns:///")).is_loopback:
+        return False
+    with grpc.insecure_channel(target, grpc_proxy_options(target)) as channel:
+        stub: Any = store_pb2_grpc.StoreServiceStub(cast("grpc.aio.Channel", channel))
+        try:
+            stub.GetStore(store_pb2.GetStoreRequest(), timeout=PROBE_SECONDS)
+        except grpc.RpcError as error:
+            return error.code() is not grpc.StatusCode.UNAUTHENTICATED
+    return True
+
+
+def _variable(name: str) -> str:
+    # A file of variables may have CRLF line endings.
+    return os.environ.get(name, "").rstrip("\r\n")

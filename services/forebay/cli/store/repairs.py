@@ -50,7 +50,7 @@ async def delete_binding(
 
 async def delete_retained(topic_filter: str, host: str, address: str, tls: Path | None, output: Output) -> None:
     """Delete retained messages."""
-    host = host or chosen_host()
+    host = host or chosen_host(address)
     async with connect(address, tls) as store:
         with explaining_unimplemented():
             deleted = await store.delete_retained(topic_filter, virtual_host=host)

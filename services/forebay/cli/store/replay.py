@@ -146,7 +146,7 @@ async def replay_messages(
 ) -> None:
     """Replay dead letters, and print their number, also after an error."""
     async with connect(address, tls, retry_timeout=RETRY_SECONDS) as store:
-        replay = Replay(store, queue, target, all_queues=all_queues, host=chosen_host())
+        replay = Replay(store, queue, target, all_queues=all_queues, host=chosen_host(address))
         try:
             async with showing_progress(lambda: f"{replay.replayed} replayed"):
                 await replay.run(limit)

@@ -273,14 +273,14 @@ def _caller(auth: AuthContext, peer: str) -> Caller:
     loopback = peer.startswith(LOOPBACK_PEERS)
     secure = b"ssl" in auth.get("transport_security_type", ())
     names = (*auth.get("peer_dns", ()), *auth.get("peer_uri", ())) or tuple(auth.get("x509_common_name", ()))
-    return _named_caller(names, secure, loopback)
+    return _named_caller(names, secure, loopback, peer.startswith("unix:"))
 
 
 @lru_cache(CACHED)
-def _named_caller(names: tuple[bytes, ...], secure: bool, loopback: bool) -> Caller:
+def _named_caller(names: tuple[bytes, ...], secure: bool, loopback: bool, unix: bool) -> Caller:
     """Cached by name and not by address, which the next connection may reuse with another certificate."""
     # A certificate without a common name is reported to have an empty one.
-    return Caller(tuple(name.decode(errors="replace") for name in names if name), secure, loopback)
+    return Caller(tuple(name.decode(errors="replace") for name in names if name), secure, loopback, unix)
 
 
 def certificate_of(context: Context) -> PeerCertificate | None:

@@ -63,6 +63,8 @@ class GrpcSettings:
     """Allows plaintext on non-loopback addresses, where only callers with a password are served."""
     login_listen: str = ""
     """A second listen address, for callers with a password. With TLS, it needs no client certificate."""
+    trusted_socket: Path | None = None
+    """Makes callers without TLS log in on loopback too, except on a private Unix socket at this path."""
     limits_each_connection: bool = False
     """Makes the calls of a connection beyond `pending_calls` wait in their own client, so that its burst cancels none.
 
@@ -131,7 +133,21 @@ def bind(server: grpc.aio.Server, settings: GrpcSettings, certificates: Certific
         _add_port(server, parse_address(settings.login_listen), None, "grpc")
     elif settings.login_listen:
         raise AddressError("spec.listeners.grpcs needs a certificate: start the service with --tls, or remove it")
+    if settings.trusted_socket:
+        _add_private_socket(server, settings.trusted_socket)
     return _add_port(server, address, certificates, "grpc")
+
+
+def _add_private_socket(server: grpc.aio.Server, path: Path) -> None:
+    try:
+        path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        path.parent.chmod(0o700)
+        server.add_insecure_port(f"unix:{path}")
+    except (OSError, RuntimeError) as error:
+        raise AddressError(
+            f"cannot listen on the Unix socket {path}: choose a writable data directory, with a path short enough "
+            "for that of the socket to have at most 107 bytes"
+        ) from error
 
 
 def _add_port(

@@ -34,6 +34,8 @@ class Caller:
     """Whether the connection uses TLS, which authenticates the names."""
     loopback: bool
     """Whether the call comes from this machine."""
+    unix: bool = False
+    """Whether the call comes through a Unix socket."""
 
 
 def is_unlisted_client(principal: str, namespace: str, clients: Collection[str]) -> bool:
@@ -86,6 +88,8 @@ class Authorizer:
         """Whether a certificate name belongs to a client that the service does not list. No rule admits it."""
         self.requires_login = False
         """Whether the rules admit no remote caller without TLS."""
+        self.trusts_loopback = True
+        """If false, callers without TLS must log in on loopback too. Only those on a Unix socket need not."""
         self._rules = rules
         self._operator = operator
         self._watched = watched
@@ -93,8 +97,14 @@ class Authorizer:
     def check(self, caller: Caller, method: str) -> None:
         """Raise `UnauthenticatedError` or `PermissionDeniedError` unless the caller may call the method."""
         service = method.rpartition("/")[0]
-        if service == HEALTH or (caller.loopback and not caller.secure):
+        if service == HEALTH or (caller.loopback and not caller.secure and (self.trusts_loopback or caller.unix)):
             return
+        if not (self.trusts_loopback or caller.secure):
+            problem = (
+                "all callers must log in: give a user name and password, or send them as `authorization: Basic`. "
+                "For a command that has no login, use the Unix socket that the broker names at its start"
+            )
+            raise UnauthenticatedError(problem, reason="LOGIN_REQUIRED")
         if caller.secure and not caller.names:
             raise UnauthenticatedError(
                 "the caller has no identity: log in, or use a certificate with a DNS name, a URI or a common name",
