@@ -73,6 +73,7 @@ nav:
       - operations/installation.md
       - operations/kubernetes.md
       - operations/host.md
+      - operations/proxies.md
       - guides/production.md
       - store/replication.md
       - guides/failover.md

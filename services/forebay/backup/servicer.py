@@ -14,7 +14,7 @@ from forebay.backup.image import release_retained
 from forebay.pb.backup.v1 import backup_pb2 as pb
 from forebay.pb.backup.v1.backup_pb2_grpc import BackupServiceServicer, add_BackupServiceServicer_to_server
 from forebay.runtime.errors import AbortedError, FailedPreconditionError, UnavailableError
-from forebay.runtime.grpc.handlers import Context
+from forebay.runtime.grpc.handlers import Context, send_heartbeats
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -77,6 +77,7 @@ class BackupServicer(BackupServiceServicer):
 
     async def _stream(self, export: BackupExport, context: Context) -> None:
         chunks = export.chunks()
+        send_heartbeats(context, lambda: pb.BackupResponse(estimated_bytes=export.estimated_bytes))
         try:
             while data := await asyncio.wrap_future(self._thread.submit(next, chunks, b"")):
                 if self._stopping:

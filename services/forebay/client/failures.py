@@ -38,6 +38,33 @@ CAUSES = (
 """Patterns in gRPC's description of a connection failure, each with a reason and an explanation."""
 HUNG_UP = re.compile(r"last error.*(Socket closed|Connection reset|Broken pipe|End of TCP|TSI_)", re.I | re.S)
 """A TLS server closes the connection without saying why."""
+PROXY_SIZE_REMEDY = "raise the proxy's limit, in nginx with `client_max_body_size 0`"
+TOO_LARGE, RESET = "PROXY_REQUEST_TOO_LARGE", "PROXY_RESET"
+PROXY_CAUSES = (
+    (r"header with status: 413", TOO_LARGE, f"a proxy refused the request as too large: {PROXY_SIZE_REMEDY}"),
+    (
+        r"header with status: (408|504)",
+        "PROXY_TIMEOUT",
+        "a proxy did not wait for the response: raise its timeouts above the duration of the call",
+    ),
+    (
+        r"header with status: 50[23]",
+        "PROXY_UPSTREAM_FAILED",
+        "a proxy cannot reach the service: check that it is running, and that the proxy forwards with HTTP/2",
+    ),
+    (
+        r"RST_STREAM with error code [12]\b|Data frame with END_STREAM",
+        RESET,
+        "the stream was reset, probably by a proxy: check its timeouts, its limit on the size of a request, and that "
+        "the service behind it is running",
+    ),
+    (
+        r"^Internal error from Core",
+        "WRITE_INTERRUPTED",
+        "the stream ended during a request: the service has stopped or refused it, or a proxy limits its size",
+    ),
+)
+"""The same for the failures that a proxy causes."""
 
 
 def explain(error: AioRpcError, channel: ClientChannel | None) -> ServiceError:
@@ -46,13 +73,33 @@ def explain(error: AioRpcError, channel: ClientChannel | None) -> ServiceError:
     if channel is None:
         return failure
     failure.address = channel.target.removeprefix("dns:///")
-    if error.code() is StatusCode.UNAVAILABLE and not details_of(error).message:
+    reason, cause = _proxy_cause(error)
+    if cause:
+        _set_cause(failure, reason, f"the call to {failure.address} failed: {cause}", error.details() or "")
+    elif error.code() is StatusCode.UNAVAILABLE and not details_of(error).message:
         reason, cause = _connection_cause(failure.message, channel.secure)
         if cause:
-            failure.facts |= {"cause": reason, "details": failure.message}
-            failure.message = f"cannot connect to {failure.address}: {cause}"
-            failure.args = (failure.message,)
+            _set_cause(failure, reason, f"cannot connect to {failure.address}: {cause}", failure.message)
     return failure
+
+
+def is_proxy_refusal(error: AioRpcError) -> bool:
+    """Return whether a proxy has ended a call that it could forward. After the first response, it cannot say why."""
+    return _proxy_cause(error)[0] in (TOO_LARGE, RESET)
+
+
+def _set_cause(failure: ServiceError, reason: str, message: str, details: str) -> None:
+    failure.facts |= {"cause": reason, "details": details}
+    failure.message = message
+    failure.args = (message,)
+
+
+def _proxy_cause(error: AioRpcError) -> tuple[str, str]:
+    if not details_of(error).message:
+        for pattern, reason, cause in PROXY_CAUSES:
+            if re.search(pattern, error.details() or ""):
+                return reason, cause
+    return "", ""
 
 
 def _connection_cause(details: str, secure: bool) -> tuple[str, str]:

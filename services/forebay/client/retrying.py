@@ -41,7 +41,7 @@ class StreamRetry:
         return self._backoff.failures
 
     def heard(self) -> None:
-        """Reset the backoff after a response."""
+        """Reset the backoff and the timeout. Call it after progress, not for every stream that opens."""
         self._backoff.reset()
         self._failure = None
         if self._channel is not None:

@@ -36,6 +36,7 @@ from forebay.protocols.conduit.declarations.declaration_registry import KnownDec
 from forebay.protocols.conduit.errors import UnknownPeerError, UnknownPublisherError
 from forebay.runtime.errors import FailedPreconditionError, NotFoundError, UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
+from forebay.runtime.grpc.handlers import send_heartbeats
 from forebay.runtime.grpc.interceptor import caller_of, current_client
 from forebay.runtime.grpc.response_size import (
     batches,
@@ -85,6 +86,7 @@ class ConduitServicer(GeneratedServicer):
         try:
             with self._set_on_shutdown(changed):
                 yield pb.AttachResponse(client=client.token, peer_id=node.peer_id)
+                send_heartbeats(context, pb.AttachResponse)
                 while await self._wait_for_event(changed):
                     events, missed = client.take()
                     shown = [declaration_event(event, node.peer_id) for event in events]
@@ -143,6 +145,7 @@ class ConduitServicer(GeneratedServicer):
         publisher.written = True
         try:
             with self._running(PublishStream(publisher)) as stream:
+                send_heartbeats(context, stream.heartbeat)
                 async for response in stream.run(opening, request_iterator):
                     yield response
         finally:
@@ -183,6 +186,7 @@ class ConduitServicer(GeneratedServicer):
         if subscriber.read:
             raise FailedPreconditionError(f"another stream is reading subscriber {request.subscriber}: close it first")
         subscriber.read = True
+        send_heartbeats(context, pb.SubscribeResponse)
         try:
             with self._running(SubscribeStream(subscriber, node.counters, request.max_response_bytes)) as stream:
                 async for response in stream.run():
@@ -205,6 +209,7 @@ class ConduitServicer(GeneratedServicer):
     async def Query(self, request: pb.QueryRequest, context: Context) -> AsyncIterator[pb.QueryResponse]:
         """Query all peers."""
         node = self._node()
+        send_heartbeats(context, pb.QueryResponse)
         with self._running(QueryStream(node.runtime)) as stream, translate_errors("uri"):
             async for response in stream.run(request):
                 yield response
@@ -216,6 +221,7 @@ class ConduitServicer(GeneratedServicer):
         opening = await read_first_request(request_iterator, self._ending, stopping)
         if opening is None:
             return
+        send_heartbeats(context, pb.AnswerResponse)
         with self._running(AnswerStream(self._node().runtime)) as stream:
             number = self._handler(opening.client, context).answering(opening.uri, stream)
             node, client = self._client(opening.client, context)
@@ -229,6 +235,7 @@ class ConduitServicer(GeneratedServicer):
     async def WatchPeers(self, request: pb.WatchPeersRequest, context: Context) -> AsyncIterator[pb.WatchPeersResponse]:
         """Stream the current peers, then each session change."""
         node = self._node()
+        send_heartbeats(context, pb.WatchPeersResponse)
         with node.peers.watched() as watch, self._set_on_shutdown(watch.changed):
             yield pb.WatchPeersResponse(events=map(connected_event, node.runtime.peers))
             while await self._wait_for_event(watch.changed):
@@ -316,7 +323,10 @@ class ConduitServicer(GeneratedServicer):
     async def Consume(self, request: pb.ConsumeRequest, context: Context) -> AsyncIterator[pb.ConsumeResponse]:
         """Read a durable subscription; see the proto."""
         with SubscriptionHandler(self._node()).consuming(request) as stream, self._running(stream):
-            async for response in stream.run():
+            responses = stream.run()
+            yield await anext(responses)
+            send_heartbeats(context, stream.heartbeat)
+            async for response in responses:
                 yield response
 
     async def Acknowledge(self, request: pb.AcknowledgeRequest, context: Context) -> pb.AcknowledgeResponse:

@@ -26,6 +26,7 @@ from forebay.runtime.errors import (
     ResourceExhaustedError,
     UnavailableError,
 )
+from forebay.runtime.grpc.handlers import send_heartbeats
 from forebay.runtime.grpc.interceptor import current_client
 from forebay.runtime.grpc.response_size import (
     split,
@@ -70,6 +71,7 @@ class OutfeedServicer(OutfeedServiceServicer):
         offers = _OfferPipeline(_configured(self.masterfeed))
         reading = asyncio.ensure_future(offers.read(requests))
         reading.add_done_callback(offers.end)
+        send_heartbeats(context, pb.OfferResponse)
         try:
             async for first, results in offers.results():
                 for part in split(pb.OfferResponse(verdicts=_runs(first, results))):
@@ -101,6 +103,8 @@ class OutfeedServicer(OutfeedServiceServicer):
             problem = f"must be between {MIN_INTERVAL:g} s and {MAX_INTERVAL:g} s, got {interval:g} s"
             raise InvalidArgumentError(f"interval: {problem}", violations=[FieldViolation("interval", problem)])
         names = list(request.peers)
+        if request.heartbeats:
+            send_heartbeats(context, pb.WatchPeersResponse)
         while True:
             response = pb.WatchPeersResponse(peers=self._statuses(names))
             response.time.FromMilliseconds(int(self._clock.wall() * 1000))
@@ -200,6 +204,8 @@ class _OfferPipeline:
         """Start processing each batch as it arrives."""
         loop = asyncio.get_running_loop()
         async for request in requests:
+            if not request.articles:  # a heartbeat
+                continue
             await self._slots.acquire()
             articles = request.articles[:]
             contents = [article.content for article in articles]

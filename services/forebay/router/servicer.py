@@ -20,6 +20,7 @@ from forebay.router.switch import Switch
 from forebay.router.traces import Trace
 from forebay.runtime.errors import UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
+from forebay.runtime.grpc.handlers import send_heartbeats
 from forebay.runtime.grpc.interceptor import caller_of
 from forebay.runtime.grpc.response_size import (
     batches,
@@ -77,6 +78,7 @@ class RouterServicer(GeneratedServicer):
             raise stopping()
         if not opening.HasField("start") or opening.acks or opening.drain:
             raise invalid_field("start", "is required, and must be the only field, in the first request")
+        send_heartbeats(context, pb.SubscribeResponse)
         await gateway.subscribe(opening.start, caller_of(context).names, request_iterator, context.write)
 
     async def Attach(self, request_iterator: AsyncIterator[pb.AttachRequest], context: Context) -> None:
@@ -170,6 +172,7 @@ class RouterServicer(GeneratedServicer):
             changes.append(shown)
             wakeup.set()
 
+        send_heartbeats(context, pb.WatchAlarmsResponse)
         with board.watched(changed), self._wake_on_shutdown(wakeup):
             while True:
                 # Cleared before the first yield, because changes go on arriving while a response is written.
@@ -189,6 +192,7 @@ class RouterServicer(GeneratedServicer):
         """Stream copies of the messages that pass this router."""
         traces, wakeup = self._switch().traces, asyncio.Event()
         trace = Trace(request.address, wakeup.set, request.max_response_bytes)
+        send_heartbeats(context, pb.TraceResponse)
         with traces.watched(trace), self._wake_on_shutdown(wakeup):
             yield pb.TraceResponse()
             while await self._wait(wakeup):

@@ -17,6 +17,7 @@ from forebay.client.store.primary_discovery import cut_off
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import Clock
 from forebay.runtime.errors import ForebayError
+from forebay.runtime.grpc.heartbeats import HeartbeatWriter
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
 from forebay.runtime.host import cancel_and_wait
 from forebay.shovel.endpoints import (
@@ -196,14 +197,16 @@ class QueueReader(Source):
     async def _write(self, start: pb.ConsumeStart) -> None:
         with suppress(AioRpcError, asyncio.InvalidStateError):  # `_receive` gets the error.
             await self._call.write(pb.ConsumeRequest(start=start))
-            while not self._closing:
-                self._due.clear()
-                request, self._request = self._request, pb.ConsumeRequest()
-                request.credit = max(self._credit, 0)
-                self._credit -= request.credit
-                if request.ByteSize():
-                    await self._call.write(request)
-                await self._due.wait()
+            async with HeartbeatWriter(self._call.write) as requests:
+                requests.start(pb.ConsumeRequest)
+                while not self._closing:
+                    self._due.clear()
+                    request, self._request = self._request, pb.ConsumeRequest()
+                    request.credit = max(self._credit, 0)
+                    self._credit -= request.credit
+                    if request.ByteSize():
+                        await requests.write(request)
+                    await self._due.wait()
             # The unsettled deliveries return to the queue without counting against its `deliveryLimit`.
             self._request.last_seen = 0
             await self._call.write(self._request)

@@ -12,12 +12,14 @@ from forebay.client.channels import channel_of, service_errors
 from forebay.client.conduitservice.attachment_stream import TIMEOUT, StreamLostCallback, is_lost
 from forebay.client.errors import ClosedError, ProtocolError
 from forebay.client.failures import explain
+from forebay.client.resending import MAX_REFUSALS, SAFE_CALL_BYTES, describe_refusal, may_be_cut
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.protocols.conduit.audience import POLL_INTERVAL, UNRELIABLE, Audience
 from forebay.protocols.conduit.errors import SamplesLostError
 from forebay.protocols.conduit.unmatched import UnmatchedWarning
 from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
+from forebay.runtime.grpc.heartbeats import HeartbeatWriter
 from forebay.util.library_log import LibraryLogger
 
 log = LibraryLogger(__name__)
@@ -45,12 +47,18 @@ class PublishResult(NamedTuple):
 class _PendingBatch:
     """A batch whose outcome has not arrived."""
 
-    __slots__ = ("again", "samples", "settled")
+    __slots__ = ("again", "cuts", "samples", "settled")
 
     def __init__(self, samples: Sequence[bytes]) -> None:
         self.samples = samples
         self.settled: asyncio.Future[PublishResult] = asyncio.get_running_loop().create_future()
         self.again = False
+        self.cuts = 0
+        """Number of streams that a proxy may have cut while this was the oldest batch."""
+
+    @property
+    def size_bytes(self) -> int:
+        return sum(map(len, self.samples))
 
 
 class Publisher:
@@ -86,7 +94,8 @@ class Publisher:
         self._request = request
         self._forget = forget
         self._on_stream_lost = cut
-        self._call: Any = None
+        self._requests: HeartbeatWriter
+        """The writer of the current stream."""
         self._ready = asyncio.Event()
         self._order_lock = asyncio.Lock()
         self._write_lock = asyncio.Lock()
@@ -132,7 +141,7 @@ class Publisher:
                 request = pb.PublishRequest(samples=samples)
                 batch = _PendingBatch(request.samples)
                 self._pending.append(batch)
-                await self._write(self._call, request)
+                await self._write(self._requests, request)
         return batch.settled
 
     async def matched(self) -> bool:
@@ -335,41 +344,72 @@ class Publisher:
 
     async def _run(self, call: Any, client: bytes) -> None:
         """Run one Publish stream until it ends."""
-        beginning = asyncio.ensure_future(self._begin(call, client))
+        requests = HeartbeatWriter(call.write)
+        beginning = asyncio.ensure_future(self._begin(requests, client))
         try:
             await self._read(call)
         except AioRpcError as error:
             if is_lost(error):
+                self._note_cut(error)
                 self.lost()
                 self._on_stream_lost(client, error)
             else:
                 self.fail(explain(error, channel_of(self._stub)))
         finally:
             beginning.cancel()
+            requests.abort()
             call.cancel()
 
-    async def _begin(self, call: Any, client: bytes) -> None:
+    def _note_cut(self, error: AioRpcError) -> None:
+        """Refuse the oldest batch if it is large, and no stream survives it."""
+        oldest = next((batch for batch in self._pending if batch.samples), None)
+        if oldest is None or not may_be_cut(error):
+            return
+        oldest.cuts += 1
+        if oldest.cuts >= MAX_REFUSALS and (size := oldest.size_bytes) > SAFE_CALL_BYTES:
+            self._pending.remove(oldest)
+            result = PublishResult(
+                accepted=0,
+                refused=len(oldest.samples),
+                reason="SAMPLE_TOO_LARGE",
+                problem=describe_refusal(size),
+                again=True,
+            )
+            if not oldest.settled.done():
+                oldest.settled.set_result(result)
+
+    async def _begin(self, requests: HeartbeatWriter, client: bytes) -> None:
         """Send the opening request and the pending batches, then allow new writes."""
         async with self._write_lock:
-            self._call = call
+            self._requests = requests
             if self._pending and self._pending[0] is self._opening:
                 self._pending.popleft()
             batches = list(self._pending)
             # The opening request has no samples but gets an outcome of its own.
             self._opening = _PendingBatch(())
             self._pending.appendleft(self._opening)
-            ok = await self._write(call, pb.PublishRequest(client=client, publisher=self.number))
+            ok = await self._write(requests, pb.PublishRequest(client=client, publisher=self.number))
+            # All at once, they would exceed the size limit of a proxy again before any had its outcome.
+            is_paced = any(each.cuts for each in batches) and sum(each.size_bytes for each in batches) > SAFE_CALL_BYTES
             for batch in batches:
                 batch.again = True
-                ok = ok and await self._write(call, pb.PublishRequest(samples=batch.samples))
+                ok = ok and await self._write(requests, pb.PublishRequest(samples=batch.samples))
+                if ok and is_paced:
+                    await self._until_settled(batch)
             if ok:
+                requests.start(self._heartbeat)
                 self._ready.set()
 
-    async def _write(self, call: Any, request: pb.PublishRequest) -> bool:
+    def _heartbeat(self) -> pb.PublishRequest:
+        """Return an empty batch. Like every request, it gets an outcome."""
+        self._pending.append(_PendingBatch(()))
+        return pb.PublishRequest()
+
+    async def _write(self, requests: HeartbeatWriter, request: pb.PublishRequest) -> bool:
         """Write a request and return whether that succeeded. On failure, the reader reports the cause."""
         try:
             with raise_if_interrupted(lambda: failed("the stream was cut off")):
-                await call.write(request)
+                await requests.write(request)
         except (AioRpcError, asyncio.InvalidStateError):
             return False
         return True

@@ -12,6 +12,7 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import from_rpc_error
 from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
+from forebay.runtime.grpc.heartbeats import HeartbeatWriter
 from forebay.util.library_log import LibraryLogger
 
 Answer = Callable[[pb.PeerQuery], Awaitable[Iterable[tuple[str, bytes]]]]
@@ -75,20 +76,23 @@ class QueryResponder:
             await asyncio.wait([self._running])
 
     async def _run(self, call: Any, client: bytes) -> None:
+        requests = HeartbeatWriter(call.write)
+        requests.start(pb.AnswerRequest)
         try:
             while True:
                 response = await self._read(call)
                 for problem in response.faults:
                     log.warning("an answer could not be sent", uri=self._uri, problem=problem.problem)
-                answers = [await self._answer_query(query) for query in response.queries]
-                with suppress(asyncio.InvalidStateError), raise_if_interrupted(_lost):
-                    await call.write(pb.AnswerRequest(answers=answers))
+                if answers := [await self._answer_query(query) for query in response.queries]:
+                    with suppress(asyncio.InvalidStateError), raise_if_interrupted(_lost):
+                        await requests.write(pb.AnswerRequest(answers=answers))
         except AioRpcError as error:
             if is_lost(error):
                 self._on_stream_lost(client, error)
             else:
                 self.fail(from_rpc_error(error))
         finally:
+            requests.abort()
             call.cancel()
 
     async def _read(self, call: Any) -> pb.AnswerResponse:

@@ -122,11 +122,13 @@ class OutfeedClient(ServiceClient):
             ServiceError: A peer does not exist (NOT_FOUND), the interval is invalid, or the service stopped.
         """
         request = pb.WatchPeersRequest(peers=names, interval=_duration(as_seconds("interval", interval, 0.1, 3600)))
+        request.heartbeats = True
         call = self._stub().WatchPeers(request)
         try:
             with service_errors(self._channel):
                 async for response in call:
-                    yield response
+                    if response.HasField("time"):
+                        yield response
         finally:
             call.cancel()
 

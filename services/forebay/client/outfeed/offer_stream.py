@@ -8,17 +8,21 @@ from grpc.aio import AioRpcError, InternalError
 
 from forebay.client.counts import OfferCounts
 from forebay.client.errors import ProtocolError
+from forebay.client.failures import is_proxy_refusal
 from forebay.client.outfeed.addressed_article import AddressedArticle
 from forebay.client.outfeed.article_batcher import ArticleBatcher, Articles
 from forebay.client.outfeed.offer_window import Batch, OfferWindow
+from forebay.client.resending import SAFE_CALL_BYTES, Resending
 from forebay.client.retrying import StreamRetry
 from forebay.client.settings import OfferSettings
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceStub
 from forebay.runtime import ClientChannel, Clock, SystemClock
+from forebay.runtime.grpc.heartbeats import HeartbeatWriter
 
 QUIET_SECONDS = 60.0
-"""Time after which an idle call counts as connected. The service sends nothing on it, but failures show sooner."""
+"""Time after which an idle call counts as connected. Earlier releases send nothing on it, but failures show sooner."""
+OFFER = f"/{pb.DESCRIPTOR.services_by_name['OutfeedService'].full_name}/Offer"
 
 
 class OfferStream:
@@ -54,6 +58,7 @@ class OfferStream:
         self._batcher = ArticleBatcher(articles, self._settings)
         self._window = OfferWindow()
         self._window_open = asyncio.Event()
+        self._resending = Resending()
         self._sent_all = False
         self._clock = clock or SystemClock()
         self._retrying = StreamRetry("offering", self._settings.backoff, self._settings.retry_timeout, self._clock)
@@ -61,18 +66,41 @@ class OfferStream:
     async def __aiter__(self) -> AsyncIterator[pb.Verdict]:
         """Yield runs of verdicts. Articles are numbered from 0 in source order."""
         reading = asyncio.ensure_future(self._batcher.fill())
+        window = self._window
         try:
             while True:
                 try:
+                    while self._channel and self._resending.needs_single_calls(window.settled, window.size_bytes):
+                        for verdict in await self._send_one_batch(self._channel):
+                            self._settle(verdict)
+                            yield verdict
                     async for verdict in self._stream():
                         yield verdict
                     break
                 except AioRpcError as error:
-                    await self._retrying.wait_after(error, self._channel)
+                    self._resending.note_failure(error, window.next)
+                    await self._retrying.wait_after(error, self._channel, retry=is_proxy_refusal(error))
             await reading
         finally:
             reading.cancel()
             await asyncio.gather(reading, return_exceptions=True)
+
+    async def _send_one_batch(self, channel: ClientChannel) -> list[pb.Verdict]:
+        """Send the oldest articles in a call of their own, and return their verdicts."""
+        batch = self._window.oldest(SAFE_CALL_BYTES)
+        offer = channel.get().unary_stream(OFFER, pb.OfferRequest.SerializeToString, pb.OfferResponse.FromString)
+        call = offer(_request(batch))
+        try:
+            verdicts = [verdict async for response in call for verdict in response.verdicts]
+        except AioRpcError as error:
+            if reason := self._resending.refusal(error, batch.first, batch.size_bytes):
+                return [pb.Verdict(first=batch.first, count=1, outcome=pb.OUTCOME_REJECTED, reason=reason)]
+            raise
+        finally:
+            call.cancel()
+        if not verdicts:
+            raise ProtocolError(f"the service ended the stream and left {len(self._window)} articles without a verdict")
+        return verdicts
 
     async def _stream(self) -> AsyncIterator[pb.Verdict]:
         """Run one Offer call to its end."""
@@ -81,6 +109,8 @@ class OfferStream:
         writing = asyncio.ensure_future(self._write(call))
         try:
             async for response in call:
+                if not self._window:  # a heartbeat of an idle stream
+                    self._retrying.heard()
                 for verdict in response.verdicts:
                     self._settle(verdict)
                     yield verdict
@@ -95,13 +125,15 @@ class OfferStream:
 
     async def _write(self, call: Any) -> None:
         try:
-            for batch in self._window.unsettled():
-                await call.write(_request(batch))
-            # No await between taking a batch and adding it to the window: a disconnect can cancel at any await.
-            while articles := await self._next_articles():
-                batch = self._window.add(articles)
-                self.counts.offered = self._window.next
-                await call.write(_request(batch))
+            async with HeartbeatWriter(call.write) as requests:
+                requests.start(pb.OfferRequest)
+                for batch in self._window.unsettled():
+                    await requests.write(_request(batch))
+                # No await between taking a batch and adding it to the window: a disconnect can cancel at any await.
+                while articles := await self._next_articles():
+                    batch = self._window.add(articles)
+                    self.counts.offered = self._window.next
+                    await requests.write(_request(batch))
             self._sent_all = True
             await call.done_writing()
         except (AioRpcError, InternalError, asyncio.InvalidStateError):

@@ -1,7 +1,9 @@
 """Buffers articles that await a verdict, so that they can be resent after a disconnect."""
 
+from bisect import bisect_right
 from collections import deque
 from collections.abc import Iterator, Sequence
+from itertools import accumulate
 from typing import NamedTuple
 
 from forebay.client.errors import ProtocolError
@@ -30,6 +32,18 @@ class OfferWindow:
 
     def __len__(self) -> int:
         return self.next - self._settled
+
+    @property
+    def settled(self) -> int:
+        """Number of the first article without a verdict."""
+        return self._settled
+
+    def oldest(self, size: int) -> Batch:
+        """Return the first articles without a verdict: at most this many bytes of them, or else only one."""
+        batch = next(self.unsettled())
+        totals = list(accumulate(map(len, batch.articles)))
+        count = max(1, bisect_right(totals, size))
+        return Batch(batch.first, batch.articles[:count], totals[count - 1])
 
     def add(self, articles: Sequence[bytes]) -> Batch:
         """Number a batch of articles and buffer it."""

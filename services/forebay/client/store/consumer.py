@@ -12,6 +12,7 @@ import grpc
 from grpc.aio import AioRpcError
 
 from forebay.client.errors import ClosedError, ProtocolError
+from forebay.client.failures import is_proxy_refusal
 from forebay.client.retrying import StreamRetry
 from forebay.client.settings import ConsumeSettings
 from forebay.client.store.delivery import Delivery, SettlementBuffer
@@ -21,6 +22,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime import Clock, SystemClock, from_rpc_error
 from forebay.runtime.closing import Closing
+from forebay.runtime.grpc.heartbeats import HeartbeatWriter
 
 Call = grpc.aio.StreamStreamCall[pb.ConsumeRequest, pb.ConsumeResponse]
 
@@ -57,6 +59,8 @@ class Consumer(Closing):
         self._clock = clock or SystemClock()
         self._retrying = StreamRetry("consuming", self._settings.backoff, self._settings.retry_timeout, self._clock)
         self._connected_at: float | None = None
+        self._is_stalled = False
+        """Whether a proxy has cut the last stream before any of its deliveries was settled, so that they repeat."""
         self._connected = asyncio.Event()
         """Set from the first response of a stream until that fails."""
         self._requeue_mode = pb.REQUEUE_MODE_UNSPECIFIED
@@ -332,11 +336,19 @@ class Consumer(Closing):
                 self._on_connection_lost()
                 if self._ending:
                     return
+                self._note_stall(error)
                 redirect = await self._route.failed(error, endpoint)
                 await self._retrying.wait_after(error, endpoint.channel, led=redirect is Redirect.PRIMARY)
                 if from_rpc_error(error).reason == "ACK_TIMEOUT":
                     # A stuck application must not take the messages away from other consumers again.
                     await self._wanted.wait()
+
+    def _note_stall(self, error: AioRpcError) -> None:
+        """Let the retry timeout run on through streams that only repeat their deliveries."""
+        was_futile = self._received > 0 and not (self._settlements.durable or self._start.no_ack)
+        self._is_stalled = was_futile and is_proxy_refusal(error)
+        if self._connected_at is not None and not self._is_stalled:
+            self._retrying.heard()
 
     def _on_connection_lost(self) -> None:
         """Discard the buffered deliveries, which will be redelivered, unless they were auto-acknowledged."""
@@ -382,14 +394,16 @@ class Consumer(Closing):
         if self._settings.prefetch_bytes:
             start.credit_bytes = self._settings.prefetch_bytes
         await call.write(pb.ConsumeRequest(start=start))
-        while not self._ending:
-            await self._due.wait()
-            self._due.clear()
-            self._pace_reports()
-            if not self._ending and (request := settlements.take()):
-                self._pacer.sent(sum(run.count for run in request.settlements), self._clock.monotonic())
-                self._sent.set()
-                await call.write(request)
+        async with HeartbeatWriter(call.write) as requests:
+            requests.start(pb.ConsumeRequest)
+            while not self._ending:
+                await self._due.wait()
+                self._due.clear()
+                self._pace_reports()
+                if not self._ending and (request := settlements.take()):
+                    self._pacer.sent(sum(run.count for run in request.settlements), self._clock.monotonic())
+                    self._sent.set()
+                    await requests.write(request)
         last = settlements.take() or pb.ConsumeRequest()
         if not start.no_ack:
             last.last_seen = self._received - self._discard_unseen()
@@ -405,7 +419,9 @@ class Consumer(Closing):
         return count
 
     def _handle_response(self, response: pb.ConsumeResponse, settlements: SettlementBuffer) -> None:
-        self._retrying.heard()
+        # A stream that lasts until a heartbeat is healthy, however long its jobs take.
+        if not self._is_stalled or response.settled or (self._connected_at is not None and not response.ByteSize()):
+            self._retrying.heard()
         if self._connected_at is None:
             self._connected_at = self._clock.monotonic()
             self._connected.set()

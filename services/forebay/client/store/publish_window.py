@@ -138,6 +138,18 @@ class PublishWindow:
         self._end = request.end
         return request.encoded()
 
+    def take_at_most(self, size: int) -> bytes:
+        """After `rewind`: like `take`, but with at most this many bytes of messages, or else only one."""
+        request = self._requests.popleft() if self._requests else self._build_request()
+        totals = list(accumulate(map(len, request.contents)))
+        count = max(1, bisect_right(totals, size))
+        head = Request(request.first, request.contents[:count], totals[count - 1])
+        if rest := request.contents[count:]:
+            self._requests.appendleft(Request(head.end, rest, totals[-1] - head.size_bytes))
+        self._requests.appendleft(head)
+        self.size_bytes += totals[-1] - request.size_bytes
+        return self.take()
+
     def _build_request(self) -> Request:
         totals = list(accumulate(map(len, self._waiting[: self._settings.batch_messages])))
         count = max(1, bisect_right(totals, min(self._settings.batch_bytes, MAX_BATCH_BYTES)))
@@ -145,6 +157,11 @@ class PublishWindow:
         del self._waiting[:count]
         self._next_unbatched += count
         return request
+
+    def oldest_size(self) -> int:
+        """Return the size of the first message without an outcome, which must have been sent."""
+        request = self._requests[0]
+        return len(request.contents[self.settled - request.first])
 
     def oldest_address(self) -> str:
         """Return the address of the first message without an outcome; empty if it is unknown."""

@@ -13,6 +13,8 @@ from grpc.aio import AioRpcError
 
 from forebay.client.counts import PublishCounts
 from forebay.client.errors import MESSAGE_FAULTS, ClosedError, ProtocolError, not_stored, with_fate
+from forebay.client.failures import is_proxy_refusal
+from forebay.client.resending import SAFE_CALL_BYTES, Resending
 from forebay.client.retrying import StreamRetry, is_transport_error
 from forebay.client.settings import PublishSettings
 from forebay.client.store.confirm_waiters import STORED_OUTCOMES, ConfirmWaiters, Waiter
@@ -24,6 +26,7 @@ from forebay.runtime import Clock, DeadlineExceededError, SystemClock, from_rpc_
 from forebay.runtime.arguments import MAX_UINT64, Seconds, as_integer, as_name, as_seconds
 from forebay.runtime.errors import ForebayError
 from forebay.runtime.grpc.cancellation import is_cancelled
+from forebay.runtime.grpc.heartbeats import HeartbeatWriter
 from forebay.util.library_log import LibraryLogger
 
 M = TypeVar("M")
@@ -86,6 +89,7 @@ class Publisher:
         """Number of the last message after which `send` let the stream run."""
         self._confirmations = ConfirmWaiters()
         self._retrying = StreamRetry("publishing", self._settings.backoff, self._settings.retry_timeout, self._clock)
+        self._resending = Resending()
         self._has_work = asyncio.Event()
         self._has_capacity = asyncio.Event()
         self._ending = False
@@ -341,13 +345,17 @@ class Publisher:
         await self._acquire_name()
         while True:
             endpoint = self._route.endpoint()
+            is_single_call = self._resending.needs_single_calls(self._window.settled, self._window.size_bytes)
             try:
                 with cut_off():
-                    await self._stream(endpoint.stub)
-                return
+                    await (self._send_one_request if is_single_call else self._stream)(endpoint.stub)
+                if not is_single_call:
+                    return
             except AioRpcError as error:
                 self.blocked = ""  # A new stream reports a block, but not the lack of one.
-                if not self._isolate_fault(error):
+                self._resending.note_failure(error, self._window.next)
+                is_refused = is_single_call and self._refuse_if_too_large(error)
+                if not self._isolate_fault(error) and not is_refused:
                     await self._wait_to_retry(error, endpoint)
 
     async def _acquire_name(self) -> None:
@@ -373,8 +381,19 @@ class Publisher:
 
     async def _wait_to_retry(self, error: AioRpcError, endpoint: Endpoint) -> None:
         redirect = await self._route.failed(error, endpoint)
-        is_conflict = self._name.outlasts(from_rpc_error(error).reason)
-        await self._retrying.wait_after(error, endpoint.channel, led=redirect is Redirect.PRIMARY, retry=is_conflict)
+        retry = self._name.outlasts(from_rpc_error(error).reason) or is_proxy_refusal(error)
+        await self._retrying.wait_after(error, endpoint.channel, led=redirect is Redirect.PRIMARY, retry=retry)
+
+    def _refuse_if_too_large(self, error: AioRpcError) -> bool:
+        """Give up the only message of a failed call if a proxy keeps refusing it. Return whether it did."""
+        window = self._window
+        reason = window.in_flight == 1 and self._resending.refusal(error, window.settled, window.oldest_size())
+        if reason:
+            self._doubtful_end = window.sent_end
+            refusal = pb.Confirm(first=window.settled, count=1, outcome=pb.OUTCOME_REFUSED, too_large=True)
+            refusal.reason = reason
+            self._handle_response(pb.PublishResponse(confirms=[refusal]))
+        return bool(reason)
 
     def _isolate_fault(self, error: AioRpcError) -> bool:
         """Rewind after a failed stream. Return whether a message may have caused it, and the next can start at once.
@@ -394,7 +413,10 @@ class Publisher:
         elif not is_fault:
             self._doubtful_end = window.sent_end
         window.rewind()
-        if (is_fault and not is_found) or is_transport_error(error.code(), failure):
+        # A single call reveals a status that the transport error has hidden.
+        is_hidden = is_transport_error(error.code(), failure)
+        is_hidden &= not self._resending.needs_single_calls(window.settled, window.size_bytes)
+        if (is_fault and not is_found) or is_hidden:
             window.probe()
         return is_fault
 
@@ -413,15 +435,33 @@ class Publisher:
         if self._window or not self._ending:
             raise ProtocolError(f"the store ended the stream and left {len(self._window)} messages without an outcome")
 
+    async def _send_one_request(self, stub: Any) -> None:
+        """Send the oldest messages in a call of their own, and wait for their outcomes."""
+        window = self._window
+        request = window.take_at_most(SAFE_CALL_BYTES)
+        # Serialized messages merge when they are joined.
+        call = stub.PublishOnce(self._name.request(forwarding=self._settings.forwarding) + request)
+        try:
+            async for response in call:
+                self._handle_response(response)
+        finally:
+            call.cancel()
+        if window.in_flight:
+            raise ProtocolError(f"the store ended the stream and left {window.in_flight} messages without an outcome")
+        self.blocked = ""
+        window.rewind()
+
     async def _write(self, call: Any) -> None:
         await call.write(self._name.request(forwarding=self._settings.forwarding))
-        while not self._ending:
-            # Messages stay here while the store would not read them, so that they can still be withdrawn.
-            if self._connected_at is not None and not self.blocked and self._prepare_request():
-                await call.write(self._window.take())
-            else:
-                self._has_work.clear()
-                await self._has_work.wait()
+        async with HeartbeatWriter(call.write) as requests:
+            requests.start(bytes)
+            while not self._ending:
+                # Messages stay here while the store would not read them, so that they can still be withdrawn.
+                if self._connected_at is not None and not self.blocked and self._prepare_request():
+                    await requests.write(self._window.take())
+                else:
+                    self._has_work.clear()
+                    await self._has_work.wait()
         await call.done_writing()
 
     def _prepare_request(self) -> bool:
@@ -453,7 +493,9 @@ class Publisher:
         return taken
 
     def _handle_response(self, response: pb.PublishResponse) -> None:
-        self._retrying.heard()
+        # A stream that only opens is no progress: it may fail at the same message again. A block is not an outage.
+        if response.confirms or response.blocked or not self._window:
+            self._retrying.heard()
         if self._connected_at is None:
             self._connected_at = self._clock.monotonic()
         self._note_block(response)

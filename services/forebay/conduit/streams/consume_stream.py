@@ -61,6 +61,10 @@ class ConsumeStream:
             for part in filter(None, batches(deliveries)):
                 yield self._response(part)
 
+    def heartbeat(self) -> pb.ConsumeResponse:
+        """Return a response without samples. In an empty one, clients would see a new incarnation."""
+        return self._response([])
+
     def _credit(self, acknowledged: int) -> int:
         """Return how many more samples may be sent."""
         sent = self._sent

@@ -40,6 +40,10 @@ class PublishStream:
         if self._working:
             self._working.cancel()
 
+    def heartbeat(self) -> pb.PublishResponse:
+        """Return a response without news."""
+        return pb.PublishResponse(lost=self._lost)
+
     async def run(
         self, opening: pb.PublishRequest, requests: AsyncIterator[pb.PublishRequest]
     ) -> AsyncGenerator[pb.PublishResponse, None]:

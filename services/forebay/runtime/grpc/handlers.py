@@ -12,6 +12,7 @@ from google.protobuf.message import DecodeError
 from grpc.aio import EOF, ServicerContext
 
 from forebay.runtime.errors import InvalidArgumentError
+from forebay.runtime.grpc.heartbeats import HeartbeatWriter
 
 if TYPE_CHECKING:
     from forebay.runtime.grpc.open_calls import OpenCall
@@ -55,8 +56,8 @@ class Requests(AsyncIterator[Any]):
         return request
 
 
-class StreamContext:
-    """The context of a call with a response stream. Its first write cannot be interrupted.
+class _ResponseWriter:
+    """Writes the responses of a call. Its first write cannot be interrupted.
 
     gRPC notes that it has sent the headers only when that write returns. After an interruption it would send them
     again with the status, which fails and leaves the client waiting.
@@ -64,23 +65,42 @@ class StreamContext:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._first_write: asyncio.Future[None] | None = None
+        self.first_write: asyncio.Future[None] | None = None
+
+    def write(self, response: Any) -> Awaitable[None]:
+        if self.first_write:
+            return self._context.write(response)
+        self.first_write = asyncio.ensure_future(self._context.write(response))
+        return asyncio.shield(self.first_write)
+
+
+class StreamContext:
+    """The context of a call with a response stream."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._writer = _ResponseWriter(context)
+        self.responses = HeartbeatWriter(self._writer.write)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._context, name)
 
     def write(self, response: Any) -> Awaitable[None]:
         """Send a response."""
-        if self._first_write:
-            return self._context.write(response)
-        self._first_write = asyncio.ensure_future(self._context.write(response))
-        return asyncio.shield(self._first_write)
+        return self.responses.write(response)
 
     async def aclose(self) -> None:
         """Wait until the status can be sent."""
-        if self._first_write:
+        self.responses.abort()
+        if self._writer.first_write:
             with suppress(Exception):  # the writer has received it, unless it was interrupted
-                await self._first_write
+                await self._writer.first_write
+
+
+def send_heartbeats(context: Context, heartbeat: Callable[[], object]) -> None:
+    """Send the response that `heartbeat` returns whenever a call has been silent for long. See `HeartbeatWriter`."""
+    if isinstance(context, StreamContext):
+        context.responses.start(heartbeat)
 
 
 def shape_of(handler: Handler) -> str:

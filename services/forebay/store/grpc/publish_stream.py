@@ -118,6 +118,8 @@ class PublishStream:
         if previous is None:
             self._session.open(request.publisher)
             self._has_owner = bool(request.publisher and request.owner)
+        elif not request.messages.contents:
+            return previous  # A heartbeat says nothing about the size of the next request.
         if not self._has_capacity_now:
             await self._wait_for_capacity(request.size_bytes)
         if count := len(request.messages.contents):

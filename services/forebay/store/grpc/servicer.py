@@ -14,6 +14,7 @@ from forebay.pb.store.v1.store_pb2_grpc import StoreServiceServicer as Generated
 from forebay.pb.store.v1.store_pb2_grpc import add_StoreServiceServicer_to_server
 from forebay.runtime.errors import UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
+from forebay.runtime.grpc.handlers import send_heartbeats
 from forebay.runtime.grpc.interceptor import current_client
 from forebay.runtime.grpc.response_size import BATCH_BYTES
 from forebay.runtime.memory import PROCESS
@@ -107,6 +108,7 @@ class StoreServicer(GeneratedServicer):
             stream = PublishStream(session.broker.open_publisher, self._blocked, session.broker.intake)
             checked = CheckedBatches(requests, session, self._record_refusal)
             batches = OwnedBatches(checked, session.broker.publisher_owners, stream.fail)
+            send_heartbeats(context, pb.PublishResponse)
             with _registered(self._publishing, stream), closing(batches):
                 async with aclosing(stream.run(batches)) as responses:
                     async for response in responses:
@@ -141,6 +143,7 @@ class StoreServicer(GeneratedServicer):
         with counted_stream(self._connections, session.principal), closing(session):
             queue = await open_reply_queue(session, start) if start.reply_key else session.queue(start.queue)
             stream = ConsumeStream(partial(StreamConsumer, queue, start, peer_name(context), budget))
+            send_heartbeats(context, bytes)
             with _registered(self._consuming, stream):
                 async with aclosing(stream.run(requests)) as responses:
                     async for response in responses:

@@ -148,12 +148,14 @@ class ListPeersResponse(_message.Message):
     def __init__(self, peers: _Optional[_Iterable[_Union[PeerStatus, _Mapping]]] = ...) -> None: ...
 
 class WatchPeersRequest(_message.Message):
-    __slots__ = ("peers", "interval")
+    __slots__ = ("peers", "interval", "heartbeats")
     PEERS_FIELD_NUMBER: _ClassVar[int]
     INTERVAL_FIELD_NUMBER: _ClassVar[int]
+    HEARTBEATS_FIELD_NUMBER: _ClassVar[int]
     peers: _containers.RepeatedScalarFieldContainer[str]
     interval: _duration_pb2.Duration
-    def __init__(self, peers: _Optional[_Iterable[str]] = ..., interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    heartbeats: bool
+    def __init__(self, peers: _Optional[_Iterable[str]] = ..., interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., heartbeats: _Optional[bool] = ...) -> None: ...
 
 class WatchPeersResponse(_message.Message):
     __slots__ = ("time", "peers")

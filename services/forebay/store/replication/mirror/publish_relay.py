@@ -77,7 +77,8 @@ class PublishRelay:
                 size = len(box[0])
                 self._process.expect(size)
                 # A small first request may only name the publisher, and says nothing about the next.
-                previous = 0 if previous is None and size < SMALL_BYTES else size
+                # Neither does a heartbeat, which is empty.
+                previous = 0 if previous is None and size < SMALL_BYTES else size or previous
                 self._intake.park(call, size, shed)
                 self._pinned[call] = size
                 try:

@@ -1,0 +1,61 @@
+"""Decides how a stream's unanswered messages are sent again, if a proxy may have cut it because of their size. No I/O.
+
+nginx limits the sum of all requests of a call, by default to 1 MiB. Sending the same backlog again would never succeed.
+"""
+
+from grpc.aio import AioRpcError
+
+from forebay.client.failures import PROXY_SIZE_REMEDY, is_proxy_refusal
+from forebay.client.retrying import is_transport_error
+from forebay.runtime import from_rpc_error
+from forebay.util.sizes import KIBIBYTE
+
+SAFE_CALL_BYTES = 512 * KIBIBYTE
+"""Size of the messages that fit into one call through such a proxy."""
+MAX_REFUSALS = 3
+"""Consecutive refusals after which a message is given up. A proxy also resets a stream when the service dies."""
+
+
+class Resending:
+    """The state of one publisher. After a cut, each request gets a call of its own, until the backlog is small.
+
+    Such a call also reports its true status, which gRPC hides if it arrives while a stream is writing.
+    """
+
+    def __init__(self) -> None:
+        self._backlog_end = 0
+        """The number after the last message that was unanswered at the cut."""
+        self._refused = -1
+        """The number of the message that the latest call was refused with."""
+        self._refusals = 0
+
+    def needs_single_calls(self, oldest: int, size: int) -> bool:
+        """Return whether the next request needs its own call, given the first number and the size of the backlog."""
+        return oldest < self._backlog_end and size > SAFE_CALL_BYTES
+
+    def note_failure(self, error: AioRpcError, backlog_end: int) -> None:
+        """Note that a call has failed, while the messages below a number were waiting."""
+        if may_be_cut(error):
+            self._backlog_end = backlog_end
+        if not is_proxy_refusal(error):
+            self._refusals = 0
+
+    def refusal(self, error: AioRpcError, number: int, size: int) -> str:
+        """Return why a message is given up, after a call with only that one has failed; empty to send it again."""
+        if size <= SAFE_CALL_BYTES or not is_proxy_refusal(error):
+            return ""
+        self._refusals = self._refusals + 1 if number == self._refused else 1
+        self._refused = number
+        if self._refusals < MAX_REFUSALS:
+            return ""
+        return describe_refusal(size)
+
+
+def may_be_cut(error: AioRpcError) -> bool:
+    """Return whether a proxy may have ended a stream that was writing."""
+    return is_proxy_refusal(error) or is_transport_error(error.code(), from_rpc_error(error))
+
+
+def describe_refusal(size: int) -> str:
+    """Return the reason for giving up a message of this size."""
+    return f"a proxy refuses its {size} bytes, probably as too large: {PROXY_SIZE_REMEDY}"

@@ -1,0 +1,296 @@
+"""The streams of all services through nginx and HAProxy, with the manual's configurations and shortened timeouts."""
+
+import asyncio
+import os
+import sys
+from contextlib import AsyncExitStack, suppress
+from dataclasses import replace
+from functools import partial
+
+import grpc
+import pytest
+from grpc_health.v1.health_pb2 import HealthCheckRequest
+from grpc_health.v1.health_pb2_grpc import HealthStub
+
+from compat.released_code import extract
+from forebay.client import OutfeedClient, Store
+from forebay.client.channels import open_channel
+from forebay.client.conduitservice import ConduitClient
+from forebay.client.errors import OversizedError
+from forebay.client.router import Process, RouterClient
+from forebay.client.settings import OfferSettings, PublishSettings
+from forebay.client.store.messages import make_message
+from forebay.pb.outfeed.v1 import outfeed_pb2
+from forebay.pb.router.v1 import router_pb2
+from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
+from forebay.runtime import BackoffSettings, ServiceError
+from forebay.runtime.grpc import heartbeats
+from forebay.runtime.grpc.heartbeats import HeartbeatWriter
+from support.common.eventually import eventually
+from support.common.ports import free_port
+from support.conduit.server import ConduitProcess
+from support.outfeed.articles import compose_article
+from support.outfeed.server import OutfeedServer
+from support.peers.reverse_proxies import PROXIES, SHORT_HEARTBEAT_SECONDS, run_proxy, with_short_heartbeats
+from support.peers.valkey import run_valkey
+from support.router.server import SETTINGS, RouterProcess
+from support.store.server import StoreServer
+
+pytestmark = [pytest.mark.slow, pytest.mark.external]
+
+TIMEOUT = "4s"
+QUICK_RETRIES = BackoffSettings(0.01, 0.05)
+URI = "/plant/press"
+
+
+class Services:
+    """Starts services with frequent heartbeats, and proxies in front of them."""
+
+    def __init__(self, directory, stack):
+        self.enter = stack.enter_async_context
+        self._directory = directory
+        self._stack = stack
+
+    async def store(self, *, short_heartbeats=True):
+        server = StoreServer(self._place("store"))
+        server.queue("jobs")
+        return await self._start(server, short_heartbeats=short_heartbeats)
+
+    async def outfeed(self):
+        valkey = await self.enter(run_valkey())
+        return await self._start(OutfeedServer(self._place("outfeed"), valkey.url, watch=False))
+
+    async def conduit(self):
+        valkey = await self.enter(run_valkey())
+        return await self._start(ConduitProcess(self._place("conduit"), "press", valkey.url))
+
+    async def router(self):
+        return await self._start(RouterProcess(self._place("router"), "hub"))
+
+    async def proxy(self, name, server, **options):
+        return await self.enter(run_proxy(name, server.directory, server.address, **options))
+
+    def background(self, coroutine):
+        task = asyncio.create_task(coroutine)
+        self._stack.callback(task.cancel)
+        return task
+
+    def _place(self, name):
+        (self._directory / name).mkdir()
+        return self._directory / name
+
+    async def _start(self, server, *, short_heartbeats=True):
+        if short_heartbeats:
+            factory = partial(with_short_heartbeats, server.factory())
+            server.factory = lambda: factory
+        self._stack.push_async_callback(server.close)
+        await server.start()
+        return server
+
+
+@pytest.fixture
+async def services(tmp_path, monkeypatch):
+    monkeypatch.setattr(heartbeats, "HEARTBEAT_SECONDS", SHORT_HEARTBEAT_SECONDS)
+    async with AsyncExitStack() as stack:
+        yield Services(tmp_path, stack)
+
+
+async def outlast_timeout(proxy):
+    """Open a stream that has no heartbeats, and wait until the proxy cuts it. All earlier streams are then older."""
+    channel = open_channel(*proxy)
+    call = HealthStub(channel.get()).Watch(HealthCheckRequest())
+    await call.read()
+    with pytest.raises(grpc.aio.AioRpcError):
+        await call.read()
+    await channel.close()
+
+
+async def collect(stream, items):
+    async for each in stream:
+        items.append(each)
+
+
+async def long_job_and_idle_publisher_keep_their_streams(services, proxy):
+    store = await services.enter(Store.connect(*proxy, retry_timeout=0))
+    publisher = await services.enter(store.publisher())
+    await publisher.publish(make_message("jobs", "render", exchange=""))
+    consumer = await services.enter(store.consume("jobs"))
+    [job] = await consumer.read()
+    await outlast_timeout(proxy)
+    job.ack()
+    assert await consumer.flush()
+    await publisher.publish(make_message("jobs", "next", exchange=""))
+    assert [each.body for each in await consumer.read()] == [b"next"]
+
+
+async def idle_offer_and_slow_watch_keep_their_streams(services, proxy):
+    async def articles():
+        await outlast_timeout(proxy)
+        yield compose_article("late").content
+
+    client, snapshots = await services.enter(OutfeedClient.connect(*proxy)), []
+    watching = services.background(collect(client.watch(interval=3600), snapshots))
+    await eventually(lambda: snapshots)
+    verdicts = [each async for each in client.offer(articles(), OfferSettings(retry_timeout=0))]
+    assert [each.count for each in verdicts] == [1]
+    assert (watching.done(), len(snapshots)) == (False, 1)
+
+
+async def idle_attachment_keeps_its_streams(services, proxy):
+    async def answer(query):
+        return []
+
+    client = await services.enter(ConduitClient.connect(*proxy))
+    await client.create_subscription("archive", URI)
+    attachment = await services.enter(client.attach("test"))
+    subscription, publisher = await attachment.subscribe(URI), await attachment.publisher(URI)
+    await attachment.answer(URI, answer)
+    consumer = await services.enter(client.consume("archive", timeout=0))
+    await publisher.publish([b"first"])
+    await consumer.read()
+    reading = services.background(consumer.read())
+    watching = services.background(collect(client.watch_peers(), []))
+    await outlast_timeout(proxy)
+    assert (await publisher.publish([b"second"])).accepted == 1
+    assert [list(each.samples) for each in await reading] == [[b"second"]]
+    assert [list((await anext(subscription)).samples) for _ in range(2)] == [[b"first"], [b"second"]]
+    assert (attachment.attachments, watching.done()) == (1, False)
+
+
+async def idle_process_subscriber_and_watches_keep_their_streams(services, proxy):
+    client = await services.enter(RouterClient.connect(*proxy))
+    settings = replace(SETTINGS, sockets=False)
+    process = await services.enter(Process.connect(proxy.address, "idle", tls=proxy.tls, settings=settings))
+    watches = [services.background(collect(each, [])) for each in (client.watch_alarms(), client.trace("nobody"))]
+    stub = RouterServiceStub(client._channel.get())
+    call = stub.Subscribe()
+    requests = await services.enter(HeartbeatWriter(call.write))
+    await requests.write(router_pb2.SubscribeRequest(start=router_pb2.Subscription(name="inbox")))
+    requests.start(router_pb2.SubscribeRequest)
+    await call.read()
+    await outlast_timeout(proxy)
+    sending = stub.Send(router_pb2.SendRequest(recipient="inbox", messages=[router_pb2.Message(name="hello")]))
+    while not (deliveries := (await call.read()).deliveries):
+        pass
+    await requests.write(router_pb2.SubscribeRequest(acks=[router_pb2.Ack(id=deliveries[0].id)]))
+    await sending
+    assert process._stream.attachments == 1
+    assert not any(each.done() for each in watches)
+
+
+@pytest.mark.parametrize("name", PROXIES)
+async def test_idle_streams_outlast_the_timeouts_of_a_proxy(services, name):
+    scenarios = {
+        long_job_and_idle_publisher_keep_their_streams: await services.store(),
+        idle_offer_and_slow_watch_keep_their_streams: await services.outfeed(),
+        idle_attachment_keeps_its_streams: await services.conduit(),
+        idle_process_subscriber_and_watches_keep_their_streams: await services.router(),
+    }
+    proxies = {run: await services.proxy(name, server, timeouts=TIMEOUT) for run, server in scenarios.items()}
+    async with asyncio.TaskGroup() as group:
+        for run, proxy in proxies.items():
+            group.create_task(run(services, proxy))
+
+
+RELEASED_PROGRAM = """
+import asyncio, sys
+from forebay.client import Store
+from forebay.client.conduitservice import ConduitClient
+
+async def main(store_address, store_tls, conduit_address):
+    async with Store.connect(store_address, store_tls, retry_timeout=0) as store, store.consume("jobs") as jobs:
+        async with ConduitClient.connect(conduit_address) as client, client.attach("old") as attachment:
+            await client.create_subscription("archive", "/a")
+            publisher = await attachment.publisher("/a")
+            async with client.consume("archive") as samples:
+                await store.publish("jobs", "first", exchange="")
+                await publisher.publish([b"first"])
+                [job], _ = await jobs.read(), await samples.read()
+                print("idle", flush=True)
+                await asyncio.to_thread(input)
+                job.ack()
+                await store.publish("jobs", "second", exchange="")
+                await publisher.publish([b"second"])
+                [job], [second] = await jobs.read(), await samples.read()
+                print(await jobs.flush(), job.body, *second.samples, attachment.attachments)
+
+asyncio.run(main(*sys.argv[1:]))
+"""
+
+
+async def test_client_of_the_last_release_ignores_heartbeats_and_is_kept_open_by_them(services, tmp_path):
+    proxy = await services.proxy("haproxy", await services.store(), timeouts=TIMEOUT)
+    command = sys.executable, "-c", RELEASED_PROGRAM, *proxy, (await services.conduit()).address
+    environment = os.environ | {"PYTHONPATH": str(extract("fe767f64", tmp_path / "old", "services") / "services")}
+    pipes = {"stdin": asyncio.subprocess.PIPE, "stdout": asyncio.subprocess.PIPE}
+    program = await asyncio.create_subprocess_exec(*command, env=environment, **pipes)
+    try:
+        assert await program.stdout.readline() == b"idle\n"
+        await outlast_timeout(proxy)
+        assert (await program.communicate(b"\n"))[0] == b"True b'second' b'second' 1\n"
+    finally:
+        with suppress(ProcessLookupError):
+            program.kill()
+
+
+@pytest.mark.parametrize("name", PROXIES)
+async def test_configuration_of_the_manual_passes_a_large_message(services, name):
+    store = await services.enter(Store.connect(*await services.proxy(name, await services.store()), retry_timeout=0))
+    await store.publish("jobs", bytes(3 << 20), exchange="")
+    consumer = await services.enter(store.consume("jobs"))
+    assert [len(each.body) for each in await consumer.read()] == [3 << 20]
+
+
+async def test_only_the_message_above_the_size_limit_of_a_proxy_fails(services):
+    server = await services.store()
+    proxy = await services.proxy("nginx", server, default_size_limit=True)
+    store = await services.enter(Store.connect(*proxy, publish_settings=PublishSettings(backoff=QUICK_RETRIES)))
+    sizes = [*[50_000] * 60, 2 << 20, *[50_000] * 60]
+    publishing = (store.publish("jobs", b"%03d" % at + bytes(size), exchange="") for at, size in enumerate(sizes))
+    results = await asyncio.gather(*publishing, return_exceptions=True)
+    [(position, error)] = [(at, each) for at, each in enumerate(results) if isinstance(each, Exception)]
+    assert (position, type(error)) == (60, OversizedError)
+    assert "client_max_body_size" in str(error)
+    direct = await services.enter(server.client())
+    consumer, stored = await services.enter(direct.consume("jobs")), []
+    while len(stored) < 120:
+        stored += [int(each.body[:3]) for each in await consumer.read()]
+    assert stored == [*range(60), *range(61, 121)]
+
+
+async def test_only_the_article_above_the_size_limit_of_a_proxy_is_rejected(services):
+    proxy = await services.proxy("nginx", await services.outfeed(), default_size_limit=True)
+    client = await services.enter(OutfeedClient.connect(*proxy))
+    lines = [*[500] * 40, 15_000, *[500] * 40]
+    articles = [compose_article(f"a{at}", (b"x" * 98 + b"\r\n") * count).content for at, count in enumerate(lines)]
+    verdicts = [each async for each in client.offer(articles, OfferSettings(backoff=QUICK_RETRIES))]
+    [rejection] = [each for each in verdicts if each.outcome == outfeed_pb2.OUTCOME_REJECTED]
+    assert (rejection.first, rejection.count, sum(each.count for each in verdicts)) == (40, 1, 81)
+    assert "client_max_body_size" in rejection.reason
+
+
+async def test_only_the_samples_above_the_size_limit_of_a_proxy_are_refused(services):
+    proxy = await services.proxy("nginx", await services.conduit(), default_size_limit=True)
+    client = await services.enter(ConduitClient.connect(*proxy))
+    publisher = await (await services.enter(client.attach("test"))).publisher(URI)
+    results = await asyncio.gather(*(publisher.publish([bytes(1000)] * count) for count in (600, 2000, 600, 600)))
+    assert [(each.accepted, each.refused) for each in results] == [(600, 0), (0, 2000), (600, 0), (600, 0)]
+    assert "client_max_body_size" in results[1].problem
+
+
+async def test_job_that_a_proxy_always_interrupts_ends_at_the_retry_timeout(services):
+    server = await services.store(short_heartbeats=False)
+    direct = await services.enter(server.client())
+    await direct.publish("jobs", "render", exchange="")
+    proxy = await services.proxy("nginx", server, timeouts="1s")
+    store = await services.enter(Store.connect(*proxy, retry_timeout=2))
+    with pytest.raises(ServiceError, match="proxy"):
+        await collect(store.consume("jobs"), [])
+
+
+@pytest.mark.parametrize("name", PROXIES)
+async def test_error_names_a_proxy_that_cannot_reach_the_service(services, tmp_path, name):
+    proxy = await services.enter(run_proxy(name, tmp_path, f"127.0.0.1:{free_port()}"))
+    store = await services.enter(Store.connect(*proxy))
+    with pytest.raises(ServiceError, match="a proxy cannot reach the service"):
+        await store.queues()
