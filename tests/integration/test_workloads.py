@@ -12,6 +12,7 @@ from support.common.processes import die_with_parent
 from support.workload.system import bulk, plan
 from support.workload.system.archive import ArchiveWithoutJvm
 from support.workload.system.ordering import OrderingKeys
+from support.workload.system.resends import Resends
 
 SYSTEM_SEEDS = (1, 7, 12, 15, 28)
 """Together they have every feature and action that needs no JVM. The rollout includes a handover."""
@@ -43,6 +44,6 @@ def test_the_system_seeds_cover_every_feature_and_action_without_a_jvm():
     plans = [plan.make_plan(seed) for seed in SYSTEM_SEEDS]
     features = {feature for each in plans for feature in each.features}
     actions = {step.action for each in plans for step in each.steps}
-    occasional = (ArchiveWithoutJvm, bulk.Camera, bulk.Flood, OrderingKeys)
+    occasional = (ArchiveWithoutJvm, bulk.Camera, bulk.Flood, OrderingKeys, Resends)
     assert features == {*plan.COMMON_FEATURES, *plan.STORE_FEATURES, *plan.SHOVEL_FEATURES, *occasional}
     assert actions == {*plan.CHANGES, *plan.OUTAGES, "kill_redis", "kill_primary", "roll_out"}

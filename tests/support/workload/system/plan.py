@@ -8,6 +8,7 @@ from support.workload.system import bulk, queues, removals, shovels
 from support.workload.system.archive import Archive, ArchiveWithoutJvm
 from support.workload.system.feature import Feature
 from support.workload.system.ordering import OrderingKeys
+from support.workload.system.resends import Resends
 
 COMMON_FEATURES = (queues.ShopOrders, queues.LabOrders, removals.Removals, removals.Wills)
 STORE_FEATURES = (queues.Session, queues.LengthLimit, queues.Retries, queues.SharedWorkers)
@@ -71,7 +72,7 @@ def make_plan(seed: int) -> Plan:
 
     Those that end in 3 or 5 have mirrors. Those that end in 1 or 3 flood the log, if they have a crash.
     Those that end in 7 or 8 have an archive without a JVM, unless they have a restore.
-    Those that end in 2 or 5 have a queue with an ordering key.
+    Those that end in 2 or 5 have a queue with an ordering key, and one with a deduplication window.
     """
     random = Random(seed)
     features = [*COMMON_FEATURES, *random.sample(STORE_FEATURES, 2), *random.sample(SHOVEL_FEATURES, 2)]
@@ -96,7 +97,7 @@ def make_plan(seed: int) -> Plan:
     if seed % 10 in (7, 8) and "restore" not in actions:
         features.append(ArchiveWithoutJvm)
     if seed % 10 in (2, 5):
-        features.append(OrderingKeys)
+        features += [OrderingKeys, Resends]
     random.shuffle(actions)
     return Plan(seed, tuple(features), tuple(_make_step(action, random) for action in actions))
 
