@@ -119,7 +119,9 @@ def declared_spec(queue: pb.QueueDeclaration, uid: str) -> QueueSpec:
     stated = _stated_settings(queue)
     settings = effective_settings(queue.name, stated)
     settings["delete_after_ms"] = settings.pop("expires_ms", None)
-    if (high := parse(queue.arguments).get(HIGH_PRIORITY)) is not None:
+    given = parse(queue.arguments)
+    settings["lifts_delivery_limit"] = given.get("x-delivery-limit") == -1
+    if (high := given.get(HIGH_PRIORITY)) is not None:
         settings |= {"high_priority": checked(HIGH_PRIORITY, high, Count(1, 255)), "max_priority": 1}
     return QueueSpec(queue.name, uid, durable=durable, temporary=not durable, declared=True, stated=stated, **settings)
 

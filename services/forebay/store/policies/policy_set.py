@@ -53,7 +53,10 @@ class PolicySet:
         policies = self.of_queue(queue)
         if not (policies or queue.inherits or self._defaults[_is_quorum(queue)].settings):
             return queue
-        settings = _UNSET | _values(self._resolve(queue, policies))
+        values = _values(self._resolve(queue, policies))
+        settings = _UNSET | values
+        if "delivery_limit" not in queue.stated:
+            settings["lifts_delivery_limit"] = values.get("delivery_limit") == 0
         if (exchange := settings["dead_letter_exchange"]) is not None:
             settings["dead_letter_exchange"] = qualify(split(queue.name)[0], exchange)
         if queue.declared:

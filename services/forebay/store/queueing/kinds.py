@@ -22,6 +22,8 @@ class QueueRules(NamedTuple):
     """Whether a message gets one more delivery after the delivery limit has been lowered."""
     preempts_active_consumer: bool = False
     """Whether a consumer with a higher priority takes over from the single active one."""
+    sends_requeued_back: bool = False
+    """Whether a message that keeps being requeued goes behind the others, if there is no delivery limit."""
 
 
 STORE_QUEUE = QueueRules()
@@ -33,10 +35,10 @@ _DECLARED = QueueRules(
     delivers_past_lowered_limit=True,
 )
 CLASSIC = _DECLARED._replace(refuses_before_delivery=True)
-QUORUM = _DECLARED._replace(preempts_active_consumer=True)
+QUORUM = _DECLARED._replace(preempts_active_consumer=True, sends_requeued_back=True)
 # Declared before release 0.5.0. An upgrade must not change which messages they keep.
 FORMER_CLASSIC = _DECLARED._replace(drops_lowest_priority=True, keeps_set_aside_letters=True)
-FORMER_QUORUM = FORMER_CLASSIC._replace(preempts_active_consumer=True)
+FORMER_QUORUM = FORMER_CLASSIC._replace(preempts_active_consumer=True, sends_requeued_back=True)
 
 
 def choose_rules(*, declared: bool, quorum: bool, former: bool) -> QueueRules:

@@ -371,7 +371,8 @@ class QueueProcess:
             live.dispatcher.check_unordered(ordering_keys.NO_ACK)
             runs = await live.get(count, receive_limit(max_response_bytes))
             response = pb.GetResponse.FromString(deliveries(runs, 1, live.core.backing.position))
-            response.left = len(live.core.backing)
+            live.dispatcher.redelivery.advance_back()
+            response.left = self.ready_messages
             await live.committed(removals_only=True)
             return response
 
@@ -557,8 +558,8 @@ class QueueProcess:
 
     @property
     def ready_messages(self) -> int:
-        """The number of messages that are ready for delivery; 0 unless the queue runs."""
-        return len(self.live.core.backing) if self.live else 0
+        """The number of messages that are ready for delivery, or requeued to the back; 0 unless the queue runs."""
+        return len(self.live.core.backing) + self.live.dispatcher.redelivery.back.count if self.live else 0
 
     @property
     def ready_bytes(self) -> int:

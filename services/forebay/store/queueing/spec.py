@@ -1,6 +1,7 @@
 """The settings of a queue, in the form that its process uses."""
 
 from dataclasses import dataclass, field
+from math import inf
 from typing import Any, Literal
 
 from forebay.store.backing.level_order import LevelOrder
@@ -8,6 +9,8 @@ from forebay.store.queueing.kinds import QueueRules, choose_rules
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Binding
 
 Overflow = Literal["drop-head", "reject-publish", "reject-publish-dead-letter"]
+FRONT_REDELIVERIES = 20
+"""RabbitMQ 4 keeps the order of a quorum queue for this many redeliveries by default, and then drops the message."""
 
 
 @dataclass(frozen=True)
@@ -36,6 +39,8 @@ class QueueSpec:
     """Whether unacknowledged messages count toward the limits."""
     max_priority: int = 0
     delivery_limit: int = 0
+    lifts_delivery_limit: bool = False
+    """Whether its argument or a policy sets the delivery limit to -1."""
     single_active_consumer: bool = False
     implementation: str = "variable"
     """Name of the backing queue implementation."""
@@ -96,6 +101,16 @@ class QueueSpec:
         if self.rules.drops_lowest_priority:
             return LevelOrder.DROP_LOWEST
         return LevelOrder.QUORUM if self.high_priority else LevelOrder.CLASSIC
+
+    @property
+    def front_redeliveries(self) -> float:
+        """How often a requeued message returns to the front, before it goes behind the ready messages."""
+        if self.delivery_limit or self.ordering_key or not self.rules.sends_requeued_back:
+            return inf
+        if self.lifts_delivery_limit:
+            return 0
+        # A limit that is too high to be reached asks for the order, as a single active consumer does.
+        return inf if "delivery_limit" in self.stated or self.single_active_consumer else FRONT_REDELIVERIES
 
     @property
     def dead_letter_target(self) -> tuple[str | None, str | None]:

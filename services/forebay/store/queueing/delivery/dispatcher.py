@@ -4,7 +4,7 @@ import asyncio
 from collections import OrderedDict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from math import ceil
+from math import ceil, inf
 
 import structlog
 
@@ -150,6 +150,7 @@ class DeliveryDispatcher:
         self._key_conflict = ordering_keys.find_conflict(core.spec, claimed=claimed)
         setting = "" if self._key_conflict else core.spec.ordering_key
         if setting and self.order is None:
+            self.redelivery.advance_back(entirely=True)  # They would wait for messages that wait for them.
             self.order = KeyOrderedQueue(core.backing, core.clock, on_turn=self._serve_soon, on_growth=core.grew)
             self.order.is_full = self.limited
             core.backing = self.order
@@ -238,6 +239,8 @@ class DeliveryDispatcher:
         self.limited = limited
         if self.order is not None:
             self.order.is_full = limited
+        if limited:  # They take memory, and their turn depends on deliveries, which may now stop.
+            self.redelivery.advance_back(entirely=True)
         for consumer in self.consumers.all():
             consumer.wake()
 
@@ -396,6 +399,8 @@ class DeliveryDispatcher:
         core = self._core
         if core.may_expire:
             self.expire()
+        if back := self.redelivery.back.count:
+            count = max(1, min(count, self.redelivery.back.ahead(core.counters.delivered)))
         runs = core.backing.fetch(count, consumer.capacity_bytes, counted=not consumer.no_ack)
         if not runs:
             return False
@@ -409,6 +414,8 @@ class DeliveryDispatcher:
             self.pass_over(message, in_order=consumer.exclusive)
         elif fresh:
             self._assign(consumer, fresh)
+        if back:
+            self.redelivery.advance_back()
         return True
 
     def pass_over(self, message: Run, *, in_order: bool = False) -> None:
@@ -507,7 +514,8 @@ class DeliveryDispatcher:
         elif disposition == pb.DISPOSITION_REQUEUE and (delay_ms := delay_ms or core.spec.requeue_delay_ms):
             self.redelivery.postpone(spans, delay_ms, lambda: self._guarded(lambda: self._report(waiter)))
         elif disposition == pb.DISPOSITION_REQUEUE:
-            self.redelivery.failed(spans, backoff=consumer.backoff)
+            front = inf if self.limited else core.spec.front_redeliveries
+            self.redelivery.failed(spans, backoff=consumer.backoff, front=front)
             self._report(waiter)
         elif move := self._moves.all.current:
             core.counters.acked += len(numbers)

@@ -11,6 +11,7 @@ from forebay.store.backing.protocol import set_deliveries
 from forebay.store.backing.run import Run, Span
 from forebay.store.queueing.dead_letters import deaths
 from forebay.store.queueing.dead_letters.publisher import DeadLetterPublisher
+from forebay.store.queueing.delivery.back_of_queue import BackOfQueue
 from forebay.store.queueing.delivery.backoff import MAX_DOUBLINGS, Backoff, backoff_seconds
 from forebay.store.queueing.delivery.oversized import OversizedMessages
 from forebay.store.queueing.queue_core import QueueCore
@@ -53,6 +54,8 @@ class Redelivery:
         """Number of times that deliveries have failed."""
         self.oversized = OversizedMessages()
         """They count as delayed."""
+        self.back = BackOfQueue()
+        """These count as delayed too."""
         self.backoff = Backoff()
         self._core = core
         self._dead_letters = dead_letters
@@ -112,15 +115,16 @@ class Redelivery:
             suspects.clear()  # The rest have left the queue in other ways.
         return others
 
-    def failed(self, spans: Sequence[Span], *, backoff: bool = False, ended: bool = False) -> None:
+    def failed(self, spans: Sequence[Span], *, backoff: bool = False, ended: bool = False, front: float = inf) -> None:
         """Take back messages that the application saw and did not finish. The delivery counts.
 
-        `backoff` is that of their consumer, and `ended` says that it has not settled them.
+        `backoff` is that of their consumer, and `ended` says that it has not settled them. A message that has been
+        redelivered `front` times goes behind the ready ones, unless it is delayed anyway.
         """
         core, spec = self._core, self._core.spec
         self.failures += bool(spans)
         backoff = backoff and not spec.single_active_consumer
-        if not (spec.delivery_limit or spec.redelivery_delay_ms or backoff):
+        if not (spec.delivery_limit or spec.redelivery_delay_ms or backoff or front < inf):
             self._requeue(spans)
             return
         ready = []
@@ -134,11 +138,26 @@ class Redelivery:
                 self._delay(run, backoff_seconds(before), self._backing_off)
                 if before:
                     self.backoff.note_failed_retry(core.clock.monotonic())
+            elif before >= front and len(core.backing):
+                self.back.add(run, core.counters.delivered, len(core.backing))
+                self._count_delayed(run)
             else:
                 if backoff:
                     self.backoff.suspect(run.span, before)
                 ready.append(run.span)
         self._requeue(ready)
+
+    def advance_back(self, *, entirely: bool = False) -> None:
+        """Make the messages ready whose turn has come at the back of the queue, or all of them."""
+        self._requeue(self._take_from_back(entirely=entirely))
+
+    def _take_from_back(self, *, entirely: bool) -> list[Span]:
+        core = self._core
+        # Messages that expire or are dropped bring no turn closer, but the last of them ends the wait.
+        taken = self.back.take(inf if entirely or not len(core.backing) else core.counters.delivered)
+        self.delayed -= sum(span.count for span, _ in taken)
+        self.delayed_bytes -= sum(size for _, size in taken)
+        return [span for span, _ in taken]
 
     def unseen(self, spans: Sequence[Span]) -> None:
         """Take back messages that never reached the application. The delivery does not count."""
@@ -210,12 +229,14 @@ class Redelivery:
             times.append(max(self._backing_off[0][0], next_check))
         if self.oversized.sizes:
             times.append(self.oversized.due)
+        if self.back.count and not len(self._core.backing):
+            times.append(now)
         return min(times) - now if times else None
 
     def delayed_spans(self) -> list[Span]:
         """Return the messages that count as `delayed`."""
         scheduled = [span for heap in (self._schedule, self._backing_off, self._postponed) for _, span, _ in heap]
-        return [*scheduled, *self.oversized.sizes]
+        return [*scheduled, *self.oversized.sizes, *self.back.spans()]
 
     def release(self, until: float) -> bool:
         """Make the messages ready that are due by that monotonic time; return whether there were any."""
@@ -230,7 +251,8 @@ class Redelivery:
             self.stored.forget(postponed)
         oversized = self._take_oversized(inf) if self.oversized.sizes and self.oversized.due <= until else []
         scheduled = self._pop(self._schedule, until if self._core.spec.redelivery_delay_ms else inf)
-        return scheduled + self._take_retries(until) + postponed + oversized
+        from_back = self._take_from_back(entirely=until == inf) if self.back.count else []
+        return scheduled + self._take_retries(until) + postponed + oversized + from_back
 
     def _take_retries(self, until: float) -> list[Span]:
         if not self._backing_off or (until < inf and self._retries_yield(until)):

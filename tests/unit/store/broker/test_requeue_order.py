@@ -1,0 +1,78 @@
+"""Where a requeued message goes, and that a failing job does not stop a quorum queue without a delivery limit."""
+
+from dataclasses import replace
+
+import pytest
+from pika.spec import Basic, Queue
+
+from forebay.store.queueing.spec import FRONT_REDELIVERIES
+from support.store.amqp_peer import AmqpPeer
+
+QUORUM = {"x-queue-type": "quorum"}
+UNLIMITED = QUORUM | {"x-delivery-limit": -1}
+ATTEMPTS = FRONT_REDELIVERIES + 5
+
+
+async def start(core, arguments):
+    await core.declare("jobs", arguments)
+    await core.publish("jobs", b"X", b"a", b"b", exchange="")
+    return await AmqpPeer(core).open()
+
+
+async def requeue_first(peer):
+    peer.send(Basic.Reject((await peer.call(Basic.Get(0, "jobs"))).delivery_tag, requeue=True))
+    await peer.call(Queue.Declare(0, "jobs", passive=True))
+
+
+@pytest.mark.parametrize(
+    ("arguments", "expected"),
+    [
+        (UNLIMITED, "XabX"),
+        (UNLIMITED | {"x-single-active-consumer": True}, "XabX"),
+        (QUORUM, "X" * (FRONT_REDELIVERIES + 1) + "abX"),
+        (QUORUM | {"x-single-active-consumer": True}, "X" * ATTEMPTS),
+        (QUORUM | {"x-delivery-limit": 2**31 - 1}, "X" * ATTEMPTS),
+        (QUORUM | {"x-delivery-limit": 1}, "XXab"),
+        ({}, "X" * ATTEMPTS),
+    ],
+)
+async def test_order_in_which_a_consumer_gets_a_failing_job_and_the_others(core, arguments, expected):
+    peer = await start(core, arguments)
+    await peer.call(Basic.Qos(prefetch_count=1))
+    await peer.call(Basic.Consume(0, "jobs"))
+    received = ""
+    for _ in expected:
+        delivery = await peer.receive()
+        received += delivery.body.decode()
+        tag = delivery.delivery_tag
+        peer.send(Basic.Reject(tag, requeue=True) if delivery.body == b"X" else Basic.Ack(tag))
+    assert received == expected
+
+
+async def test_message_at_the_back_is_counted_and_precedes_later_ones_in_a_batch(core):
+    peer = await start(core, UNLIMITED)
+    await requeue_first(peer)
+    await core.publish("jobs", b"c", exchange="")
+    assert (await peer.call(Queue.Declare(0, "jobs", passive=True))).message_count == 4
+    await peer.call(Basic.Consume(0, "jobs"))
+    assert [(await peer.receive()).body for _ in range(4)] == [b"a", b"b", b"X", b"c"]
+
+
+async def test_purge_removes_a_message_at_the_back(core):
+    peer = await start(core, UNLIMITED)
+    await requeue_first(peer)
+    assert (await peer.call(Queue.Purge(0, "jobs"))).message_count == 3
+
+
+@pytest.mark.parametrize("cause", ["memory", "ordering key", "gRPC Get"])
+async def test_message_leaves_the_back_if_no_deliveries_would_bring_its_turn(core, cause):
+    await requeue_first(await start(core, UNLIMITED))
+    queue = core.hub.queue("jobs")
+    assert queue.status().delayed == 1
+    if cause == "memory":
+        queue.live.dispatcher.limit(True)
+    elif cause == "ordering key":
+        queue.change(replace(queue.spec, ordering_key="address"))
+    else:
+        await queue.get(2, 0)
+    assert queue.status().delayed == 0
