@@ -8,19 +8,23 @@ import pika
 from pika.adapters.blocking_connection import BlockingChannel
 from pika.exceptions import AMQPError, ChannelClosedByBroker, NackError, UnroutableError
 
-from integration.store_oracle.amqp_operations import LIMITED, QUORUM
+from integration.store_oracle.amqp_operations import HAS_BCC, LIMITED, QUORUM
 from integration.store_oracle.differences import Difference, unless
 
 Message = dict[str, Any]
+PHRASES = ("no queue", "no exchange", "inequivalent arg", "in use", "not empty", "unknown delivery tag")
+"""What frameworks look for in the text of an error."""
 
 
 @dataclass
 class Reader:
-    """A channel that receives from one queue: as a consumer, or with `basic.get`."""
+    """A consumer of one queue, or a channel that receives from it with `basic.get`."""
 
     channel: BlockingChannel
     queue: str
     unsettled: list[Message] = field(default_factory=list)
+    is_shared: bool = False
+    """Whether its channel has had another consumer, so that nothing may affect the whole channel."""
 
 
 class Client:
@@ -50,13 +54,13 @@ class Client:
         return self._sender
 
     def apply(self, name: str, arguments: dict[str, Any]) -> object:
-        """Return the broker's answer, without the text of an error."""
+        """Return the broker's answer, with only the `PHRASES` of an error."""
         try:
             if hasattr(self, name):
                 return getattr(self, name)(**arguments)
             reply = getattr(self._channel, name)(**arguments).method
         except ChannelClosedByBroker as error:
-            return "closed", error.reply_code
+            return "closed", error.reply_code, [each for each in PHRASES if each in error.reply_text]
         if name == "queue_declare":
             return reply.NAME, reply.queue, comparable_counts(reply.queue, reply.message_count, reply.consumer_count)
         return reply.NAME, vars(reply)
@@ -87,7 +91,9 @@ class Client:
     def forget(self, queue: str) -> None:
         """Close the channels of a queue that has been deleted."""
         for name in [name for name, reader in self._readers.items() if reader.queue == queue]:
-            self._readers.pop(name).channel.close()
+            reader = self._readers.pop(name)
+            if not reader.is_shared:
+                reader.channel.close()
         self._returned.pop(queue, None)
 
     # Operations
@@ -122,20 +128,30 @@ class Client:
     def empty(self, queue: str) -> list[Message]:
         """Acknowledge what is held of a queue without consumers, and take the rest."""
         for reader in self._readers.values():
-            if reader.queue == queue and reader.unsettled:
-                self._settle(reader, list(reader.unsettled), "ack", multiple=True)
+            while reader.queue == queue and reader.unsettled:
+                self._settle(reader, reader.unsettled[:1], "ack", multiple=False)
         return self.drain(queue)
 
-    def consume(self, queue: str, prefetch: int, priority: int) -> None:
-        """The priority is also the tag, and so differs from all others: see `Difference.TURNS`."""
+    def consume(self, queue: str, prefetch: int, priority: int, beside: int | None = None) -> None:
+        """Start a consumer, on the channel of the one that `beside` selects if it is given.
+
+        The priority is also the tag, and so differs from all others: see `Difference.TURNS`.
+        """
         if self.counts(queue) is None:
             return
         tag = str(priority)
+        consumers = [each for name, each in self._readers.items() if name != each.queue]
+        if beside is not None and consumers:
+            other = consumers[beside % len(consumers)]
+            other.is_shared = True
+            self._readers[tag] = Reader(other.channel, queue, is_shared=True)
         reader = self._reader(tag, queue)
 
         def on_message(_: BlockingChannel, *parts: Any) -> None:
             reader.unsettled.append(self._received(queue, _describe(*parts)))
-            self.deliveries.setdefault(tag, []).append(reader.unsettled[-1])
+            # Two queues may deliver to one channel in either order.
+            hidden = {"delivery_tag": 0} if reader.is_shared else {}
+            self.deliveries.setdefault(tag, []).append(reader.unsettled[-1] | hidden)
 
         reader.channel.basic_qos(prefetch_count=prefetch)
         reader.channel.basic_consume(queue, on_message, consumer_tag=tag, arguments={"x-priority": priority})
@@ -146,6 +162,7 @@ class Client:
             self._channel.basic_ack(1 << 40, multiple)
             return self._channel.basic_qos()
         reader = readers[index % len(readers)]
+        multiple = multiple and not reader.is_shared
         stop = index // 10 % len(reader.unsettled) + 1
         chosen = reader.unsettled[0 if multiple else stop - 1 : stop]
         if how == "requeue" and not self._may_requeue(reader.queue, chosen):
@@ -162,7 +179,7 @@ class Client:
             return None
         name = list(self._readers)[index % len(self._readers)]
         reader = self._readers[name]
-        if how == "cancel":
+        if how == "cancel" or reader.is_shared:
             reader.channel.basic_cancel(name)
         elif not self._may_requeue(reader.queue, reader.unsettled, closing=True):
             return None
@@ -196,7 +213,9 @@ class Client:
         if not messages:
             return True
         if QUORUM not in queue:
-            is_consumed = any(each.queue == queue and each.channel.consumer_tags for each in self._readers.values())
+            is_consumed = any(
+                each.queue == queue and name in each.channel.consumer_tags for name, each in self._readers.items()
+            )
             return unless(Difference.FULL_REQUEUE, LIMITED in queue and is_consumed)
         is_mixed = len(messages) > 1 and any(each["redelivered"] or each.get("priority", 0) > 4 for each in messages)
         is_ordered = unless(Difference.QUORUM_REQUEUE, is_mixed or self._returned.get(queue, 0) > 0)
@@ -243,6 +262,9 @@ def _describe(method: object, properties: pika.BasicProperties, body: bytes) -> 
     deaths = fields.get("headers", {}).get("x-death", ())
     for death in deaths:
         del death["time"]
+    for death in deaths[:-1]:
+        if not unless(Difference.BLIND_COPIES, HAS_BCC in fields["headers"]):
+            del death["routing-keys"]
     if not unless(Difference.QUORUM_LETTERS, any(QUORUM in death["queue"] for death in deaths)):
         fields["headers"].pop("x-delivery-count", None)
         fields["redelivered"] = True

@@ -14,7 +14,20 @@ TYPES = ("direct", "fanout", "topic", "headers")
 KEYS = ("", "a", "b", "a.b", "a.b.c", "a..b")
 PATTERNS = (*KEYS, "#", "*", "a.*", "a.#", "#.b", "*.*.*", "#.b.#")
 HEADERS = ({}, {"k": "1"}, {"k": 1}, {"k": 2}, {"l": True}, {"k": "1", "l": True})
+HAS_BCC = "blind"
+"""A header that marks the messages which had `BCC`, since a broker removes that one."""
 HOUR_MS = 3_600_000
+MAX_INTEGER = 2**63 - 1
+MAX_TTL_MS = 315_360_000_000
+EXTREMES = {
+    "x-message-ttl": (-1, MAX_TTL_MS, MAX_TTL_MS + 1, MAX_INTEGER, "soon"),
+    "x-expires": (-1, 0, MAX_TTL_MS, MAX_TTL_MS + 1, MAX_INTEGER),
+    "x-max-length": (-1, MAX_INTEGER),
+    "x-max-length-bytes": (-1, MAX_INTEGER),
+    "x-consumer-timeout": (-1, 0, HOUR_MS, 2 * HOUR_MS, MAX_INTEGER),
+    "x-single-active-consumer": (False, "yes"),
+}
+"""The ends of each argument's range, and the values beyond them. Those that drop messages are in `_settings`."""
 QUORUM, CLASSIC = "quorum", "classic"
 LIMITED, RETRYING = "limited", "retrying"
 """Parts of the names of queues. Only the first kind drops messages, and only the second sends its letters onwards."""
@@ -80,17 +93,21 @@ class Scenario:
         queue, exchange = pick(list(self.queues)), pick(self._exchange_names)
         source = "" if chance(0.03) else exchange
         user = APP if chance(0.15) else GUEST
-        queue_spec = self._queue(queue) if chance(0.3) else self.queues[queue]
+        queue_spec = pick([self._queue(queue), self._varied(queue), *[self.queues[queue]] * 3])
         queue_spec = queue_spec | {"passive": chance(0.1), "exclusive": queue_spec["exclusive"] and user == GUEST}
+        # The brokers may report either of two mistakes.
+        is_extreme = any(value in EXTREMES.get(name, (-1, 256)) for name, value in queue_spec["arguments"].items())
+        declarer = GUEST if is_extreme else user
         exchange_spec = self._exchange(pick(TYPES)) if chance(0.3) else self._exchanges[exchange]
         message = {"body": b"%d " % self._count * pick([1, 1, 1500]), "mandatory": chance(0.5), **self._properties()}
         instant = {"expiration": "0"} if chance(0.1) and not self._has_high_priorities and LIMITED in queue else {}
         if_empty = chance(0.5) and unless(Difference.LENIENT, QUORUM in queue)
-        may_purge = unless(Difference.QUORUM_PURGE, QUORUM in queue and self._has_high_priorities)
+        may_purge = unless(Difference.QUORUM_CYCLE, QUORUM in queue and self._has_high_priorities)
         is_passive = chance(0.1) and unless(Difference.DEFAULT_EXCHANGE, not source)
         index = self._random.randrange(1000)
+        consumer = {"queue": queue, "prefetch": pick([1, 2, 5]), "priority": index * 1000 + self._count}
         choices = [
-            (5, "queue_declare", {"queue": "amq.q" if chance(0.05) else queue, **queue_spec}, user),
+            (5, "queue_declare", {"queue": "amq.q" if chance(0.05) else queue, **queue_spec}, declarer),
             (3, "exchange_declare", {"exchange": source, "passive": is_passive, **exchange_spec}, user),
             (0.7, "queue_delete", {"queue": queue, "if_empty": if_empty}, user),
             (0.5, "exchange_delete", {"exchange": source, "if_unused": chance(0.5)}, user),
@@ -106,7 +123,8 @@ class Scenario:
             (16, "publish", {"exchange": "", "key": queue, **message, **instant}, user),
             (1, "publish", {"exchange": "", "key": self.wait, **message, "headers": {}}, user),
             (12, "get", {"queue": queue, "auto_ack": user == APP or chance(0.3)}, user),
-            (4, "consume", {"queue": queue, "prefetch": pick([1, 2, 5]), "priority": index * 1000 + self._count}),
+            (2.5, "consume", consumer),
+            (1.5, "consume", {**consumer, "beside": index}),
             (22, "settle", {"index": index, "how": pick(["ack", "requeue", "reject"]), "multiple": chance(0.3)}),
             (4, "leave", {"index": index, "how": pick(["cancel", "close", "close", "recover"])}),
             (1.5, "set_policy", self._policy(), ADMINISTRATOR),
@@ -138,7 +156,7 @@ class Scenario:
         return self._some(
             (0.7, pick(targets)),
             (0.6 * (LIMITED in name), {"max-length": pick([0, 2, 5]), "overflow": overflow}),
-            (0.6 * (QUORUM in name), {"delivery-limit": pick([0, 1, 2])}),
+            (0.6 * (QUORUM in name), {"delivery-limit": pick([0, 1, 2, *self._no_limit(name) * 2])}),
             (0.1, {"message-ttl": HOUR_MS}),
         )
 
@@ -147,15 +165,42 @@ class Scenario:
         is_quorum = QUORUM in name
         arguments = {f"x-{key}": value for key, value in self._settings(name).items()} | self._some(
             (is_quorum, {"x-queue-type": QUORUM}),
-            (0.4 * (not is_quorum), {"x-max-priority": 3}),
+            (0.4 * (not is_quorum), {"x-max-priority": pick([1, 3, 3])}),
             (0.25, {"x-single-active-consumer": True}),
             (0.15 * (LIMITED in name), {"x-message-ttl": 0, "x-dead-letter-exchange": self._dead}),
-            (0.03, {"x-message-ttl": pick([-1, "soon"])}),
+            (0.15, self._extreme(name)),
         )
         if arguments.get("x-overflow") == "drop-head" and self._chance(0.5):  # A policy can then choose another.
             del arguments["x-overflow"]
         durable = is_quorum or self._chance(0.8)
         return {"durable": durable, "exclusive": not is_quorum and self._chance(0.1), "arguments": arguments}
+
+    def _no_limit(self, queue: str) -> list[int]:
+        """Return the delivery limit with which requeued messages go to the back, if it can be compared."""
+        has_same_order = unless(Difference.QUORUM_CYCLE, self._has_high_priorities)
+        return [-1] if has_same_order and unless(Difference.QUORUM_BACK, LIMITED in queue) else []
+
+    def _extreme(self, queue: str) -> dict[str, Any]:
+        """Return one argument with a value of `EXTREMES`."""
+        priorities = [each for each in (-1, 0, 255, 256) if unless(Difference.NO_PRIORITIES, each == 0)]
+        own = (
+            {"x-delivery-limit": (*self._no_limit(queue), MAX_INTEGER)}
+            if QUORUM in queue
+            else {"x-max-priority": priorities}
+        )
+        name, values = self._random.choice([*(EXTREMES | own).items()])
+        return {name: self._random.choice(values)}
+
+    def _varied(self, queue: str) -> dict[str, Any]:
+        """Return the first declaration of a queue, with one argument changed, added or left out."""
+        spec = self.queues[queue]
+        arguments = dict(spec["arguments"])
+        optional = [name for name in arguments if name != "x-queue-type"]
+        if optional and self._chance(0.3):
+            del arguments[self._random.choice(optional)]
+        else:
+            arguments |= self._extreme(queue)
+        return spec | {"arguments": arguments}
 
     def _exchange(self, kind: str) -> dict[str, Any]:
         alternate = {"arguments": {"alternate-exchange": self._random.choice(self._exchange_names)}}
@@ -184,7 +229,8 @@ class Scenario:
 
     def _properties(self) -> dict[str, Any]:
         pick = self._random.choice
-        extra = self._some((0.2, {pick(["CC", "BCC"]): [pick(KEYS)]}), (0.2, {"nested": {"list": [1 << 40, None]}}))
+        copies = pick([{"CC": [pick(KEYS)]}, {"BCC": [pick(KEYS)], HAS_BCC: True}])
+        extra = self._some((0.2, copies), (0.2, {"nested": {"list": [1 << 40, None]}}))
         return self._some(
             (0.7, {"headers": pick(HEADERS) | extra}),
             (0.8, {"delivery_mode": pick([1, 2, 2, 2])}),

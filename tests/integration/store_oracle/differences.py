@@ -35,7 +35,13 @@ class Difference(StrEnum):
     REDELIVERED = "After a clean restart, `redelivered` is exact also in a classic queue."
     QUORUM_LIMIT = "A quorum queue with `reject-publish` refuses messages exactly while it is at its limit."
     QUORUM_REQUEUE = "A quorum queue redelivers requeued messages in their original order, not in that of their return."
-    QUORUM_PURGE = "A purge does not restart a quorum queue's cycle of two high-priority messages and one normal one."
+    QUORUM_CYCLE = (
+        "A quorum queue's cycle of two high-priority messages and one normal one is not restarted by a purge, nor "
+        "advanced by a message that goes to the back."
+    )
+    QUORUM_BACK = (
+        "A message at the [back](#requeued-messages) counts as delayed until its turn, so no length limit drops it."
+    )
     QUORUM_LETTERS = "A dead letter of a quorum queue is a new message to its target: its delivery count starts again."
     DURABLE_LETTERS = (
         "A transient dead letter of a quorum queue stays durable, so it outlasts a restart also in a classic queue."
@@ -55,6 +61,8 @@ class Difference(StrEnum):
     )
     HASH = "A consistent-hash exchange may assign a key to another queue than RabbitMQ did."
     SIZE_LIMIT = "`x-max-length-bytes` is approximate if the properties of messages vary in size."
+    BLIND_COPIES = "`x-death` keeps the routing key of a message with `BCC` that is dead-lettered more than once."
+    NO_PRIORITIES = "A queue with `x-max-priority: 0` has no priorities, rather than those of 0 and 1."
     ONE_METHOD = "A connection handles one synchronous method at a time, on all of its channels."
 
 
