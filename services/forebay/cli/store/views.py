@@ -86,6 +86,9 @@ async def show_queue(name: str, address: str, tls: Path | None, output: Output) 
         columns = ("consumer", "peer", ">unacked", ">prefetch", ">credit", ">priority", "active", "exclusive")
         echo()
         print_table("Consumers", columns, map(consumer_row, queue.consumers))
+    for each in queue.consumers:
+        if each.lacks_credit:
+            echo_line(f"{each.name or each.peer} waits for credit: grant more, or set start.auto_credit")
     if queue.blocked_keys:
         headings = [each.lower() for each in BLOCKED_KEY_COLUMNS]
         echo()

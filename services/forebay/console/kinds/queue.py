@@ -157,15 +157,21 @@ async def consumers(call: Call) -> Table:
         [
             each.name,
             each.peer,
-            Badge("exclusive" if each.exclusive else "active", Health.OK)
-            if each.active
-            else Badge("standby", Health.IDLE),
+            _consumer_state(each),
             *(each.unacked, each.prefetch, each.credit, each.priority),
         ]
         for each in response.consumers
     ]
     headers = ["Name", "Client", "State", ">Unacked", ">Prefetch", ">Credit", ">Priority"]
     return Table("Consumers", headers, rows, "No consumer is connected.")
+
+
+def _consumer_state(consumer: pb.ConsumerStatus) -> Badge:
+    if consumer.lacks_credit:
+        return Badge("no credit", Health.IDLE)
+    if not consumer.active:
+        return Badge("standby", Health.IDLE)
+    return Badge("exclusive" if consumer.exclusive else "active", Health.OK)
 
 
 async def blocked_keys(call: Call) -> Table:

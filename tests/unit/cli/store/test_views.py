@@ -4,7 +4,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from forebay.cli.options import Output
-from forebay.cli.store.views import consumer_row, queue_row, show_queues, status_rows
+from forebay.cli.store.views import consumer_row, queue_row, show_queue, show_queues, status_rows
 from forebay.pb.store.v1 import store_pb2 as pb
 
 COUNTERS = pb.QueueCounters(published=10, delivered=5, acked=4)
@@ -27,6 +27,16 @@ async def test_total_follows_the_columns_of_earlier_releases(origin, monkeypatch
     [row] = [line.split() for line in capsys.readouterr().out.splitlines() if "running" in line]
     assert row[:10] == ["orders", "running", "5", "1", "0", "0", "10", "5", "4", "0"]
     assert row[-1] == "9"
+
+
+async def test_queue_names_the_consumers_that_wait_for_credit(monkeypatch, capsys):
+    consumers = [{"name": "fed", "credit": 1}, {"name": "starved", "lacks_credit": True}]
+    store = AsyncMock(**{"queue.return_value": pb.GetQueueResponse(status=status(), consumers=consumers)})
+    monkeypatch.setattr("forebay.cli.store.views.connect", lambda *_, **__: nullcontext(store))
+    await show_queue("orders", "", None, Output.TABLE)
+    assert [line.split()[0] for line in capsys.readouterr().out.splitlines() if "waits for credit" in line] == [
+        "starved"
+    ]
 
 
 def test_queue_status_rows_omit_zero_counters():
