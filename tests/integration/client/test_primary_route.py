@@ -6,10 +6,13 @@ import pytest
 
 from forebay.client import ClosedError, ConsumeSettings, PublishSettings, Store, make_message
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.protocols.referrals import ACCEPTS
 from forebay.runtime import BackoffSettings, ServiceError, UnavailableError
 from forebay.runtime.grpc.interceptor import as_status
 from integration.client.scripted_store import ScriptedStore, serving
 from support.common.eventually import eventually
+from support.common.forwarder import forwarder
+from support.common.ports import free_port
 
 pytestmark = pytest.mark.slow
 
@@ -130,3 +133,44 @@ async def test_in_flight_publish_fails_when_the_client_is_closed(standby, primar
             await outcome
         await publisher.close()
         primary.open.set()
+
+
+async def test_password_does_not_follow_a_redirect_without_tls(standby, primary):
+    async with serving(standby) as port, Store.connect(f"127.0.0.1:{port}", username="app", password="x") as store:
+        with pytest.raises(UnavailableError, match="ask main-1"):
+            await store.get("orders")
+    assert primary.call_count == 0
+
+
+class Referring(ScriptedStore):
+    """A mirror that refers streams to an address, and serves those that decline."""
+
+    def __init__(self, address):
+        super().__init__()
+        self.facts = {"address": address, "pod": "main-0"}
+        self.referrals = 0
+
+    async def Publish(self, requests, context):  # noqa: N802
+        if self.facts["pod"] not in dict(context.invocation_metadata()).get(ACCEPTS, self.facts["pod"]):
+            self.referrals += 1
+            await anext(requests)
+            error = UnavailableError("ask the primary", reason="NOT_PRIMARY", retry_after=0.0, facts=self.facts)
+            await context.abort_with_status(as_status(error, "1"))
+        async for response in super().Publish(requests, context):
+            yield response
+
+
+@pytest.mark.parametrize("target", ["closed port", "silent host", "another store"])
+async def test_referral_that_does_not_lead_to_the_primary_is_declined_once(target, caplog):
+    other = ScriptedStore()
+    async with serving(other) as other_port, forwarder() as silent:
+        addresses = {"closed port": f"127.0.0.1:{free_port()}", "another store": f"127.0.0.1:{other_port}"}
+        mirror = Referring(addresses.get(target, silent.address))
+        async with serving(mirror) as port, Store.connect(f"127.0.0.1:{port}") as store:
+            for body in (b"1", b"2"):
+                async with store.publisher(settings=PUBLISH) as publisher:
+                    await publisher.publish(make_message("a", body))
+                if target == "silent host":  # It must not delay a failover either.
+                    mirror.facts["pod"] = "main-1"
+    assert (mirror.stored, mirror.referrals, other.stored) == ([b"1", b"2"], 1, [])
+    assert "will be retried" not in caplog.text

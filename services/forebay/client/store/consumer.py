@@ -330,7 +330,7 @@ class Consumer(Closing):
             endpoint = self._route.endpoint()
             try:
                 with cut_off():
-                    await self._stream(endpoint.stub)
+                    await self._route.run_stream(self._stream, endpoint)
                 return
             except AioRpcError as error:
                 self._on_connection_lost()

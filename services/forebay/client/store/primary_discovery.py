@@ -1,26 +1,28 @@
-"""Finds a Store's primary by following the NOT_PRIMARY redirects of its mirrors."""
+"""Finds a Store's primary by following the referrals and NOT_PRIMARY redirects of its mirrors."""
 
-from collections.abc import Callable
-from contextlib import AbstractContextManager
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import AbstractContextManager, suppress
 from enum import IntEnum
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import NamedTuple
 
 import grpc
 from grpc.aio import AioRpcError
 
 from forebay.client.errors import ClosedError
+from forebay.client.store.direct_link import DirectLink
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from forebay.runtime import ClientChannel, from_rpc_error
+from forebay.protocols.referrals import ACCEPTS, ADDRESS, NOT_PRIMARY, POD
+from forebay.runtime import ClientChannel, from_rpc_error, parse_address
+from forebay.runtime.errors import ForebayError
 from forebay.runtime.grpc import cancellation
 
 SERVICE = pb.DESCRIPTOR.services_by_name["StoreService"].full_name
 PUBLISH, READ_RANGE = f"/{SERVICE}/Publish", f"/{SERVICE}/ReadRange"
-NOT_PRIMARY = "NOT_PRIMARY"
-"""Error reason with which a mirror redirects a call."""
-ADDRESS = "address"
-"""Key of the primary's address in that error's metadata."""
+CONNECT_SECONDS = 0.25
+"""Time for which a stream waits for a connection to the primary, before it lets a mirror forward it."""
 
 
 class Endpoint(NamedTuple):
@@ -43,7 +45,10 @@ class Redirect(IntEnum):
 
 
 class PrimaryRoute:
-    """Sends calls to the bootstrap address, or to the primary once a redirect has named it."""
+    """Sends calls to the bootstrap address, or to the primary once a redirect has named it.
+
+    Streams also accept a mirror's referral. Other calls are left to the mirror, which lets them finish in a failover.
+    """
 
     def __init__(self, channel: ClientChannel, connect: Callable[[str], ClientChannel]) -> None:
         """Take ownership of the bootstrap `channel`. `connect` opens a channel to another address."""
@@ -53,6 +58,11 @@ class PrimaryRoute:
         self._address = ""
         self._closed = False
         self._stub = lru_cache(maxsize=1)(_stub)
+        self._accepts_referrals = True
+        self._has_been_direct = False
+        self._unreachable: set[str] = set()
+        """The pods to which a link has failed since the last that worked."""
+        self._links: set[DirectLink] = set()
 
     def endpoint(self) -> Endpoint:
         """Return the endpoint for the next call. Make it inside `cut_off`: another failure may close the channel."""
@@ -64,6 +74,85 @@ class PrimaryRoute:
         """The channel that the next call will use."""
         return self._primary or self._bootstrap
 
+    async def run_stream(self, stream: Callable[[StoreServiceStub], Awaitable[None]], endpoint: Endpoint) -> None:
+        """Run a Publish or Consume stream at an endpoint, or at the primary to which that refers it.
+
+        `stream` may be called again, but only if its call has had no response.
+        """
+        while not endpoint.address and self._may_accept_referral():
+            try:
+                return await stream(self._accepting_stub())
+            except AioRpcError as error:
+                referral = from_rpc_error(error)
+                if referral.reason != NOT_PRIMARY or POD not in referral.facts:
+                    raise
+            if await self._run_at_primary(stream, referral.facts[POD], referral.facts[ADDRESS]):
+                return None
+            endpoint = self.endpoint()
+        return await stream(endpoint.stub)
+
+    def _may_accept_referral(self) -> bool:
+        return self._accepts_referrals and self._server_name() is not None
+
+    def _accepting_stub(self) -> StoreServiceStub:
+        stub = _stub(self._bootstrap.get())
+        metadata = ((ACCEPTS, " ".join(["except", *self._unreachable])),)
+        for method in ("Publish", "Consume"):
+            vars(stub)[method] = partial(getattr(stub, method), metadata=metadata)
+        return stub
+
+    async def _run_at_primary(
+        self, stream: Callable[[StoreServiceStub], Awaitable[None]], pod: str, address: str
+    ) -> bool:
+        """Run a stream at the pod of a referral. Returns False if that cannot be reached soon."""
+        try:
+            link = self._link_to(pod, address)
+        except ForebayError:  # The certificate files are being replaced, or the address is invalid.
+            self._unreachable.add(pod)
+            return False
+        link.streams += 1
+        try:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(CONNECT_SECONDS):
+                    await link.decided.wait()
+            if not link.is_open:
+                self._unreachable.add(pod)
+                # A network that drops the packets must not delay each failover again.
+                self._accepts_referrals &= link.has_ended or self._has_been_direct
+                return False
+            self._has_been_direct = self._accepts_referrals = True
+            self._unreachable.clear()
+            await stream(_stub(link.channel.get()))
+            return True
+        finally:
+            link.streams -= 1
+            if not link.streams:
+                link.end()
+
+    def _link_to(self, pod: str, address: str) -> DirectLink:
+        for link in self._links:
+            if link.pod == pod and not link.has_ended:
+                return link
+        link = DirectLink(pod, self._bootstrap, self._connect_to_pod(address))
+        self._links.add(link)
+        link.running.add_done_callback(lambda _: self._links.discard(link))
+        return link
+
+    def _server_name(self) -> str | None:
+        """Return the name that another pod has to prove: empty without TLS, and None if none may be used.
+
+        The user has trusted one address. Only a certificate for the same name lets another one receive the login.
+        """
+        channel = self._bootstrap
+        if not channel.secure:
+            return None if channel.has_login else ""
+        address = parse_address(channel.target.removeprefix("dns:///"))
+        return channel.server_name or (None if address.is_unix else address.host)
+
+    def _connect_to_pod(self, address: str) -> ClientChannel:
+        name, location = self._server_name(), address.rpartition("@")[2]
+        return self._connect(f"{name}@{location}" if name else location)
+
     async def failed(self, error: AioRpcError, endpoint: Endpoint) -> Redirect:
         """Update the route after a failed call, and return where to retry. Raises `ClosedError` after `close`."""
         if self._closed:
@@ -72,6 +161,8 @@ class PrimaryRoute:
             return Redirect.PRIMARY if self._address else Redirect.BOOTSTRAP
         failure = from_rpc_error(error)
         if failure.reason == NOT_PRIMARY and (address := failure.facts.get(ADDRESS)):
+            if self._server_name() is None:
+                return Redirect.NONE
             return await self._redirect_to(address)
         if self._primary and error.code() is grpc.StatusCode.UNAVAILABLE:
             await self._forget_primary()
@@ -82,13 +173,17 @@ class PrimaryRoute:
         """Close all calls and connections."""
         self._closed = True
         await self._forget_primary()
+        links = list(self._links)
+        for link in links:
+            link.end()
         await self._bootstrap.close()
+        await asyncio.gather(*(link.running for link in links), return_exceptions=True)
 
     async def _redirect_to(self, address: str) -> Redirect:
         if address == self._address:
             return Redirect.NONE
         await self._forget_primary()
-        self._primary, self._address = self._connect(address), address
+        self._primary, self._address = self._connect_to_pod(address), address
         return Redirect.PRIMARY
 
     async def _forget_primary(self) -> None:

@@ -348,9 +348,9 @@ class Publisher:
             is_single_call = self._resending.needs_single_calls(self._window.settled, self._window.size_bytes)
             try:
                 with cut_off():
-                    await (self._send_one_request if is_single_call else self._stream)(endpoint.stub)
-                if not is_single_call:
-                    return
+                    if not is_single_call:
+                        return await self._route.run_stream(self._stream, endpoint)
+                    await self._send_one_request(endpoint.stub)
             except AioRpcError as error:
                 self.blocked = ""  # A new stream reports a block, but not the lack of one.
                 self._resending.note_failure(error, self._window.next)

@@ -12,7 +12,7 @@ import grpc
 
 from forebay.runtime.errors import ClientError, ClosedError
 from forebay.runtime.grpc.limits import MESSAGE_LIMIT, MIN_PING_SECONDS, keepalive_options
-from forebay.runtime.grpc.login_metadata import Metadata
+from forebay.runtime.grpc.login_metadata import AUTHORIZATION, Metadata
 from forebay.runtime.grpc.metadata_channel import MetadataChannel
 from forebay.runtime.grpc.process_checks import check_native_threads, check_not_forked
 from forebay.runtime.network.proxy import grpc_proxy_options
@@ -96,6 +96,7 @@ class ClientChannel:
         """
         self.target = target
         self.secure = directory is not None
+        self.has_login = AUTHORIZATION in dict(metadata)
         self.problem = ""
         """Why calls currently make no progress, as far as the channel's users know."""
         self._directory = directory

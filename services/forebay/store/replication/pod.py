@@ -11,6 +11,7 @@ from forebay.api.v1alpha1.store import FsyncMode
 from forebay.lifecycle.report import NAMES_SHOWN
 from forebay.lifecycle.set_aside import SetAside
 from forebay.pb.store.v1.store_pb2 import MirrorComparison
+from forebay.protocols.referrals import ADDRESS, NOT_PRIMARY
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.service import Degradation
@@ -19,6 +20,7 @@ from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.replication.candidate import Candidate
 from forebay.store.replication.cluster import Cluster
 from forebay.store.replication.mirror import forwarding
+from forebay.store.replication.mirror.referrals import Referrals
 from forebay.store.replication.mirror.role import Mirror
 from forebay.store.replication.mirror.servicer import MirrorServicer
 from forebay.store.replication.mirror.volume import Volume, boot_id
@@ -43,7 +45,10 @@ class Pod:
     ) -> None:
         self.name = cluster.name
         self.volume = volume
-        self.forwarder = forwarding.Forwarder(cluster.name, cluster.connect)
+        referrals = Referrals(
+            cluster.name, cluster.address, lambda: cluster.lease.record.cluster or volume.state.cluster
+        )
+        self.forwarder = forwarding.Forwarder(cluster.name, cluster.connect, referrals)
         self.mirror = Mirror(cluster.name, volume, cluster.lease, clock, self.forwarder.set_primary)
         self.primary: Primary | None = None
         self._cluster = cluster
@@ -59,6 +64,7 @@ class Pod:
         self.volume.configure(spec)
         self._window_bytes = min(MAX_WINDOW_BYTES, int(spec.memory.limit * WINDOW_FRACTION))
         self.forwarder.publishers.shares = MemoryShares.of(spec)
+        self.forwarder.referrals.login_port = spec.listeners.grpcs.port if spec.listeners.grpcs else 0
         self._candidate.peers = self._cluster.peers(spec.mirrors)
         self._relaxed = spec.fsync.mode is not FsyncMode.ALWAYS
         await self._configure_primary()
@@ -110,9 +116,9 @@ class Pod:
         """Return the answer to a call that is neither served nor forwarded."""
         primary = self.forwarder.primary
         if primary and primary != self._cluster.name:
-            facts = {"primary": primary, "address": self._cluster.address(primary)}
+            facts = {"primary": primary, ADDRESS: self._cluster.address(primary)}
             problem = f"this pod is a mirror: connect to the primary, {primary}"
-            return UnavailableError(problem, reason="NOT_PRIMARY", retry_after=0.0, facts=facts)
+            return UnavailableError(problem, reason=NOT_PRIMARY, retry_after=0.0, facts=facts)
         problem = f"the Store has no primary: {self._candidate.problem or 'one is being elected'}"
         return UnavailableError(problem, reason="NO_PRIMARY", retry_after=RETRY_SECONDS)
 

@@ -9,6 +9,7 @@ import pytest
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.memory import PROCESS, Pressure
 from forebay.store.replication.mirror.forwarding import CONSUME, Forwarder
+from forebay.store.replication.mirror.referrals import Referrals
 
 LARGE = 2 << 20
 
@@ -34,7 +35,7 @@ async def deliver(monkeypatch):
     monkeypatch.setattr(PROCESS, "expect", int)
     # The fake channel returns the request as the call.
     channel = SimpleNamespace(stream_stream=lambda *_, **__: lambda call, **_: call)
-    forwarder = Forwarder("mirror", lambda _: SimpleNamespace(get=lambda: channel))
+    forwarder = Forwarder("mirror", lambda _: SimpleNamespace(get=lambda: channel), Referrals("mirror", str, str))
     forwarder.set_primary("primary")
     context = SimpleNamespace(invocation_metadata=tuple, time_remaining=lambda: None)
     details = SimpleNamespace(method=CONSUME, invocation_metadata=())

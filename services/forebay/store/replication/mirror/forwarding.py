@@ -9,6 +9,7 @@ from typing import Any, NoReturn
 import grpc
 from grpc.aio import AioRpcError
 
+from forebay.protocols.referrals import ABOUT_POD, WATCH
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.grpc.cancellation import raise_if_interrupted
 from forebay.runtime.grpc.channel import ClientChannel
@@ -18,6 +19,7 @@ from forebay.runtime.grpc.login_metadata import AUTHORIZATION, QUALIFIED_RESPONS
 from forebay.runtime.grpc.status import DETAILS_KEY
 from forebay.store.replication.mirror.delivery_relay import DeliveryRelay
 from forebay.store.replication.mirror.publish_relay import Box, PublishRelay
+from forebay.store.replication.mirror.referrals import Referrals
 
 SERVICES = ("forebay.store.v1.StoreService", "forebay.lifecycle.v1.LifecycleService", "forebay.backup.v1.BackupService")
 PUBLISH = f"/{SERVICES[0]}/Publish"
@@ -56,10 +58,11 @@ class _Upstream:
 class Forwarder:
     """Chooses where each client call is served. Messages are passed on without being parsed."""
 
-    def __init__(self, name: str, connect: Callable[[str], ClientChannel]) -> None:
+    def __init__(self, name: str, connect: Callable[[str], ClientChannel], referrals: Referrals) -> None:
         self.primary = ""
         """The pod that calls go to; this pod's own name while it is being promoted."""
         self.publishers = PublishRelay()
+        self.referrals = referrals
         self._deliveries = DeliveryRelay()
         self._name = name
         self._connect = connect
@@ -81,12 +84,14 @@ class Forwarder:
         if name and name != self._target:
             self._disconnect()
             self._target = name
+            self.referrals.set_primary(name)
 
     def serve_locally(self) -> None:
         """Stop forwarding permanently, because this pod is the primary or is stopping."""
         self._local = True
         self._decided.set()
         self._disconnect()
+        self.referrals.set_primary("")
 
     async def close(self) -> None:
         """End all forwarded calls."""
@@ -102,6 +107,8 @@ class Forwarder:
 
     async def route(self, call: grpc.HandlerCallDetails, handler: Handler) -> Handler:
         """Return the handler for a call: the local one, or one that forwards it."""
+        if call.method == WATCH and (pod := dict(call.invocation_metadata or ()).get(ABOUT_POD)):
+            return grpc.unary_stream_rpc_method_handler(partial(self.referrals.watch, str(pod)))
         if self._local or call.method.split("/")[1] not in SERVICES:
             return handler
         local = any(key == LOCAL for key, _ in call.invocation_metadata or ())
@@ -145,6 +152,10 @@ class Forwarder:
             interruption = _out_of_memory
             call.cancel()
 
+        if method in (PUBLISH, CONSUME) and (referral := self.referrals.offer(context)):
+            # gRPC hides a status that arrives while the client is writing its first request.
+            await anext(request, None)
+            raise referral
         upstream, call = self._invoke(method, shape, None if method == PUBLISH else request, context)
         upstream.streams.add(call)
         try:

@@ -1,0 +1,103 @@
+"""A Python client that starts at a mirror moves its streams to the primary, if it can reach and trust that pod."""
+
+import asyncio
+from ipaddress import ip_address
+
+import pytest
+from cryptography.x509 import DNSName, IPAddress
+
+from forebay.client import Store
+from forebay.client.store import primary_discovery
+from support.common.certificate_authority import CertificateAuthority
+from support.common.eventually import eventually
+from support.store.pods import StorePods
+from support.store.server import POD_NAME
+
+pytestmark = pytest.mark.slow
+
+BEFORE_KEEPALIVE = 30
+"""Seconds within which a client cannot notice a frozen primary by itself."""
+
+
+@pytest.fixture(autouse=True)
+def patient_client(monkeypatch):
+    monkeypatch.setattr(primary_discovery, "CONNECT_SECONDS", 60)
+
+
+async def open_streams(pod):
+    """Return the number of Publish and Consume streams that a pod serves or forwards."""
+    metrics = await pod.metrics()
+    methods = (f"forebay.store.v1.StoreService/{name}" for name in ("Publish", "Consume"))
+    return sum(metrics.get(("forebay_grpc_open_calls", method), 0) for method in methods)
+
+
+async def wait_for_streams(pod, count):
+    async def has_count():
+        return await open_streams(pod) == count
+
+    await eventually(has_count)
+
+
+async def exchange_message(store, orders, body):
+    await store.publish("orders", body)
+    async for delivery in orders:
+        delivery.ack()
+        if delivery.body == body:
+            return
+
+
+async def check_forwarded_streams(store, mirror, count):
+    async with store, store.consume("orders") as orders:
+        await exchange_message(store, orders, b"order")
+        await wait_for_streams(mirror, count)
+    await wait_for_streams(mirror, 0)
+
+
+async def test_streams_bypass_the_mirror_unless_a_password_would_leave_unencrypted(pods):
+    mirror = pods.mirrors()[0]
+    pods.user("app", "secret")
+    for pod in pods.pods.values():
+        await pod.applied()
+    await check_forwarded_streams(Store.connect(mirror.address), mirror, 0)
+    await check_forwarded_streams(Store.connect(mirror.address, username="app", password="secret"), mirror, 2)
+
+
+async def test_primary_has_to_prove_the_name_that_the_client_was_given(tmp_path):
+    authority, pods = CertificateAuthority(), StorePods(tmp_path, mirrors=1)
+    client = authority.write(tmp_path / "client", "operator")
+    pods.queue("orders")
+    for name, pod in pods.pods.items():
+        names = DNSName(POD_NAME), DNSName(f"{name}.example"), IPAddress(ip_address("127.0.0.1"))
+        pod.server_tls, pod.operator_tls = authority.write(pod.directory / "tls", "store", *names), client
+    try:
+        await pods.start()
+        await pods.wait_in_sync()
+        [mirror] = pods.mirrors()
+        for prefix, forwarded in ("", 0), (f"{POD_NAME}@", 0), (f"{mirror.directory.name}.example@", 2):
+            await check_forwarded_streams(Store.connect(prefix + mirror.address, client), mirror, forwarded)
+    finally:
+        await pods.close()
+
+
+async def test_direct_streams_leave_a_frozen_primary_when_the_mirror_does(short_leased):
+    pods, old = short_leased, short_leased.primary
+    entry = pods.mirrors()[1]
+    async with Store.connect(entry.address) as store, store.consume("orders") as orders:
+        await exchange_message(store, orders, b"before")
+        await wait_for_streams(entry, 0)
+        old.freeze()
+        try:
+            async with asyncio.timeout(BEFORE_KEEPALIVE):
+                await exchange_message(store, orders, b"after")
+        finally:
+            await old.kill()
+
+
+async def test_streams_move_to_the_next_primary_after_a_handover(pods):
+    old, entry = pods.primary, pods.mirrors()[1]
+    async with Store.connect(entry.address) as store, store.consume("orders") as orders:
+        await exchange_message(store, orders, b"before")
+        await old.stop()
+        await exchange_message(store, orders, b"after")
+        await wait_for_streams(pods.primary, 2)
+        await wait_for_streams(entry, 2 if entry is pods.primary else 0)
