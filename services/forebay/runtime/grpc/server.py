@@ -63,13 +63,13 @@ class GrpcSettings:
     """Allows plaintext on non-loopback addresses, where only callers with a password are served."""
     login_listen: str = ""
     """A second listen address, for callers with a password. With TLS, it needs no client certificate."""
-    trusted_socket: Path | None = None
-    """Makes callers without TLS log in on loopback too, except on a private Unix socket at this path."""
     limits_each_connection: bool = False
     """Makes the calls of a connection beyond `pending_calls` wait in their own client, so that its burst cancels none.
 
     Only for a service that admits fewer streams than that, or a stream would wait without an error.
     """
+    trusted_socket: Path | None = None
+    """Makes callers without TLS log in on loopback too, except on a private Unix socket at this path."""
 
     @property
     def pending_calls(self) -> int:
