@@ -13,8 +13,10 @@ from typing import Self, TypeVar
 from grpc import StatusCode
 from grpc.aio import AioRpcError
 
+from forebay.client.channels import parse_target
 from forebay.client.retrying import RETRYABLE_CODES, is_transport_error
 from forebay.client.store.client import Store
+from forebay.client.urls import is_url
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import PermissionDeniedError, ServiceError, UnavailableError
 
@@ -35,6 +37,10 @@ class StoreEndpoint:
     tls: Path | None = None
     retry_seconds: float = DEFAULT_RETRY_SECONDS
     """Time for which the Store may be unavailable before a call fails."""
+
+    def __post_init__(self) -> None:
+        if is_url(self.address):  # The address is printed and passed around, so it must not have a login.
+            parse_target(self.address)
 
     def options(self) -> dict[str, str]:
         """Return the data source options that name this Store."""

@@ -5,7 +5,8 @@ from pathlib import Path
 
 import grpc
 
-from forebay.runtime import ChannelSettings, parse_address
+from forebay.client.channels import parse_target
+from forebay.runtime import ChannelSettings
 from forebay.runtime.network.proxy import grpc_proxy_options
 from forebay.runtime.security.certificates import load
 from forebay.runtime.security.tls import channel_credentials
@@ -22,9 +23,7 @@ class ServiceEndpoint:
 
     def channel(self) -> grpc.Channel:
         """Open a channel. Raises `AddressError` or `CertificateError`."""
-        name, _, location = ("", "", self.address) if self.address.startswith("unix:") else self.address.rpartition("@")
-        parsed = parse_address(location)
-        target = str(parsed) if parsed.is_unix else f"dns:///{parsed}"
+        target, name = parse_target(self.address, has_tls=self.tls is not None)
         options = [*ChannelSettings(server_name=name).options(), *grpc_proxy_options(target)]
         if self.tls is None:
             return grpc.insecure_channel(target, options)
