@@ -183,6 +183,14 @@ async def test_publisher_raises_unavailable_after_the_retry_timeout():
                 await publisher.send(messages(1))
 
 
+async def test_streams_that_open_and_always_fail_at_a_message_end_at_the_retry_timeout(store, scripted):
+    scripted.faults = [(0, False, UnavailableError("out of memory"))] * 100
+    settings = PublishSettings(backoff=BackoffSettings(0.01, 0.05), retry_timeout=0.1)
+    with pytest.raises(UnavailableError, match="out of memory"):
+        async with store.publisher(settings=settings) as publisher:
+            await publisher.send(messages(1))
+
+
 async def test_closing_the_publisher_fails_pending_and_later_calls(store, scripted):
     scripted.open.clear()
     publisher = store.publisher(settings=QUICK)

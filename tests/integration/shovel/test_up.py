@@ -47,3 +47,28 @@ async def test_a_reload_resumes_a_paused_shovel_and_the_console_shows_it(tmp_pat
     finally:
         up.stop()
     assert up.status == 0, up.tail()
+
+
+async def test_shovel_and_console_reach_stores_that_require_a_login(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("up")  # The path of a socket must be short.
+    manifests = list(yaml.safe_load_all((CHECKOUT / "examples/shovel/shovel.yaml").read_text()))
+    for each in manifests:
+        if each["kind"] in ("Store", "Shovel"):
+            each["spec"]["listeners"] = {"grpc": {"port": free_port()}, "health": {"port": free_port()}}
+    file, log = directory / "shovel.yaml", directory / "log"
+    file.write_text(yaml.safe_dump_all(manifests))
+    options = ["--data", directory, "--console", f"127.0.0.1:{free_port()}", "--require-login"]
+    up = Running([FOREBAY, "up", "-f", file, *options], log)
+    try:
+        url = (await eventually(lambda: re.search(r"Console: (\S+)", log.read_text())))[1]
+        async with (
+            console_session(url) as visitor,
+            Store.connect(f"unix:{directory}/sockets/default.branch") as branch,
+            Store.connect(f"unix:{directory}/sockets/default.office") as office,
+        ):
+            await branch.publish("sales.north", b"boat hook")
+            assert [each.message.body for each in await eventually(lambda: office.get("ledger"))] == [b"boat hook"]
+            await visitor.sees("/r/Store/default/office", "ledger")
+    finally:
+        up.stop()
+    assert up.status == 0, up.tail()
