@@ -46,7 +46,7 @@ async def migrate_mosquitto(address: str, tls: Path | None, job: Job) -> None:
         warnings = await _probe(address, tls)
         async with (
             RehearsalStore(job.manifests) as copy,
-            Store.connect(copy.address, virtual_host=chosen_host()) as store,
+            Store.connect(copy.address, virtual_host=chosen_host(address)) as store,
         ):
             await _load(store, database, account, job, *warnings)
     elif job.dry_run:
