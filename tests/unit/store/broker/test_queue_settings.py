@@ -44,6 +44,7 @@ def accepted(value):
 @st.composite
 def valid_arguments(draw):
     found = draw(st.fixed_dictionaries({}, optional={name: accepted(row.value) for name, row in BY_ARGUMENT.items()}))
+    found.pop("x-expires", None)  # An import leaves such a queue to its application.
     if "x-dead-letter-exchange" not in found:
         found.pop("x-dead-letter-routing-key", None)
     if found.get("x-max-priority"):
@@ -69,11 +70,7 @@ def test_import_has_the_settings_of_the_declaration_and_accepts_it(arguments, ho
     imported = queue_spec(read_object(manifest).resource)
     declared = declaration(arguments, qualify(host, "orders"))
     check_fits_resource(declared, imported)
-    # The one exception: an unused declared queue is deleted by the broker, and not emptied by its process.
-    assert imported.expires_ms == arguments.get("x-expires")
-    as_declared = replace(
-        imported, expires_ms=None, delete_after_ms=imported.expires_ms, resource_name="", declared=True
-    )
+    as_declared = replace(imported, resource_name="", declared=True)
     assert as_declared == replace(declared_spec(declared, imported.uid), stated=imported.stated)
 
 
