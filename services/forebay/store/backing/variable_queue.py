@@ -327,6 +327,10 @@ class VariableQueue:
         head = self._stages.head
         return head.part(0, 1) if head else None
 
+    def first_run(self) -> Run | None:
+        """Like `head`, with the following messages of its run."""
+        return self._stages.head
+
     def position(self, span: Span) -> int:
         """Return the sequence number."""
         return span.first

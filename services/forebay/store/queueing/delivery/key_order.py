@@ -64,8 +64,8 @@ class KeyOrderedQueue(QueueProxy):
         """Paged-out messages that were held before the key was set. Nothing is fetched until their keys are known."""
         self._due: dict[KeyLine, None] = {}
         """Lines whose turn has ended, and whose first message has to be loaded."""
-        self._soon_due: dict[KeyLine, None] = {}
-        """Lines that will be due after their present turn. They are loaded with the others, in larger reads."""
+        self._advanced: dict[KeyLine, None] = {}
+        """Lines that have moved since the last load. The next one refills them too, so its reads are contiguous."""
         self._stopped_at: int | None = None
         """The message at the head, if it has to wait and `is_full`."""
         self._interrupted = False
@@ -153,13 +153,16 @@ class KeyOrderedQueue(QueueProxy):
             return []
         fetched: list[Run] = []
         may_park = MAX_PARKED_AT_ONCE
-        while count > 0 and (head := self._inner.head()) and head.contents:
-            if fetched and head.sizes[0] > octets:
+        levels = self._parked.levels
+        while count > 0:
+            level = self._next_level() if len(levels) > 1 else 0
+            head = levels[level].first_run()
+            if head is None or head.contents is None or (fetched and head.sizes[0] > octets):
                 break
-            first = number_of(head.level, head.first)
+            first = number_of(level, head.first)
             if passing := self._grant_turns(first, head.contents[:count]):
-                (run,) = self._parked.levels[head.level].fetch(passing, octets, counted=counted)
-                fetched.append(run.at_level(head.level) if head.level else run)
+                (run,) = levels[level].fetch(passing, octets, counted=counted)
+                fetched.append(run.at_level(level) if level else run)
                 count -= len(run.ids)
                 octets -= run.size_bytes
             elif self.is_full and first not in self.turns:
@@ -169,8 +172,12 @@ class KeyOrderedQueue(QueueProxy):
                 self._interrupted = True
                 break
             else:
-                may_park -= self._park(head.level, first, head.contents)
+                may_park -= self._park(level, first, head.contents[:may_park])
         return fetched
+
+    def _next_level(self) -> int:
+        head = self._inner.head()
+        return head.level if head else 0
 
     def _grant_turns(self, first: int, contents: Sequence[bytes]) -> int:
         """Give these messages their turns up to the first that has to wait, and return how many may be delivered."""
@@ -233,7 +240,7 @@ class KeyOrderedQueue(QueueProxy):
         if not line.waiting:
             del self.lines[line.key]
             self._due.pop(line, None)
-            self._soon_due.pop(line, None)
+            self._advanced.pop(line, None)
             return
         number = line.waiting[0]
         run = self._parked.cache.get(number)
@@ -246,8 +253,7 @@ class KeyOrderedQueue(QueueProxy):
         line.holders = 1
         line.since = self._clock.monotonic()
         self.turns[number] = line
-        if line.waiting and line.waiting[0] not in self._parked.cache:
-            self._soon_due[line] = None
+        self._advanced[line] = None
 
     @property
     def _now_ms(self) -> int:
@@ -279,8 +285,8 @@ class KeyOrderedQueue(QueueProxy):
 
     def _needed_next(self) -> Iterator[int]:
         yield from (line.waiting[0] for line in self._due)
-        lines = [*self._due, *self._soon_due]
-        self._soon_due.clear()
+        lines = list(self._due | self._advanced)
+        self._advanced.clear()
         for at in range(self._parked.read_ahead(len(self.lines))):
             yield from (line.waiting[at] for line in lines if at < len(line.waiting))
 
@@ -392,7 +398,7 @@ class KeyOrderedQueue(QueueProxy):
         self._setting = self._wanted
         self._key_of = key_reader(self._wanted)
         self._stopped_at = None
-        for state in (self.lines, self.turns, self._due, self._soon_due, self._unread):
+        for state in (self.lines, self.turns, self._due, self._advanced, self._unread):
             state.clear()
         for at, level in enumerate(self._parked.levels if self._setting else ()):
             for run in level.all_held():

@@ -10,15 +10,17 @@ from forebay.store.backing.priority_queue import RANK
 from forebay.store.backing.protocol import BackingQueue
 from forebay.store.backing.queue_reader import LOAD_BYTES, LOAD_MESSAGES
 from forebay.store.backing.run import Run, Span, make_span
+from forebay.store.backing.run_queue import divided
 from forebay.store.queueing.delivery.waiting_messages import KeyLine, WaitingMessages
 from forebay.store.queueing.queue_core import RUN_OVERHEAD
 
 if TYPE_CHECKING:
     from forebay.store.backing.variable_queue import VariableQueue
 
-CACHE_BYTES = 4 << 20
+CACHE_BYTES = 16 << 20
 MAX_READ_AHEAD = 64
 """Messages of one key in the cache."""
+MAX_GAP = 4
 
 
 def number_of(level: int, seq: int) -> int:
@@ -91,18 +93,20 @@ class ParkedMessages:
     def _select(self, numbers: Iterable[int]) -> set[int]:
         selected: set[int] = set()
         size = 0
-        for count, number in enumerate(numbers):
+        for number in numbers:
+            if number in self.cache or number in selected:
+                continue
             size += self.table.size_of(number)
-            if count and (count >= LOAD_MESSAGES or size > LOAD_BYTES):
+            if selected and (len(selected) >= LOAD_MESSAGES or size > LOAD_BYTES):
                 break
-            if number not in self.cache:
-                selected.add(number)
+            selected.add(number)
         return selected
 
     async def _read(self, level: int, numbers: Sequence[int], *, contents: bool) -> dict[int, Run]:
         queue = self.levels[level]
-        parts = await queue.read_parked(list(ranges(span_of(number).first for number in numbers)))
-        runs = [run for part in parts for run in part]
+        wanted = list(ranges(number + (level << RANK) for number in numbers))
+        read = await queue.read_parked(_bridged(wanted))
+        runs = [part for each in read for run in each for part, is_wanted in divided(run, wanted) if is_wanted]
         if contents:
             # A message without its body stays, so that the backing queue counts it as lost.
             runs += await queue.contents_of([run for run in runs if run.contents is None])
@@ -118,6 +122,17 @@ class ParkedMessages:
         """Free the memory of the cache."""
         self.cache = {}
         self.cache_bytes = 0
+
+
+def _bridged(wanted: Sequence[range]) -> list[range]:
+    """Join ascending ranges across small gaps, which cost less to read than a separate read does."""
+    joined: list[range] = []
+    for seqs in wanted:
+        if joined and seqs.start - joined[-1].stop <= MAX_GAP:
+            joined[-1] = range(joined[-1].start, seqs.stop)
+        else:
+            joined.append(seqs)
+    return joined
 
 
 def _memory_of(run: Run) -> int:
