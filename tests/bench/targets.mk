@@ -31,6 +31,11 @@ bench-store: venv ## Measure store against RabbitMQ, NATS JetStream and Mosquitt
 	@tests/bench/install.sh store
 	$(BENCH) bench.store_bench $(ARGS)
 
+.PHONY: bench-ordering
+bench-ordering: venv ## Measure an ordering key against an unordered queue, and against RabbitMQ with 16 partitions
+	@tests/bench/install.sh store
+	$(BENCH) bench.ordering_bench $(ARGS)
+
 .PHONY: bench-queues
 bench-queues: venv ## Measure a Store with 1,000 queues against one with 10
 	$(BENCH) bench.queues_bench $(ARGS)
