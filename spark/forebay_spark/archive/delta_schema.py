@@ -20,6 +20,7 @@ from forebay_spark.archive.files import DataFile, verify_files
 from forebay_spark.archive.progress import WORK, ArchiveError
 from forebay_spark.archive.table import TableFile, retention, table_files, table_schema
 from forebay_spark.archive.tasks import MergeTask, SparkStoppedError, run_here
+from forebay_spark.archive.widening import needs_copy
 from forebay_spark.errors import OptionError
 
 if TYPE_CHECKING:
@@ -42,7 +43,7 @@ def apply_options(destination: Destination, delta_log: DeltaLog, options: TableO
         changed = [field for field in settings.schema if field.type != stored.get(field.name)]
         if not changed and settings.properties == table.metadata().configuration:
             return None
-        wider = [field.name for field in changed if field.name in stored]
+        wider = [field.name for field in changed if field.name in stored and needs_copy(stored[field.name], field.type)]
         rewrites = widening.entries(table, settings.schema, wider) if wider else []
         return Revision([_metadata_entry(table, changed, settings.properties), *rewrites])
 

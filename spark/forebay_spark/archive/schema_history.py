@@ -19,7 +19,8 @@ from zoneinfo import ZoneInfo
 from forebay.api.message_type import MessageType
 from forebay.api.table_schema import Column, format_schema, merge_schemas, names_in, parse_schema
 from forebay_spark.archive.table import SCHEMA_PROPERTY
-from forebay_spark.bodies.protobuf_columns import check_columns, follow_message
+from forebay_spark.bodies.protobuf_changes import follow_message, is_new_version, move_column
+from forebay_spark.bodies.protobuf_columns import check_columns
 from forebay_spark.errors import OptionError
 
 T = TypeVar("T")
@@ -190,16 +191,32 @@ def _revise(current: BodySchema, given: BodySchema, former: Sequence[BodySchema]
     replaced = {column for schema in former for column in schema.columns}
     try:
         wanted = [_without_reverts(each, defined.get(each.name.lower(), each), replaced) for each in given.columns]
-        if message and message != current.message and not wanted:
-            wanted = follow_message(current.columns, current.message, message)
-        columns = merge_schemas(current.columns, wanted)
         if message:
-            check_columns(columns, message)
+            wanted = _with_message(current, wanted, message)
+        columns = merge_schemas(current.columns, wanted)
     except ValueError as error:
         raise OptionError(str(error)) from None
     if time_zone and not columns:
         raise OptionError("--source-time-zone applies to typed columns: add --schema")
     return BodySchema(current.columns if set(columns) == set(current.columns) else columns, time_zone, message)
+
+
+def _with_message(current: BodySchema, wanted: Sequence[Column], message: MessageType) -> list[Column]:
+    """Check the wanted columns, and let the others follow their fields to a new message. Raises `ValueError`."""
+    before = current.message
+    check_columns([each for each in wanted if each not in current.columns], message)
+    if message == before:
+        return list(wanted)
+    if wanted:
+        moved = {each: move_column(each, before, message) for each in current.columns}
+        names = {each.name.lower() for each in wanted}
+        changes = [moved.get(each, each) for each in wanted]
+        changes += (new for old, new in moved.items() if new != old and old.name.lower() not in names)
+    else:
+        changes = follow_message(current.columns, before, message)
+    if not (before and is_new_version(before, message)):
+        check_columns(merge_schemas(current.columns, changes), message)
+    return changes
 
 
 def _newer(current: T, given: T, former: Sequence[T]) -> T:

@@ -30,6 +30,15 @@ def common_type(stored: pa.DataType, wanted: pa.DataType) -> pa.DataType | None:
     return wanted if _is_wider(wanted, stored) else None
 
 
+def needs_copy(stored: pa.DataType, wanted: pa.DataType) -> bool:
+    """Return whether files must be rewritten for a wider type. Readers take a missing struct field for null."""
+    if pa.types.is_struct(stored):
+        return any(needs_copy(field.type, wanted.field(field.name).type) for field in stored)
+    if pa.types.is_list(stored):
+        return needs_copy(stored.value_type, wanted.value_type)
+    return bool(stored != wanted)  # also within a map, where deltalake's SQL engine fails at a missing field
+
+
 def widened(kind: ColumnType, stored: pa.DataType) -> ColumnType:
     """Return a type with its numbers as wide as they are stored."""
     if holds(stored, arrow_type(kind)):

@@ -22,9 +22,9 @@ from forebay.api.table_schema import (
     column_name,
     format_schema,
 )
-from forebay_spark.bodies.documents import NULL, to_json
+from forebay_spark.bodies.documents import NULL, expand, to_json
 from forebay_spark.bodies.nodes import Nodes
-from forebay_spark.bodies.protobuf import expand_bodies
+from forebay_spark.bodies.protobuf import convert_messages
 from forebay_spark.bodies.scalars import convert_scalars
 
 MAX_COLUMNS = 200
@@ -51,12 +51,19 @@ def sample_documents(bodies: pa.Array, message: MessageType | None = None) -> li
     """Return the readable bodies as JSON, up to `MAX_SAMPLE_BYTES`."""
     texts = []
     size = 0
-    for text in chain.from_iterable(part.texts for part in expand_bodies(bodies, message)):
+    for text in _texts(bodies, message):
         with suppress(ValueError):
             texts.append(to_json(text))
         if (size := size + len(text)) > MAX_SAMPLE_BYTES:
             break
     return texts
+
+
+def _texts(bodies: pa.Array, message: MessageType | None) -> Iterator[bytes]:
+    if message is None:
+        return chain.from_iterable(part.texts for part in expand(bodies))
+    parts = convert_messages(bodies, message, lambda items, writer: writer.texts(items, None, message.descriptor))
+    return chain.from_iterable(texts for texts, _, _ in parts)
 
 
 def within_limits(columns: tuple[Column, ...]) -> tuple[Column, ...]:

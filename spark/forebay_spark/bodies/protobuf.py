@@ -1,17 +1,17 @@
-"""Rewrites protobuf bodies as JSON, so that paths, types and misfits mean the same for both.
+"""Decodes protobuf bodies with Google's runtime, and writes their values as JSON where a column needs that.
 
-Google's runtime decodes the bodies. Its own JSON printer is written in Python and takes one value at a time, so this
-module converts one field of many messages at once.
+The runtime's own JSON printer is written in Python and takes one value at a time, so this module converts one field of
+many messages at once.
 """
 
 import math
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from decimal import Decimal
 from functools import lru_cache
 from itertools import chain, compress, islice, repeat
 from operator import attrgetter, methodcaller
-from typing import Any
+from typing import Any, TypeVar
 
 import msgspec
 import numpy as np
@@ -20,17 +20,23 @@ from google.protobuf import json_format
 from google.protobuf.descriptor import Descriptor, FieldDescriptor, OneofDescriptor
 from google.protobuf.message import DecodeError
 from google.protobuf.message_factory import GetMessageClass
+from numpy.typing import NDArray
 
 from forebay.api.message_type import MessageType, is_repeated
-from forebay.api.table_schema import JsonPath
-from forebay_spark.bodies.documents import MAX_EXPANDED_BYTES, NULL, Expanded, expand
+from forebay_spark.bodies.documents import expand
+from forebay_spark.bodies.nodes import Problems
 
+T = TypeVar("T")
+
+UTF8, BASE64 = "utf8", "base64"
+"""The last step of a path that reads a `bytes` field as text, and of one that reads a text or a message as bytes."""
 TIMESTAMP = "google.protobuf.Timestamp"
 DURATION = "google.protobuf.Duration"
 FREE_FORM = ("google.protobuf.Struct", "google.protobuf.Value", "google.protobuf.ListValue")
 MAX_VALUES = 2_000_000
 """Limit of the values in memory at once. Two bytes of a body can stand for a message with hundreds of defaults."""
-_CHUNK_ROWS = 512
+_CHUNK_ROWS = 4096
+_CHUNK_BYTES = 1 << 20
 _WIRE_TYPES = {
     **dict.fromkeys((FieldDescriptor.TYPE_DOUBLE, FieldDescriptor.TYPE_FIXED64, FieldDescriptor.TYPE_SFIXED64), 1),
     **dict.fromkeys((FieldDescriptor.TYPE_STRING, FieldDescriptor.TYPE_BYTES, FieldDescriptor.TYPE_MESSAGE), 2),
@@ -38,12 +44,47 @@ _WIRE_TYPES = {
 }
 _FIRST_SECOND, _LAST_SECOND = -62_135_596_800, 253_402_300_799
 _INVALID_TEXT = msgspec.Raw(b'"\xff"')
-_WHOLE: Collection[JsonPath] = ((),)
 _encode = msgspec.json.Encoder().encode
 
 
-class _TooManyValuesError(Exception):
-    pass
+class TooManyValuesError(Exception):
+    """Some messages have more than `MAX_VALUES`."""
+
+
+def wire_type(field: FieldDescriptor) -> int:
+    """Return how one value of a field is encoded."""
+    return _WIRE_TYPES.get(field.type, 0)
+
+
+def has_fields(message: Descriptor) -> bool:
+    """Return whether a message is read by its fields, and not as one value."""
+    return message.full_name not in (TIMESTAMP, DURATION, *FREE_FORM) and not wrapped(message)
+
+
+def entry_fields(field: FieldDescriptor) -> tuple[FieldDescriptor, FieldDescriptor] | None:
+    """Return the key and the value of a map, or of a repeated message that is encoded like one."""
+    parts = field.message_type.fields_by_number if field.message_type and is_repeated(field) else {}
+    if 1 not in parts or 2 not in parts or parts[1].message_type or is_repeated(parts[1]) or is_repeated(parts[2]):
+        return None
+    return parts[1], parts[2]
+
+
+def map_entries(container: Any) -> list[tuple[Any, Any]]:
+    """Return the keys and values of a map in a fixed order. The runtime's differs between processes."""
+    # It gives bytes for a key of proto2 that is not UTF-8.
+    return [
+        (key, container[key]) for key in sorted((key for key in container if not isinstance(key, bytes)), key=map_key)
+    ]
+
+
+def map_key(key: object) -> str:
+    """Return a key as a column has it."""
+    return str(key).lower() if isinstance(key, bool) else str(key)
+
+
+def enum_names(field: FieldDescriptor) -> dict[int, str]:
+    """Return the first name of each number of an enum field."""
+    return {each.number: each.name for each in reversed(field.enum_type.values)} if field.enum_type else {}
 
 
 def map_value(field: FieldDescriptor) -> FieldDescriptor | None:
@@ -78,46 +119,43 @@ def default_texts(message: MessageType) -> frozenset[str]:
     return frozenset(texts)
 
 
-def expand_bodies(
-    bodies: pa.Array, message: MessageType | None, paths: Collection[JsonPath] = _WHOLE
-) -> Iterator[Expanded]:
-    """Decompress bodies, a bounded amount at a time. If they are protobuf, convert the fields on some paths to JSON."""
-    for part in expand(bodies):
-        yield from _as_json(part, message, paths) if message else [part]
+def convert_messages(
+    bodies: pa.Array, message: MessageType, convert: Callable[[list[Any], "JsonWriter"], T]
+) -> Iterator[tuple[T, int, Problems]]:
+    """Decode and convert a bounded amount of bodies at a time.
+
+    Yields:
+        The result for the valid ones of some consecutive bodies, the number of all, and the problems of the others.
+    """
+    for texts, errors in expand(bodies):
+        start = 0
+        offsets = np.cumsum([0, *map(len, texts)])
+        while start < len(texts):
+            stop = min(int(offsets.searchsorted(offsets[start] + _CHUNK_BYTES)), start + _CHUNK_ROWS, len(texts))
+            for result, size, problems in _convert(texts[start:stop], message.descriptor, convert):
+                yield result, size, {row: errors.get(start + row, problem) for row, problem in problems.items()}
+                start += size
 
 
-def _as_json(bodies: Expanded, message: MessageType, paths: Collection[JsonPath]) -> Iterator[Expanded]:
-    part = Expanded([], {})
-    size = 0
-    first = 0
-    chunks = (bodies.texts[start : start + _CHUNK_ROWS] for start in range(0, len(bodies.texts), _CHUNK_ROWS))
-    for texts, errors in chain.from_iterable(_convert(chunk, message.descriptor, paths) for chunk in chunks):
-        if size >= MAX_EXPANDED_BYTES:
-            yield part
-            part = Expanded([], {})
-            size = 0
-        part.errors.update({len(part.texts) + row: bodies.errors.get(first + row, errors[row]) for row in errors})
-        part.texts.extend(texts)
-        size += sum(map(len, texts))
-        first += len(texts)
-    yield part
-
-
-def _convert(bodies: Sequence[bytes], message: Descriptor, paths: Collection[JsonPath]) -> Iterator[Expanded]:
+def _convert(
+    bodies: Sequence[bytes], message: Descriptor, convert: Callable[[list[Any], "JsonWriter"], T]
+) -> Iterator[tuple[T, int, Problems]]:
     messages, errors = _decode(bodies, message)
+    if errors:
+        messages = [each for row, each in enumerate(messages) if row not in errors]
     try:
-        texts = list(map(_encode, _Converter().messages(messages, message, paths)))
-    except _TooManyValuesError:
-        del messages
-        if half := len(bodies) // 2:
-            yield from _convert(bodies[:half], message, paths)
-            yield from _convert(bodies[half:], message, paths)
-        else:
-            yield Expanded([NULL], {0: f"the body has more than {MAX_VALUES} values"})
+        result = convert(messages, JsonWriter())
+    except TooManyValuesError:
+        pass
+    else:
+        yield result, len(bodies), errors
         return
-    for row in errors:
-        texts[row] = NULL
-    yield Expanded(texts, errors)
+    del messages
+    if half := len(bodies) // 2:
+        yield from _convert(bodies[:half], message, convert)
+        yield from _convert(bodies[half:], message, convert)
+    else:
+        yield convert([], JsonWriter()), 1, {0: f"the body has more than {MAX_VALUES} values"}
 
 
 def _decode(bodies: Sequence[bytes], message: Descriptor) -> tuple[list[Any], dict[int, str]]:
@@ -142,16 +180,39 @@ def _decode(bodies: Sequence[bytes], message: Descriptor) -> tuple[list[Any], di
 
 def _short_tags(message: Descriptor) -> set[int]:
     """Return the bytes that begin the usual fields of a message. Listing a body's fields costs more than parsing it."""
-    return {field.number << 3 | _WIRE_TYPES.get(field.type, 0) for field in message.fields if field.number < 1 << 4}
+    return {field.number << 3 | wire_type(field) for field in message.fields if field.number < 1 << 4}
 
 
-class _Converter:
-    """Turns lists of protobuf values into lists of what msgspec can encode."""
+class JsonWriter:
+    """Writes protobuf values as JSON, and counts all values that are converted. Raises `TooManyValuesError`."""
 
     def __init__(self) -> None:
         self._count = 0
 
-    def messages(self, messages: list[Any], kind: Descriptor, paths: Collection[JsonPath]) -> list[Any]:
+    def texts(
+        self,
+        items: list[Any],
+        field: FieldDescriptor | None,
+        message: Descriptor | None,
+        *,
+        are_containers: bool = False,
+    ) -> list[bytes]:
+        """Write messages, or the values or containers of a field. Without either, the items are texts."""
+        if message:
+            values = self._messages(items, message)
+        elif field:
+            values = self._collections(items, field) if are_containers else self._values(items, field)
+        else:
+            values = list(map(_text, items))
+        return list(map(_encode, values))
+
+    def spend(self, count: int) -> None:
+        """Count values."""
+        self._count += count
+        if self._count > MAX_VALUES:
+            raise TooManyValuesError
+
+    def _messages(self, messages: list[Any], kind: Descriptor) -> list[Any]:
         if kind.full_name == TIMESTAMP:
             return _times(messages)
         if kind.full_name == DURATION:
@@ -159,77 +220,67 @@ class _Converter:
         if kind.full_name in FREE_FORM:
             return list(map(_free_form, messages))
         if only := wrapped(kind):
-            return self._values(list(map(attrgetter(only.name), messages)), only, _WHOLE)
-        columns = {}
-        for field in kind.fields:
-            if inner := _below(paths, field.name):
-                columns[field.name] = self._field(messages, field, inner)
+            return self._values(list(map(attrgetter(only.name), messages)), only)
+        columns = {field.name: self._field(messages, field) for field in kind.fields}
         for group in choices(kind):
-            if _below(paths, group.name):
-                columns[group.name] = list(map(methodcaller("WhichOneof", group.name), messages))
+            columns[group.name] = list(map(methodcaller("WhichOneof", group.name), messages))
         rows = zip(*columns.values(), strict=True) if columns else repeat((), len(messages))
         return list(map(dict, map(zip, repeat(tuple(columns)), rows)))
 
-    def _field(self, messages: list[Any], field: FieldDescriptor, paths: Collection[JsonPath]) -> list[Any]:
-        self._spend(len(messages))
+    def _field(self, messages: list[Any], field: FieldDescriptor) -> list[Any]:
+        self.spend(len(messages))
         if is_repeated(field):
             return self._collections(list(map(attrgetter(field.name), messages)), field)
         if not field.has_presence or all(is_set := list(map(methodcaller("HasField", field.name), messages))):
-            return self._values(list(map(attrgetter(field.name), messages)), field, paths)
-        present = list(map(attrgetter(field.name), compress(messages, is_set)))
-        values = iter(self._values(present, field, paths))
+            return self._values(list(map(attrgetter(field.name), messages)), field)
+        values = iter(self._values(list(map(attrgetter(field.name), compress(messages, is_set))), field))
         return [next(values) if each else None for each in is_set]
 
     def _collections(self, containers: list[Any], field: FieldDescriptor) -> list[Any]:
-        self._spend(sum(map(len, containers)))
+        self.spend(sum(map(len, containers)))
         if (value_field := map_value(field)) is None:
-            elements = iter(self._values(list(chain.from_iterable(containers)), field, _WHOLE))
+            elements = iter(self._values(list(chain.from_iterable(containers)), field))
             return [list(islice(elements, len(each))) for each in containers]
-        # The runtime's order differs between processes. It gives bytes for a key of proto2 that is not UTF-8.
-        entries = [sorted((_key(key), key) for key in each if not isinstance(key, bytes)) for each in containers]
-        stored = [container[key] for container, keys in zip(containers, entries, strict=True) for _, key in keys]
-        values = iter(self._values(stored, value_field, _WHOLE))
-        return [{name: next(values) for name, _ in keys} for keys in entries]
+        maps = list(map(map_entries, containers))
+        values = iter(self._values([value for entries in maps for _, value in entries], value_field))
+        return [{map_key(key): next(values) for key, _ in entries} for entries in maps]
 
-    def _values(self, values: list[Any], field: FieldDescriptor, paths: Collection[JsonPath]) -> list[Any]:
+    def _values(self, values: list[Any], field: FieldDescriptor) -> list[Any]:
         if not values:  # this ends a recursive type
             return values
         if field.message_type:
-            return self.messages(values, field.message_type, paths)
+            return self._messages(values, field.message_type)
         if field.enum_type:
-            names = {each.number: each.name for each in reversed(field.enum_type.values)}
-            return list(map(names.get, values, values))
+            return list(map(enum_names(field).get, values, values))
         if field.type == field.TYPE_FLOAT:  # 0.1 must not become 0.10000000149
             values = pa.array(values, pa.float32()).cast(pa.string()).cast(pa.float64()).to_numpy().tolist()
         if field.type in (field.TYPE_FLOAT, field.TYPE_DOUBLE) and not math.isfinite(sum(values)):
             return [each if math.isfinite(each) else str(each) for each in values]
         if field.type == field.TYPE_STRING and bytes in set(map(type, values)):
-            return [_INVALID_TEXT if isinstance(each, bytes) else each for each in values]
+            return list(map(_text, values))
         return values
 
-    def _spend(self, count: int) -> None:
-        self._count += count
-        if self._count > MAX_VALUES:
-            raise _TooManyValuesError
+
+def _text(value: str | bytes) -> object:
+    try:
+        return value.decode() if isinstance(value, bytes) else value
+    except UnicodeError:
+        return _INVALID_TEXT
 
 
-def _below(paths: Collection[JsonPath], name: str) -> Collection[JsonPath]:
-    """Return what remains of the paths that lead through a field."""
-    return _WHOLE if () in paths else {path[1:] for path in paths if str(path[0]).lower() == name.lower()}
-
-
-def _key(key: object) -> str:
-    return str(key).lower() if isinstance(key, bool) else str(key)
-
-
-def _times(messages: list[Any]) -> list[str]:
+def time_values(messages: list[Any]) -> tuple[NDArray[np.int64], NDArray[np.bool_]]:
+    """Return the microseconds since 1970 of `Timestamp` messages, and which of them are valid."""
     seconds = np.fromiter(map(attrgetter("seconds"), messages), np.int64, len(messages))
     nanos = np.fromiter(map(attrgetter("nanos"), messages), np.int64, len(messages))
     is_valid = (seconds >= _FIRST_SECOND) & (seconds <= _LAST_SECOND) & (nanos >= 0) & (nanos < 10**9)
-    microseconds = np.where(is_valid, seconds, 0) * 10**6 + nanos // 1000
+    return np.where(is_valid, seconds, 0) * 10**6 + nanos // 1000, is_valid
+
+
+def _times(messages: list[Any]) -> list[str]:
+    microseconds, is_valid = time_values(messages)
     texts: list[str] = np.datetime_as_string(microseconds.astype("datetime64[us]"), timezone="UTC").tolist()
     for row in np.flatnonzero(~is_valid):
-        texts[row] = f"{seconds[row]} s, {nanos[row]} ns"
+        texts[row] = f"{messages[row].seconds} s, {messages[row].nanos} ns"
     return texts
 
 

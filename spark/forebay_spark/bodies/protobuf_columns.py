@@ -1,7 +1,6 @@
 """Derives the columns of a protobuf message, and checks a schema against it."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from itertools import islice
 
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
@@ -9,12 +8,15 @@ from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from forebay.api.message_type import MessageType, is_repeated
 from forebay.api.table_schema import MAX_DEPTH, MESSAGE_COLUMNS, Column, ColumnType, JsonPath
 from forebay_spark.bodies.proposal import MAX_COLUMNS, name_columns, within_limits
-from forebay_spark.bodies.protobuf import DURATION, FREE_FORM, TIMESTAMP, choices, map_value, wrapped
+from forebay_spark.bodies.protobuf import BASE64, DURATION, FREE_FORM, TIMESTAMP, UTF8, choices, map_value, wrapped
 
-MAX_LEVELS = MAX_DEPTH // 2
-"""Deeper messages are stored as JSON text. A repeated message takes two levels of a type."""
+LEVELS = range(MAX_DEPTH // 2, 3, -1)
+"""The depths beyond which messages are stored as JSON text: the first at which the schema is within its limits.
+
+A repeated message takes two levels of a type.
+"""
 MAX_FIELDS = 2000
-"""Likewise those after this many fields, since types that share their parts can have millions of paths."""
+"""So are those after this many fields, since types that share their parts can have millions of paths."""
 
 _STRING = ColumnType("STRING")
 _SCALARS = {
@@ -31,33 +33,16 @@ _WELL_KNOWN = {
     DURATION: ColumnType("DECIMAL", 21, 9),
     **dict.fromkeys(FREE_FORM, _STRING),
 }
-_PREFIX = "message_"
+PREFIX = "message_"
 
 
 def propose_columns(message: MessageType) -> tuple[Column, ...]:
     """Return a column for each field, with nested messages flattened, as far as the limits of a schema allow."""
-    return within_limits(name_columns(_fields(message), MESSAGE_COLUMNS, _PREFIX))
-
-
-def follow_message(columns: Sequence[Column], before: MessageType | None, after: MessageType) -> list[Column]:
-    """Return the columns that a message adds or widens. Raises `ValueError` if they are too many.
-
-    There are none if the user has chosen some of the fields, since the others may be left out for privacy.
-    """
-    read = {column.path: column for column in columns if not column.expression}
-    former = {column.path: column.type for column in _fields(before)} if before else {}
-    if columns and not (former and former.keys() <= read.keys()):
-        return []
-    fields = _fields(after)
-    if len(propose_columns(after)) < len(fields):
-        raise ValueError(f"{after.name} has too many fields for a column each: choose some with --schema")
-    retyped = [
-        replace(read[each.path], type=each.type)
-        for each in fields
-        if each.path in former and read[each.path].type == former[each.path] != each.type
-    ]
-    taken = (*MESSAGE_COLUMNS, *(column.name.lower() for column in columns))
-    return [*retyped, *name_columns([each for each in fields if each.path not in read], taken, _PREFIX)]
+    for levels in LEVELS:
+        fields = field_columns(message, levels)
+        if len(columns := within_limits(name_columns(fields, MESSAGE_COLUMNS, PREFIX))) == len(fields):
+            break
+    return columns
 
 
 def check_columns(columns: Sequence[Column], message: MessageType) -> None:
@@ -71,6 +56,8 @@ def _check(name: str, path: JsonPath, kind: ColumnType, message: Descriptor | No
     steps = list(path)
     while steps and (message is None or message.full_name not in FREE_FORM):
         step = str(steps.pop(0))
+        if step in (UTF8, BASE64) and not steps and (message is None or step not in message.fields_by_name):
+            return
         if message is None or message.full_name in _WELL_KNOWN or wrapped(message):
             raise ValueError(f"column {name} reads {step} of a single value: shorten its path")
         fields = {field.name.lower(): field for field in message.fields}
@@ -90,17 +77,18 @@ def _check(name: str, path: JsonPath, kind: ColumnType, message: Descriptor | No
         _check(name, member.path, member.type, message)
 
 
-def _fields(message: MessageType) -> list[Column]:
+def field_columns(message: MessageType, levels: int) -> list[Column]:
     """Return the columns without their names, and one more if they are too many."""
-    return list(islice(_Walk().message(message.descriptor, (), ()), MAX_COLUMNS + 1))
+    return list(islice(_Walk(levels).message(message.descriptor, (), ()), MAX_COLUMNS + 1))
 
 
 class _Walk:
-    def __init__(self) -> None:
+    def __init__(self, levels: int) -> None:
+        self._levels = levels
         self._count = 0
 
     def message(self, message: Descriptor, path: JsonPath, outer: tuple[str, ...]) -> Iterator[Column]:
-        is_too_deep = message.full_name in outer or len(outer) > MAX_LEVELS or self._count > MAX_FIELDS
+        is_too_deep = message.full_name in outer or len(outer) > self._levels or self._count > MAX_FIELDS
         if only := wrapped(message):
             yield from self._value(only, path, outer)
         elif message.full_name in _WELL_KNOWN or is_too_deep or not message.fields:
@@ -123,4 +111,4 @@ class _Walk:
         members = list(self._value(value or field, (), outer))
         element = ColumnType("STRUCT", members=name_columns(members, ())) if members[0].path else members[0].type
         kind = ColumnType.collection("MAP" if value else "ARRAY", _STRING if len(members) > MAX_COLUMNS else element)
-        yield Column("", kind if len(outer) <= MAX_LEVELS else _STRING, path)
+        yield Column("", kind if len(outer) <= self._levels else _STRING, path)

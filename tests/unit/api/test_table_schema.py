@@ -58,7 +58,7 @@ def test_paths_units_and_expressions_round_trip():
         ("total DECIMAL(4,5)", "a scale from 0 to 4"),
         ("tags ARRAY<STRING", "write '>'"),
         ("id INT FROM", "the name of a JSON field"),
-        ("deep " + "ARRAY<" * 9 + "INT" + ">" * 9, "at most 8 levels"),
+        ("deep " + "ARRAY<" * 17 + "INT" + ">" * 17, "at most 16 levels"),
         ("x" * 20_000, "at most 16384"),
     ],
     ids=lambda text: text[:24],

@@ -7,12 +7,16 @@ from decimal import Decimal
 
 import pyarrow as pa
 import pytest
+from opentelemetry.proto.collector.metrics.v1.metrics_service_pb2 import ExportMetricsServiceRequest
 
 from forebay.api.table_schema import format_schema, parse_schema
 from forebay_spark.bodies import protobuf
 from forebay_spark.bodies.parsing import parse_bodies
-from forebay_spark.bodies.protobuf_columns import check_columns, follow_message, propose_columns
+from forebay_spark.bodies.proposal import sample_documents
+from forebay_spark.bodies.protobuf_changes import follow_message
+from forebay_spark.bodies.protobuf_columns import check_columns, propose_columns
 from support.spark.protobuf_orders import EXTENDED, ORDER, encoded, order_type
+from support.spark.real_protobuf import SPANS, SPARKPLUG, ten_metrics, ten_spans, type_of
 
 
 def parse(bodies, schema=None, source=ORDER):
@@ -80,7 +84,7 @@ def test_paths_and_types_apply_as_in_json():
 
 def test_misfits_affect_only_their_rows(monkeypatch):
     monkeypatch.setattr(protobuf, "MAX_VALUES", 50)
-    monkeypatch.setattr(protobuf, "MAX_EXPANDED_BYTES", 100)
+    monkeypatch.setattr(protobuf, "_CHUNK_BYTES", 100)
     bodies = [
         gzip.compress(encoded(id=1)),
         b'{"id": 2}',
@@ -129,3 +133,28 @@ def test_deeply_nested_message_gets_a_valid_schema():
     )
     columns = propose_columns(order_type(source))
     assert parse_schema(format_schema(columns)) == columns
+
+
+def test_values_of_opentelemetry_are_typed():
+    (part,) = parse_bodies(pa.array([ten_spans(4)]), propose_columns(SPANS), message=SPANS)
+    span = part.columns["resource_spans"].to_pylist()[0][0]["scope_spans"][0]["spans"][0]
+    assert (span["attributes"][2]["value_int_value"], span["attributes"][4]["value_double_value"]) == (200, 0.5)
+    columns = propose_columns(type_of(ExportMetricsServiceRequest))
+    assert "filtered_attributes: ARRAY<STRUCT<key: STRING, value_string_value: STRING" in format_schema(columns)
+    assert parse_schema(format_schema(columns)) == columns
+
+
+@pytest.mark.parametrize("name", ["orders", "sparkplug", "spans"])
+def test_direct_conversion_equals_that_of_the_same_messages_as_json(name):
+    lines = [{"sku": 'a "b"', "weight": math.nan}, {"weight": 0.1}]
+    orders = [b"", encoded(id=1, lines=lines, gifts={9: {}, 10: {}}, card="", token=b"a", stars={}, timestamp={})]
+    message, bodies = {
+        "orders": (order_type(), orders),
+        "sparkplug": (order_type(SPARKPLUG), [ten_metrics(1), b"", ten_metrics(2)]),
+        "spans": (SPANS, [b"", ten_spans(1)]),
+    }[name]
+    columns = propose_columns(message)
+    (direct,) = parse_bodies(pa.array(bodies), columns, message=message)
+    (by_json,) = parse_bodies(pa.array(sample_documents(pa.array(bodies), message)), columns)
+    assert repr(pa.table(direct.columns).to_pylist()) == repr(pa.table(by_json.columns).to_pylist())
+    assert (pa.table(direct.columns).schema, direct.errors) == (pa.table(by_json.columns).schema, by_json.errors)

@@ -1,0 +1,126 @@
+"""Converts JSON values to columns, and assembles nested columns of any source."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from datetime import tzinfo
+from itertools import chain
+from typing import Any, NamedTuple
+
+import numpy as np
+import pyarrow as pa  # type: ignore[import-untyped]
+from numpy.typing import NDArray
+
+from forebay.api.table_schema import Column, ColumnType, JsonPath
+from forebay_spark.archive.columns import arrow_type
+from forebay_spark.bodies.nodes import Nodes, Problems
+from forebay_spark.bodies.scalars import convert_scalars
+
+
+class Converted(NamedTuple):
+    """The values of a column, or of a field within one."""
+
+    values: pa.Array
+    has_content: NDArray[np.bool_]
+    """False for null, and for a struct or collection of nothing but nulls."""
+    problems: list[tuple[str, Problems]]
+    """By the name of the column or nested field."""
+
+
+class JsonConverter:
+    """Converts values at any depth. A path counts from the body, or from the element of the enclosing collection."""
+
+    def __init__(self, columns: Sequence[Column], zone: tzinfo) -> None:
+        self._zone = zone
+        self.steps: dict[JsonPath, set[str | int]] = defaultdict(set)
+        """The steps that the columns take from each path."""
+        self._note_steps(columns, ())
+
+    def _note_steps(self, columns: Sequence[Column], parent: JsonPath) -> None:
+        for column in columns:
+            path = parent + column.path
+            for depth, step in enumerate(path):
+                self.steps[path[:depth]].add(step)
+            if column.type.name == "STRUCT":
+                self._note_steps(column.type.members, path)
+
+    def members(self, parent: Nodes, columns: Sequence[Column], base: JsonPath, prefix: str) -> list[Converted]:
+        """Convert columns whose paths begin at `parent`, which is at the path `base` itself."""
+        converted = []
+        for column in columns:
+            nodes = parent
+            for depth, step in enumerate(column.path):
+                nodes = nodes.child(step, self.steps[base + column.path[:depth]])
+            converted.append(self._convert(nodes, column.type, base + column.path, prefix + column.name))
+        return converted
+
+    def _convert(self, nodes: Nodes, kind: ColumnType, path: JsonPath, name: str) -> Converted:
+        if kind.name == "STRUCT":
+            return self._struct(nodes, kind, path, name)
+        if kind.members:
+            return self._collection(nodes, kind, name)
+        values, problems = convert_scalars(nodes.texts, kind, self._zone)
+        has_content = values.is_valid().to_numpy(zero_copy_only=False)
+        return Converted(values, has_content, [(name, nodes.problems | problems)])
+
+    def _struct(self, nodes: Nodes, kind: ColumnType, path: JsonPath, name: str) -> Converted:
+        is_tuple = all(member.path and isinstance(member.path[0], int) for member in kind.members)
+        containers, own = nodes.arrays if is_tuple else nodes.objects
+        members = self.members(nodes, kind.members, path, f"{name}.")
+        return struct_of(kind, members, _nulls(containers), name, own)
+
+    def _collection(self, nodes: Nodes, kind: ColumnType, name: str) -> Converted:
+        is_map = kind.name == "MAP"
+        containers, own = nodes.objects if is_map else nodes.arrays
+        filled = list(filter(None, containers))
+        texts = list(chain.from_iterable(map(dict.values, filled) if is_map else filled))
+        elements = JsonConverter(kind.members, self._zone)._convert(Nodes(texts), kind.members[0].type, (), f"{name}[]")
+        counts = np.array([len(each) if each else 0 for each in containers], np.int32)
+        keys = chain.from_iterable(filled) if is_map else None
+        return collection_of(kind, elements, counts, keys, _nulls(containers), name, own)
+
+
+def struct_of(
+    kind: ColumnType, members: Sequence[Converted], nulls: pa.Array | None, name: str, own: Problems
+) -> Converted:
+    """Assemble a struct. Its `own` problems hide those of its members."""
+    arrays = [member.values for member in members]
+    values = pa.StructArray.from_arrays(arrays, fields=list(arrow_type(kind)), mask=nulls)
+    problems = [(name, own)]
+    for inner, found in chain.from_iterable(member.problems for member in members):
+        problems.append((inner, {row: problem for row, problem in found.items() if row not in own}))
+    return Converted(values, any_content(members), problems)
+
+
+def collection_of(
+    kind: ColumnType,
+    elements: Converted,
+    counts: NDArray[np.int32],
+    keys: Iterable[str] | None,
+    nulls: pa.Array | None,
+    name: str,
+    own: Problems,
+) -> Converted:
+    """Assemble an array, or with `keys` a map, from the number of elements in each row."""
+    offsets = pa.array(np.append(0, counts.cumsum()), pa.int32())
+    if keys is None:
+        values = pa.ListArray.from_arrays(offsets, elements.values, arrow_type(kind), mask=nulls)
+    else:
+        values = pa.MapArray.from_arrays(
+            offsets, pa.array(keys, pa.string()), elements.values, arrow_type(kind), mask=nulls
+        )
+    rows = np.repeat(np.arange(len(counts)), counts)
+    has_content = (counts == 0) & values.is_valid().to_numpy(zero_copy_only=False)
+    has_content[rows[elements.has_content]] = True
+    problems = [(name, own)]
+    for inner, found in elements.problems:  # the first of each row
+        problems.append((inner, {int(rows[index]): found[index] for index in sorted(found, reverse=True)}))
+    return Converted(values, has_content, problems)
+
+
+def any_content(columns: Sequence[Converted]) -> NDArray[np.bool_]:
+    """Return the rows in which one of the columns has content."""
+    return np.asarray(np.any([column.has_content for column in columns], axis=0))
+
+
+def _nulls(containers: Sequence[Any]) -> pa.Array:
+    return pa.array([each is None for each in containers], pa.bool_())

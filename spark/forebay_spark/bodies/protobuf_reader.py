@@ -1,0 +1,276 @@
+"""Converts decoded protobuf messages to Arrow, one field of many messages at a time.
+
+A value whose column has its usual type goes there directly. Any other is written as JSON first, so that paths, types
+and misfits mean the same as in JSON bodies.
+"""
+
+from binascii import b2a_base64
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from datetime import tzinfo
+from functools import cached_property, partial
+from itertools import chain, compress
+from operator import attrgetter, itemgetter, methodcaller
+from typing import Any, NamedTuple
+
+import numpy as np
+import pyarrow as pa  # type: ignore[import-untyped]
+from google.protobuf.descriptor import Descriptor, FieldDescriptor, OneofDescriptor
+from numpy.typing import NDArray
+
+from forebay.api.message_type import is_repeated
+from forebay.api.table_schema import Column, ColumnType, JsonPath
+from forebay_spark.archive.columns import arrow_type
+from forebay_spark.bodies.converter import Converted, JsonConverter, collection_of, struct_of
+from forebay_spark.bodies.nodes import Nodes
+from forebay_spark.bodies.protobuf import (
+    BASE64,
+    TIMESTAMP,
+    UTF8,
+    JsonWriter,
+    choices,
+    entry_fields,
+    enum_names,
+    has_fields,
+    map_entries,
+    map_key,
+    map_value,
+    time_values,
+    wrapped,
+)
+from forebay_spark.bodies.values import INTEGER_BITS
+
+_ARROW_TYPES = {
+    FieldDescriptor.CPPTYPE_BOOL: pa.bool_(),
+    FieldDescriptor.CPPTYPE_ENUM: pa.int32(),
+    FieldDescriptor.CPPTYPE_INT32: pa.int32(),
+    FieldDescriptor.CPPTYPE_UINT32: pa.uint32(),
+    FieldDescriptor.CPPTYPE_INT64: pa.int64(),
+    FieldDescriptor.CPPTYPE_UINT64: pa.uint64(),
+}
+_FLOATS = {(FieldDescriptor.CPPTYPE_FLOAT, "FLOAT"), (FieldDescriptor.CPPTYPE_DOUBLE, "DOUBLE")}
+_as_list = itemgetter(slice(None))
+"""Quicker than iterating over a repeated field."""
+_base64 = partial(b2a_base64, newline=False)
+
+
+class _Values:
+    """Messages, scalars or containers of one type. Those without a `field` or a `message` are texts."""
+
+    def __init__(
+        self,
+        items: list[Any],
+        field: FieldDescriptor | None = None,
+        message: Descriptor | None = None,
+        *,
+        are_containers: bool = False,
+    ) -> None:
+        self.items = items
+        self.field = field
+        self.message = message or (field.message_type if field and not are_containers else None)
+        self.are_containers = are_containers
+        self.children: dict[str | int, _Child | None] = {}
+        self.json: Nodes | None = None
+        self._choices: dict[str, list[str | None]] = {}
+
+    @cached_property
+    def unwrapped(self) -> "_Values":
+        """The values of wrappers such as `Int32Value`, or else these."""
+        only = self.message and wrapped(self.message)
+        return _Values(list(map(attrgetter(only.name), self.items)), only) if only else self
+
+    def chosen(self, group: OneofDescriptor) -> list[str | None]:
+        """Return the member of a `oneof` that each message has."""
+        if group.name not in self._choices:
+            self._choices[group.name] = list(map(methodcaller("WhichOneof", group.name), self.items))
+        return self._choices[group.name]
+
+
+class _Child(NamedTuple):
+    """The values one step below others."""
+
+    values: _Values
+    rows: NDArray[np.intp] | None = None
+    """The parents that have one. None if all do."""
+
+
+class ProtobufReader:
+    """Reads columns from one list of messages. Raises `TooManyValuesError`."""
+
+    def __init__(self, columns: Sequence[Column], zone: tzinfo, writer: JsonWriter) -> None:
+        self._columns = columns
+        self._zone = zone
+        self._writer = writer
+        self._json = JsonConverter(columns, zone)
+
+    def read(self, messages: list[Any], kind: Descriptor) -> list[Converted]:
+        """Return the columns of whole bodies."""
+        return self._members(_Values(messages, message=kind), self._columns, (), "")
+
+    def _members(self, parent: _Values, columns: Sequence[Column], base: JsonPath, prefix: str) -> list[Converted]:
+        return [self._column(parent, column, base, prefix) for column in columns]
+
+    def _column(self, values: _Values, column: Column, base: JsonPath, prefix: str) -> Converted:
+        """Read a column whose path begins at `values`, which are at the path `base` themselves."""
+        if not values.items:
+            return _nulls(column.type, 0)
+        if not column.path:
+            converted = self._convert(values.unwrapped, column.type, base, prefix + column.name)
+            return converted or self._by_json(values, column, base, prefix)
+        step = column.path[0]
+        if step not in values.children:
+            values.children[step] = self._child(values, step, self._json.steps[base])
+        if (child := values.children[step]) is None:
+            return self._by_json(values, column, base, prefix)
+        inner = self._column(child.values, replace(column, path=column.path[1:]), (*base, step), prefix)
+        return inner if child.rows is None else spread(inner, child.rows, len(values.items))
+
+    def _by_json(self, values: _Values, column: Column, base: JsonPath, prefix: str) -> Converted:
+        if values.json is None:
+            texts = self._writer.texts(values.items, values.field, values.message, are_containers=values.are_containers)
+            values.json = Nodes(texts)
+        return self._json.members(values.json, [column], base, prefix)[0]
+
+    def _child(self, values: _Values, step: str | int, siblings: Collection[str | int]) -> _Child | None:
+        """Take one step of a path, or return None if only JSON can."""
+        items, field, message = values.items, values.field, values.message
+        self._writer.spend(len(items))
+        if values.are_containers and field:
+            if isinstance(step, str) or map_value(field):
+                return None
+            is_set = [step < len(each) for each in items]
+            return _some([each[step] for each in compress(items, is_set)], field, is_set)
+        if isinstance(step, int):
+            return None
+        if message and has_fields(message):
+            names = [*message.fields_by_name, *(group.name for group in choices(message))]
+            spellings = [step] if step in names else [each for each in names if each.lower() == step.lower()]
+            if len(spellings) == 1 and (spellings[0] == step or spellings[0] not in siblings):
+                return _field(values, message, spellings[0])
+            if not spellings and step != BASE64:  # a later descriptor set has removed it
+                return _Child(_Values([]), np.empty(0, np.intp))
+        is_opaque = field and field.type == field.TYPE_BYTES and step != UTF8  # it was a message once
+        return _Child(_Values([]), np.empty(0, np.intp)) if is_opaque else _as_text(values, step)
+
+    def _convert(self, values: _Values, kind: ColumnType, path: JsonPath, name: str) -> Converted | None:
+        if kind.name == "STRUCT":
+            is_tuple = all(member.path and isinstance(member.path[0], int) for member in kind.members)
+            if is_tuple or not (values.message and has_fields(values.message)):
+                return None
+            return struct_of(kind, self._members(values, kind.members, path, f"{name}."), None, name, {})
+        if kind.members:
+            return self._collection(values, kind, name)
+        with suppress(pa.ArrowInvalid):  # JSON describes the misfits
+            if not values.are_containers and (array := _scalars(values, kind)) is not None:
+                return Converted(array, np.ones(len(array), np.bool_), [])
+        return None
+
+    def _collection(self, values: _Values, kind: ColumnType, name: str) -> Converted | None:
+        field, containers = values.field, values.items
+        if field is None or (
+            values.message and not has_fields(values.message) and values.message.full_name != TIMESTAMP
+        ):
+            return None
+        if not values.are_containers:  # the field was repeated in an earlier descriptor set
+            if kind.name == "MAP" or not (values.message or field.type in (field.TYPE_STRING, field.TYPE_BYTES)):
+                return None
+            containers = [[each] if field.has_presence or each else [] for each in containers]
+        sizes = list(map(len, containers))
+        self._writer.spend(sum(sizes))
+        keys = None
+        if kind.name == "MAP":
+            if (parts := entry_fields(field)) is None:
+                return None
+            if not map_value(field):
+                containers = [dict(map(attrgetter(parts[0].name, parts[1].name), each)) for each in containers]
+            containers = list(map(map_entries, containers))
+            sizes = list(map(len, containers))
+            keys = [map_key(key) for each in containers for key, _ in each]
+            elements = _Values([value for each in containers for _, value in each], parts[1])
+        else:
+            if map_value(field):
+                containers = [
+                    [each.GetEntryClass()(key=k, value=v) for k, v in map_entries(each)] for each in containers
+                ]
+                sizes = list(map(len, containers))
+            elements = _Values(list(chain.from_iterable(map(_as_list, compress(containers, sizes)))), field)
+        element = Column(f"{name}[]", kind.members[0].type)
+        converted = ProtobufReader([element], self._zone, self._writer)._column(elements, element, (), "")
+        counts = np.array(sizes, np.int32)
+        return collection_of(kind, converted, counts, keys, None, name, {})
+
+
+def spread(converted: Converted, rows: NDArray[np.intp], size: int) -> Converted:
+    """Put values into some of a number of rows, and null into the others."""
+    has_content = np.zeros(size, np.bool_)
+    if not len(rows):
+        return Converted(pa.nulls(size, converted.values.type), has_content, [])
+    has_content[rows] = converted.has_content
+    indexes = np.full(size, -1)
+    indexes[rows] = np.arange(len(rows))
+    problems = [(name, {int(rows[at]): text for at, text in found.items()}) for name, found in converted.problems]
+    return Converted(converted.values.take(pa.array(indexes, mask=indexes < 0)), has_content, problems)
+
+
+def _nulls(kind: ColumnType, size: int) -> Converted:
+    return Converted(pa.nulls(size, arrow_type(kind)), np.zeros(size, np.bool_), [])
+
+
+def _some(items: list[Any], field: FieldDescriptor | None, is_set: Sequence[bool]) -> _Child:
+    if len(items) == len(is_set):
+        return _Child(_Values(items, field))
+    return _Child(_Values(items, field), np.flatnonzero(np.frombuffer(bytes(is_set), np.bool_) if items else ()))
+
+
+def _field(parent: _Values, message: Descriptor, name: str) -> _Child:
+    if (field := message.fields_by_name.get(name)) is None:
+        chosen = parent.chosen(message.oneofs_by_name[name])
+        return _some(list(filter(None, chosen)), None, list(map(bool, chosen)))
+    if is_repeated(field) or not field.has_presence:
+        return _Child(_Values(list(map(attrgetter(name), parent.items)), field, are_containers=is_repeated(field)))
+    if field.containing_oneof and len(field.containing_oneof.fields) > 1:
+        chosen = parent.chosen(field.containing_oneof)
+        is_set = [each == name for each in chosen] if name in chosen else [False] * len(chosen)
+    else:
+        is_set = list(map(methodcaller("HasField", name), parent.items))
+    return _some(list(map(attrgetter(name), compress(parent.items, is_set))), field, is_set)
+
+
+def _as_text(values: _Values, step: str) -> _Child | None:
+    """Take the step that reads bytes as text, or a text or a message as bytes."""
+    field = values.field
+    if field is None:
+        return None
+    if step == UTF8 and field.type == field.TYPE_BYTES:
+        return _Child(_Values(values.items))
+    if step == BASE64 and field.type == field.TYPE_STRING:
+        return _Child(_Values([_base64(each.encode() if isinstance(each, str) else each) for each in values.items]))
+    if step == BASE64 and values.message and has_fields(values.message):
+        return _Child(_Values([_base64(each.SerializePartialToString(deterministic=True)) for each in values.items]))
+    return None
+
+
+def _scalars(values: _Values, kind: ColumnType) -> pa.Array | None:
+    """Return None unless the column has a usual type of these values. Raises `ArrowInvalid` if one does not fit."""
+    items, field, target = values.items, values.field, arrow_type(kind)
+    if values.message:
+        if values.message.full_name != TIMESTAMP or kind.name != "TIMESTAMP":
+            return None
+        microseconds, is_valid = time_values(items)
+        return pa.array(microseconds).cast(target) if is_valid.all() else None
+    if field is None or field.type == field.TYPE_STRING:
+        return pa.array(items, target) if kind.name == "STRING" else None
+    if kind.name == "STRING":
+        if field.enum_type:
+            names = enum_names(field)
+            return pa.array([names.get(each) or str(each) for each in items], target)
+        return pa.array(map(_base64, items), target, size=len(items)) if field.type == field.TYPE_BYTES else None
+    if (field.cpp_type, kind.name) in _FLOATS:
+        numbers = np.array(items, np.float32 if kind.name == "FLOAT" else np.float64)
+        numbers[np.isnan(numbers)] = np.nan  # engines disagree on the order of a negative NaN
+        return pa.array(numbers)
+    if field.cpp_type in _ARROW_TYPES and kind.name in (*INTEGER_BITS, "DECIMAL", "BOOLEAN"):
+        whole = pa.array(items, _ARROW_TYPES[field.cpp_type])
+        return (whole.cast(pa.int8()) if whole.type == pa.bool_() else whole).cast(target)
+    return None
