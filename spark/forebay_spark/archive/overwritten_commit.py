@@ -51,6 +51,8 @@ class OverwrittenCommit:
         gone = {logged_location(self._root, each["path"]) for each in _actions(later, "remove")}
         missing = [each for each in added if each["path"] not in live and self._location(each) not in gone]
         self.outcome = "the job has repeated its commit"
+        if added and not missing:
+            self.outcome = "a checkpoint may have kept the job's commit, so check that the engine's own has its effect"
         if metadata := _actions(self._entries, "metaData"):
             if removed or _actions(later, "metaData"):
                 self.outcome = "that change of the schema is lost, so run the job that made it again"

@@ -8,8 +8,10 @@ import re
 import sys
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from unittest.mock import patch
 
 from forebay_spark.archive import delete_rows, read_archive
+from forebay_spark.archive.delta_log import DeltaLog
 from forebay_spark.runtime.session import spark_session
 from support.common.environment import CHECKOUT, SEED
 from support.spark.archives import run_archive
@@ -63,7 +65,7 @@ def check(spark, table):
 
 
 def check_maintenance(spark, table):
-    """Let delta-spark overwrite a commit, as it can on S3, and then undo a DELETE with RESTORE."""
+    """Let delta-spark overwrite a commit, as it can on S3, and undo a DELETE. Then add a nested field."""
     name = f"delta.`{table.path}`"
 
     def archive(*ids):
@@ -82,7 +84,8 @@ def check_maintenance(spark, table):
     delayed = {file: file.read_bytes() for file in table.path.glob(f"_delta_log/*{table.delta.version():020}.*")}
     for file in delayed:
         file.unlink()
-    archive(2)
+    with patch.object(DeltaLog, "checkpoint"):  # as in most rounds of a continuous job
+        archive(2)
     for file, data in delayed.items():
         file.write_bytes(data)
     assert stored_ids() == [0, 1]
@@ -102,6 +105,12 @@ def check_maintenance(spark, table):
     remedy = re.search(r"INSERT INTO.*?(?=```)", manual, re.DOTALL)[0]
     spark.sql(remedy.replace("delta.`s3a://lake/shop`", name).replace("AS OF 41", f"AS OF {version - 1}"))
     assert stored_ids() == [0, 1, 2, 3, 4, 6, 7]
+
+    table.publish({"id": 8, "lines": [{"a": 1}]})
+    table.archive("--schema", "lines ARRAY<STRUCT<a: INT>>", "--file-size", "1KiB")
+    table.archive("--schema", "lines ARRAY<STRUCT<a: INT, b: INT>>", "--file-size", "1KiB")
+    for frame in (spark.read.format("delta").load(str(table.path)), read_archive(spark, str(table.path))):
+        assert frame.where("lines[0].a = 1 AND lines[0].b IS NULL").count() == 1
     sys.stdout.write("an overwritten commit and a RESTORE are noticed\n")
 
 

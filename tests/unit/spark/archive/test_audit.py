@@ -85,6 +85,14 @@ def test_repair_that_is_interrupted_doubles_no_row_after_a_merge(table, job, led
     assert positions(table) == [0, 1]
 
 
+def test_commit_that_a_checkpoint_has_kept_is_not_added_twice(table, job, ledger, caplog):
+    version = commit_rows(table, ledger, [1])
+    job.log.checkpoint()
+    write_version(table, version)
+    start_job(table)
+    assert (positions(table), "a checkpoint may have kept" in caplog.text) == ([0, 1], True)
+
+
 def test_batch_that_another_run_has_written_again_is_not_repeated(table, ledger):
     other = open_ledger(table)
     write_version(table, commit_rows(table, ledger, [1]))
