@@ -1,8 +1,9 @@
 """Entry point of the Spark jobs, for both `python -m forebay_spark JOB` and spark-submit.
 
 Each job is a module in `forebay_spark.jobs` that is listed in `JOBS`. The module's docstring is the job's help text,
-`arguments(parser)` adds its options, and `run(options, spark)` runs it. An optional `check(options)` refuses
-mistakes before Spark is started, and an optional `needs_spark(options)` can do without it.
+`forebay.api.spark_options` declares its options, and `run(options, spark)` runs it. It may also have
+`arguments(parser)` to add further options, `check(options)` to refuse mistakes before Spark is started, and
+`needs_spark(options)` to do without it.
 """
 
 import argparse
@@ -13,10 +14,11 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Protocol
 
+from forebay.api.spark_options import COMMON_OPTIONS, JOB_OPTIONS
 from forebay.runtime import ForebayError
 from forebay.util.extras import install_hint
 from forebay_spark.errors import OptionError
-from forebay_spark.runtime.arguments import local_path, spark_property
+from forebay_spark.job_parser import add_options
 from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.result import JobResult, format_result, publish_result
 from forebay_spark.runtime.s3_libraries import cache_directory, is_installed
@@ -48,9 +50,6 @@ JOBS = {
 class Job(Protocol):
     """The interface of a module in `forebay_spark.jobs`."""
 
-    def arguments(self, parser: argparse.ArgumentParser) -> None:
-        """Add the job's options to the parser."""
-
     def run(self, options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
         """Run the job. Raises `ForebayError` or `OSError`."""
 
@@ -68,14 +67,9 @@ def build_parser(names: Iterable[str]) -> argparse.ArgumentParser:
         job = load_job(name)
         text = (job.__doc__ or "").strip()
         command = commands.add_parser(name, help=text.splitlines()[0], description=text)
-        job.arguments(command)
-        where = command.add_mutually_exclusive_group()
-        where.add_argument("--cores", type=int, metavar="NUMBER", help="number of cores for a local run (default: all)")
-        where.add_argument("--master", metavar="URL", help="Spark master, e.g. spark://host:7077 (default: local)")
-        command.add_argument(
-            "--conf", type=spark_property, action="append", default=[], metavar="KEY=VALUE", help="a Spark property"
-        )
-        command.add_argument("--figures", type=local_path, metavar="FILE", help="also write the result line to FILE")
+        add_options(command, (*JOB_OPTIONS.get(name, ()), *COMMON_OPTIONS))
+        if add_own := getattr(job, "arguments", None):
+            add_own(command)
     return parser
 
 

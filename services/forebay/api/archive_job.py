@@ -1,11 +1,11 @@
 """What the operator and `forebay up` share to run an archive job: its arguments, restart delays and metrics."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
-from forebay.api.message_type import INLINE_PREFIX
 from forebay.api.quantities import format_duration, format_size
+from forebay.api.spark_options import INLINE_PREFIX, JOB_OPTIONS, Kind
 from forebay.api.v1alpha1.compaction import CompactionSpec, ProtobufBodies, TableFormat
 from forebay.api.v1alpha1.status import ArchiveProgress
 
@@ -40,39 +40,43 @@ def archive_arguments(spec: CompactionSpec) -> list[str]:
         for store, queues in spec.archived_queues.items()
         for queue in queues
     ]
-    options = {
-        "--max-rows-per-batch": archive.max_rows_per_batch,
-        "--file-size": archive.file_size and format_size(archive.file_size),
-        "--format": archive.table_format,
-        "--schema": one_line(archive.body_schema),
-        "--source-time-zone": archive.source_time_zone,
-        **protobuf_options(archive.protobuf),
-        "--max-event-age": archive.max_event_age and format_duration(archive.max_event_age),
-        "--max-event-lead": archive.max_event_lead and format_duration(archive.max_event_lead),
-        "--event-time": archive.event_time,
-        "--retention": archive.retention and format_duration(archive.retention),
-        "--clear-gaps-until": archive.clear_gaps_until,
-        "--interval": archive.interval and format_duration(archive.interval),
-    }
-    flags = {
-        "--allow-data-loss": archive.allow_data_loss,
-        "--drop-bodies": archive.drop_bodies,
-        "--include-replays": archive.include_replays,
-    }
-    arguments += (f"{option}={value}" for option, value in options.items() if value is not None)
-    return [*arguments, *(flag for flag, is_set in flags.items() if is_set)]
+    for option in JOB_OPTIONS["archive"]:
+        value = _field(archive, option.field)
+        if option.kind is Kind.FLAG:
+            arguments += [option.flag] if value else []
+        elif value is not None:
+            arguments.append(f"{option.flag}={_FORMATS.get(option.kind, str)(value)}")
+    return arguments
+
+
+def _field(value: Any, path: str) -> Any:
+    for name in path.split("."):
+        value = getattr(value, name) if name and value is not None else None
+    return value
+
+
+def _inline(descriptor_set: str) -> str:
+    return INLINE_PREFIX + "".join(descriptor_set.split())
 
 
 def protobuf_options(bodies: ProtobufBodies | None) -> dict[str, str]:
     """Return the options that give a job the type of its bodies."""
     if bodies is None:
         return {}
-    return {"--descriptor-set": INLINE_PREFIX + "".join(bodies.descriptor_set.split()), "--message": bodies.message}
+    return {"--descriptor-set": _inline(bodies.descriptor_set), "--message": bodies.message}
 
 
 def one_line(schema: str | None) -> str | None:
     """Join the lines of a schema, for use as an argument."""
     return schema and " ".join(filter(None, map(str.strip, schema.split("\n"))))
+
+
+_FORMATS: dict[Kind, Callable[[Any], object]] = {
+    Kind.SIZE: format_size,
+    Kind.DURATION: format_duration,
+    Kind.COLUMNS: one_line,
+    Kind.DESCRIPTOR_SET: _inline,
+}
 
 
 def archive_metrics(

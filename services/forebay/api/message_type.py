@@ -18,7 +18,6 @@ MAX_TYPE_BYTES = 512 << 10
 """Limit of the files that one message needs, without their comments. A table's log holds them."""
 MAX_INLINE_LENGTH = 120_000
 """Limit of a descriptor set in base64, which must fit one argument of a process."""
-INLINE_PREFIX = "base64:"
 
 _WELL_KNOWN = {
     f"google/protobuf/{name}.proto": f"google.protobuf.{name}_pb2"

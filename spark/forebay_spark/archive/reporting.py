@@ -2,7 +2,7 @@
 
 import json
 import sys
-from argparse import ArgumentParser, ArgumentTypeError
+from argparse import ArgumentTypeError
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime
@@ -26,16 +26,6 @@ from forebay_spark.errors import OptionError
 Destination = Address | Literal["-"]
 REQUEST_TIMEOUT = 5.0
 """Seconds for which a client may stay silent."""
-
-
-def add_status_argument(parser: ArgumentParser) -> None:
-    """Add `--status`."""
-    parser.add_argument(
-        "--status",
-        type=destination,
-        metavar="[HOST]:PORT",
-        help="serve /status and /metrics here, without authentication; '-' prints the status after each round",
-    )
 
 
 def destination(text: str) -> Destination:

@@ -11,26 +11,24 @@ import threading
 from collections.abc import Sequence
 from contextlib import nullcontext
 from dataclasses import replace
-from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from forebay.api.table_schema import check_event_time
 from forebay_spark.archive.archiver import ArchiveRun
-from forebay_spark.archive.arguments import add_schema_arguments, body_schema, duration_between, row_count
+from forebay_spark.archive.arguments import body_schema
 from forebay_spark.archive.destination import Archive, Destination
 from forebay_spark.archive.frontiers import FrontierWriter
 from forebay_spark.archive.parquet_archive import ParquetArchive
-from forebay_spark.archive.reporting import add_status_argument, status_reporter
+from forebay_spark.archive.reporting import status_reporter
 from forebay_spark.archive.rounds import Rounds
 from forebay_spark.archive.sources import Source, resolve_sources
 from forebay_spark.archive.status import QueueStatus, StatusCallback
 from forebay_spark.archive.storage_files import StorageFiles
-from forebay_spark.archive.table import MIN_RETENTION, is_table
+from forebay_spark.archive.table import is_table
 from forebay_spark.archive.tasks import run_here
 from forebay_spark.connector.connection import StoreConnection
 from forebay_spark.connector.missing import LOSS_CAUSES
 from forebay_spark.errors import OptionError
-from forebay_spark.runtime import arguments as types
 from forebay_spark.runtime.result import JobResult
 from forebay_spark.runtime.signals import stop_on_sigterm
 from forebay_spark.storage import UnfencedError
@@ -42,72 +40,6 @@ log = logging.getLogger(__name__)
 
 CONTINUOUS_RETRY_SECONDS = 10.0
 """The next round is the retry of a continuous job, and a task that waits for one Store keeps a core from the others."""
-
-
-def arguments(parser: argparse.ArgumentParser) -> None:
-    """Add the job's options."""
-    add = parser.add_argument
-    add("--store", action="append", required=True, metavar="[NAME=]HOST:PORT", help="a Store; may be repeated")
-    add(
-        "--tls",
-        action="append",
-        default=[],
-        metavar="[NAME=]DIRECTORY",
-        help="directory with tls.crt, tls.key and ca.crt, on the driver and on every executor; may be repeated",
-    )
-    add(
-        "--queue",
-        action="append",
-        required=True,
-        metavar="[STORE/]NAME",
-        help="a queue of every Store, or of one; may be repeated",
-    )
-    add("--output", type=types.location, required=True, metavar="URI", help="the archive")
-    add("--format", choices=("parquet", "delta"), help="default: that of the existing archive, or else parquet")
-    add_schema_arguments(parser)
-    add("--event-time", metavar="COLUMN", help="partition by the date of this column instead of the date of receipt")
-    for option, side, default in (("--max-event-age", "before", "365d"), ("--max-event-lead", "after", "1d")):
-        add(
-            option,
-            type=duration_between(timedelta(days=1), timedelta(days=36500)),
-            metavar="DURATION",
-            help=f"partition by receipt if the event is longer {side} it (default: the table's, or else {default})",
-        )
-    add("--drop-bodies", action="store_true", help="keep only the bodies that do not fit the schema")
-    add(
-        "--interval",
-        type=duration_between(timedelta(seconds=1), timedelta(days=1)),
-        metavar="DURATION",
-        help="keep running, and commit at this interval",
-    )
-    add(
-        "--retention",
-        type=duration_between(MIN_RETENTION, timedelta(days=3650)),
-        metavar="DURATION",
-        help="time for which replaced files and old versions stay readable (default: the table's, or else 7d)",
-    )
-    add(
-        "--max-rows-per-batch",
-        type=row_count,
-        default="1000000",
-        metavar="NUMBER",
-        help="rows to commit and remove from a queue at a time (default: %(default)s)",
-    )
-    add(
-        "--file-size",
-        type=types.size,
-        default="128MiB",
-        metavar="SIZE",
-        help="size up to which small files are merged (default: %(default)s)",
-    )
-    add(
-        "--allow-data-loss",
-        action="store_true",
-        help="succeed despite a gap, and continue with a queue that was restored or created again",
-    )
-    add("--clear-gaps-until", type=types.moment, metavar="TIME", help="clear the gaps that were found up to this time")
-    add("--include-replays", action="store_true", help="also archive the messages that a replay has published")
-    add_status_argument(parser)
 
 
 def check(options: argparse.Namespace) -> None:

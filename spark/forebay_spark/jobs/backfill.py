@@ -13,7 +13,7 @@ from functools import partial
 from typing import TYPE_CHECKING, cast
 
 from forebay.api.table_schema import Column, names_in
-from forebay_spark.archive.arguments import add_schema_arguments, body_schema
+from forebay_spark.archive.arguments import body_schema
 from forebay_spark.archive.backfill import Backfill
 from forebay_spark.archive.delta_archive import has_commits
 from forebay_spark.archive.delta_log import DeltaLog
@@ -28,30 +28,10 @@ from forebay_spark.archive.rows import TableRows
 from forebay_spark.archive.schema_history import BodySchema, SchemaHistory
 from forebay_spark.archive.table import TableFile, table_files
 from forebay_spark.errors import OptionError
-from forebay_spark.runtime import arguments as types
 from forebay_spark.runtime.result import JobResult
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
-
-
-def arguments(parser: argparse.ArgumentParser) -> None:
-    """Add the job's options."""
-    add = parser.add_argument
-    add("--output", type=types.location, required=True, metavar="URI", help="the table")
-    add_schema_arguments(parser)
-    add(
-        "--column",
-        action="append",
-        default=[],
-        metavar="NAME",
-        help="a column to fill; may be repeated (default: those in --schema, or else all)",
-    )
-    add("--allow-nulls", action="store_true", help="replace a stored value with null if its body now gives none")
-    add("--revert", action="store_true", help="allow definitions that a later version of the schema has replaced")
-    add("--queue", action="append", default=[], metavar="NAME", help="a queue; may be repeated (default: all)")
-    add("--from", dest="since", type=day, default=date.min, metavar="DATE", help="first partition to include")
-    add("--until", type=day, metavar="DATE", help="first partition to exclude")
 
 
 def day(text: str) -> date:
@@ -65,7 +45,7 @@ def day(text: str) -> date:
 def check(options: argparse.Namespace) -> None:
     """Raise `OptionError` for the mistakes that show without Spark or the table."""
     body_schema(options)
-    if options.until and options.since >= options.until:
+    if options.since and options.until and options.since >= options.until:
         raise OptionError(f"--from {options.since} is not before --until {options.until}: swap or widen them")
 
 
@@ -131,7 +111,7 @@ def _rewrite(
 
 def _is_selected(options: argparse.Namespace, queues: Collection[str], file: TableFile) -> bool:
     has_queue = file.queue in queues if file.queue else not options.queue
-    return has_queue and options.since <= file.date and (not options.until or file.date < options.until)
+    return has_queue and (options.since or date.min) <= file.date and (not options.until or file.date < options.until)
 
 
 def _check_alike(history: SchemaHistory, queues: Sequence[str], given: Sequence[Column]) -> None:

@@ -16,20 +16,8 @@ from forebay_spark.errors import OptionError
 from forebay_spark.outcomes.logs import DAMAGED, MountedLog, OutcomeLog, ServedLog
 from forebay_spark.outcomes.parquet_store import OutcomeStore
 from forebay_spark.outcomes.schema import BACKLOGS, OUTCOMES, is_damaged, parse_lines, table_rows
-from forebay_spark.runtime.arguments import local_path, location
 from forebay_spark.runtime.endpoint import ServiceEndpoint
 from forebay_spark.runtime.result import JobResult
-
-
-def arguments(parser: argparse.ArgumentParser) -> None:
-    """Add the job's options."""
-    log = parser.add_mutually_exclusive_group(required=True)
-    log.add_argument("--outcomes", type=local_path, metavar="DIR", help="outcome log directory, on every machine")
-    log.add_argument("--outfeed", metavar="ADDRESS", help="host:port of a running Outfeed, to read its log over gRPC")
-    parser.add_argument("--tls", type=local_path, metavar="DIR", help="client certificate for --outfeed")
-    parser.add_argument(
-        "--to", type=location, required=True, metavar="URI", help="Parquet directory; created if missing"
-    )
 
 
 def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:

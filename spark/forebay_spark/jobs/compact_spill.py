@@ -20,7 +20,7 @@ from forebay_spark.compaction.rewriter import CompactionTask
 from forebay_spark.compaction.spill_location import SpillLocation, add_location_arguments, parse_locations
 from forebay_spark.compaction.split import compact_split
 from forebay_spark.compaction.stats import CompactionStats
-from forebay_spark.runtime.arguments import duration, size
+from forebay_spark.runtime.arguments import size
 from forebay_spark.runtime.progress import progress
 from forebay_spark.runtime.result import JobResult
 
@@ -35,21 +35,8 @@ TASKS_PER_CORE = 4
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    """Add the job's options."""
+    """Add the options that `forebay spark compact` derives or lacks."""
     add_location_arguments(parser)
-    parser.add_argument(
-        "--max-age",
-        type=duration,
-        metavar="DURATION",
-        help="drop articles older than this, e.g. 10d (default: no limit)",
-    )
-    parser.add_argument(
-        "--max-bytes",
-        type=size,
-        metavar="SIZE",
-        help="limit each peer's backlog and deferred entries to this size each, dropping the oldest, "
-        "e.g. 1GB (default: no limit)",
-    )
     parser.add_argument(
         "--rotate-bytes",
         type=size,

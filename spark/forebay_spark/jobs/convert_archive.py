@@ -7,17 +7,11 @@ import argparse
 from typing import TYPE_CHECKING
 
 from forebay_spark.archive.destination import Destination
-from forebay_spark.runtime import arguments as types
 from forebay_spark.runtime.result import JobResult
 from forebay_spark.storage import open_storage
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
-
-
-def arguments(parser: argparse.ArgumentParser) -> None:
-    """Add the job's options."""
-    parser.add_argument("--output", type=types.location, required=True, metavar="URI", help="the archive")
 
 
 def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:

@@ -12,22 +12,8 @@ from forebay_spark.outcomes.parquet_store import OutcomeStore
 from forebay_spark.outcomes.schema import BACKLOGS, OUTCOMES
 from forebay_spark.report.page import render, render_empty
 from forebay_spark.report.summary import last_days, summarize
-from forebay_spark.runtime.arguments import location
 from forebay_spark.runtime.result import JobResult
 from forebay_spark.storage import open_storage
-
-
-def arguments(parser: argparse.ArgumentParser) -> None:
-    """Add the job's options."""
-    parser.add_argument(
-        "--outcomes",
-        type=location,
-        required=True,
-        metavar="URI",
-        help="Parquet directory written by compact-outcomes",
-    )
-    parser.add_argument("--to", type=location, required=True, metavar="URI", help="output file; replaced if it exists")
-    parser.add_argument("--days", type=int, default=7, help="days to cover, up to the newest data (default: 7)")
 
 
 def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:

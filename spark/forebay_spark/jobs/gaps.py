@@ -13,19 +13,12 @@ from forebay_spark.archive.progress import WORK, Progress, QueueLayout, parquet_
 from forebay_spark.archive.sources import DEFAULT_STORE
 from forebay_spark.archive.table import is_table, open_table
 from forebay_spark.errors import OptionError
-from forebay_spark.runtime import arguments as types
 from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.result import JobResult
 from forebay_spark.storage import Storage, open_storage
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
-
-
-def arguments(parser: argparse.ArgumentParser) -> None:
-    """Add the job's options."""
-    parser.add_argument("--output", type=types.location, required=True, metavar="URI", help="the archive")
-    parser.add_argument("--clear", action="store_true", help="stop reporting the present gaps")
 
 
 def needs_spark(options: argparse.Namespace) -> bool:

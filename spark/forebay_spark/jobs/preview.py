@@ -16,7 +16,7 @@ import pyarrow as pa  # type: ignore[import-untyped]
 from forebay.api.table_schema import Column, format_schema
 from forebay.client.store.client import Store
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay_spark.archive.arguments import add_schema_arguments, add_store_arguments, body_schema, row_count
+from forebay_spark.archive.arguments import body_schema
 from forebay_spark.archive.columns import full_schema, optional_fields, typed_schema, utc_dates, with_columns
 from forebay_spark.archive.expressions import RowEvaluator
 from forebay_spark.archive.reading import check_queues
@@ -32,7 +32,6 @@ from forebay_spark.bodies.protobuf_columns import check_columns, propose_columns
 from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
 from forebay_spark.connector.pages import decode_page
 from forebay_spark.errors import JobError, OptionError
-from forebay_spark.runtime import arguments as types
 from forebay_spark.runtime.result import JobResult
 from forebay_spark.storage import arrow_files, open_storage
 
@@ -41,19 +40,6 @@ if TYPE_CHECKING:
 
 MAX_SHOWN_BODY_BYTES = 200
 MAX_SHOWN_FIELDS = 50
-
-
-def arguments(parser: argparse.ArgumentParser) -> None:
-    """Add the job's options."""
-    add = parser.add_argument
-    add_store_arguments(parser, required=False)
-    add("--input", type=types.location, metavar="URI", help="a Delta table to sample instead of a Store")
-    add("--queue", metavar="NAME", help="the queue (default in a table: all)")
-    add_schema_arguments(parser)
-    add("--sample", type=row_count, default="1000", metavar="NUMBER", help="messages to read (default: %(default)s)")
-    add(
-        "--rows", type=row_count, default="10", metavar="NUMBER", help="rows and misfits to show (default: %(default)s)"
-    )
 
 
 def needs_spark(options: argparse.Namespace) -> bool:

@@ -18,7 +18,6 @@ from pyspark.sql import DataFrame, SparkSession
 
 from forebay.client.store.target import PublishTarget
 from forebay.runtime import ForebayError
-from forebay_spark.archive.arguments import add_store_arguments
 from forebay_spark.archive.files import FOOTER_READERS, has_all_bodies
 from forebay_spark.archive.reading import Selection, TimeRange, select_files
 from forebay_spark.archive.replay_key import ensure_marks
@@ -28,7 +27,6 @@ from forebay_spark.errors import OptionError
 from forebay_spark.replay.ordering import ORDER
 from forebay_spark.replay.receipts import Receipt
 from forebay_spark.replay.tasks import MESSAGE_COLUMNS, OUTCOME_SCHEMA, DroppedBodyError, Outcome, Replay
-from forebay_spark.runtime import arguments as types
 from forebay_spark.runtime.locations import missing_file_problem
 from forebay_spark.runtime.result import JobResult
 from forebay_spark.storage import ArrowFiles, arrow_files, open_storage
@@ -38,27 +36,6 @@ log = logging.getLogger(__name__)
 MAX_TASKS = 64
 """Queues that can be published at once."""
 MIN_RATE = 0.001
-
-
-def arguments(parser: argparse.ArgumentParser) -> None:
-    """Add the job's options."""
-    add_store_arguments(parser)
-    parser.add_argument("--input", type=types.location, required=True, metavar="URI", help="the archive")
-    parser.add_argument(
-        "--queue", action="append", default=[], metavar="NAME", help="an archived queue; may be repeated (default: all)"
-    )
-    parser.add_argument(
-        "--from", dest="since", type=types.moment, metavar="TIME", help="first time of receipt to include"
-    )
-    parser.add_argument("--until", type=types.moment, metavar="TIME", help="first time of receipt to exclude")
-    parser.add_argument("--where", metavar="SQL", help='predicate on the archive\'s columns, e.g. "priority > 0"')
-    parser.add_argument("--address", help="address to publish to (default: each message's own)")
-    parser.add_argument("--to-exchange", metavar="NAME", help="exchange to publish to")
-    parser.add_argument("--to-queue", metavar="NAME", help="the only queue to publish to")
-    parser.add_argument("--run-id", metavar="ID", help="deduplicate against an earlier run with this ID and selection")
-    parser.add_argument(
-        "--rate", type=rate, metavar="MESSAGES_PER_SECOND", help="limit for all queues together (default: none)"
-    )
 
 
 def rate(text: str) -> float:

@@ -11,18 +11,10 @@ from pyspark.sql import SparkSession
 
 from forebay.msgstore import MessageStoreError
 from forebay_spark.errors import JobError
-from forebay_spark.runtime.arguments import local_path
 from forebay_spark.runtime.result import JobResult, StatValue
 from forebay_spark.sources.data_directory import DataDirectory
 from forebay_spark.verify.inspection import StoreInspection
 from forebay_spark.verify.result import VerifyResult
-
-
-def arguments(parser: argparse.ArgumentParser) -> None:
-    """Add the job's options."""
-    parser.add_argument(
-        "--data", type=local_path, required=True, metavar="DIR", help="a service's data directory, or a copy of it"
-    )
 
 
 def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:

@@ -1,6 +1,7 @@
 """Argparse types for paths, URIs and Spark properties, and for durations and sizes in the syntax that resources use."""
 
 from argparse import ArgumentTypeError
+from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -38,6 +39,17 @@ def duration(text: str) -> timedelta:
         return parse_duration(text)
     except ValueError as error:
         raise ArgumentTypeError(str(error)) from None
+
+
+def duration_between(shortest: str, longest: str) -> Callable[[str], timedelta]:
+    """Return a parser of durations in a range, which raises `ArgumentTypeError`."""
+
+    def parse(text: str) -> timedelta:
+        if not duration(shortest) <= (value := duration(text)) <= duration(longest):
+            raise ArgumentTypeError(f"{text} is out of range: use {shortest} to {longest}")
+        return value
+
+    return parse
 
 
 def moment(text: str) -> datetime:

@@ -19,6 +19,7 @@ from forebay.announcer.persistence.job_codec import ClockReading, encode
 from forebay.outfeed.token import decode
 from forebay.spill import DeadLetter
 from forebay.spill.keys import Kind, OwnerKeys, registry_key
+from forebay_spark.__main__ import build_parser
 from forebay_spark.compaction.compaction import CompactionLimits
 from forebay_spark.compaction.plans import serialize_plan
 from forebay_spark.compaction.rewriter import CompactionTask
@@ -59,9 +60,7 @@ SPREAD = {
 
 
 def options(valkey: Valkey, *arguments: str) -> argparse.Namespace:
-    parser = argparse.ArgumentParser()
-    compact_spill.arguments(parser)
-    return parser.parse_args(["--uid", UID, "--url", valkey.url, *arguments])
+    return build_parser(["compact-spill"]).parse_args(["compact-spill", "--uid", UID, "--url", valkey.url, *arguments])
 
 
 def run(spark: SparkSession, valkey: Valkey, *arguments: str) -> JobResult:

@@ -1,4 +1,3 @@
-from argparse import ArgumentParser
 from contextlib import nullcontext
 from datetime import timedelta
 from types import SimpleNamespace
@@ -8,6 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.spill import Depth
+from forebay_spark.__main__ import build_parser
 from forebay_spark.compaction.compaction import CompactionLimits
 from forebay_spark.compaction.rewriter import CompactionTask
 from forebay_spark.compaction.spill_location import SpillLocation
@@ -33,18 +33,16 @@ def test_no_balanced_group_exceeds_the_average_by_more_than_one_owner(sizes: dic
 
 
 def test_compaction_age_and_size_limits_are_off_by_default() -> None:
-    parser = ArgumentParser()
-    compact_spill.arguments(parser)
-    options = parser.parse_args(["--uid", "u"])
+    parser = build_parser(["compact-spill"])
+    options = parser.parse_args(["compact-spill", "--uid", "u"])
     assert (options.max_age, options.max_bytes, options.rotate_bytes) == (None, None, 10_000_000)
 
 
 def test_compaction_limits_use_the_unit_notation_of_manifests(capsys) -> None:
-    parser = ArgumentParser()
-    compact_spill.arguments(parser)
-    assert parser.parse_args(["--uid", "u", "--max-age", "10d"]).max_age == timedelta(days=10)
+    parser = build_parser(["compact-spill"])
+    assert parser.parse_args(["compact-spill", "--uid", "u", "--max-age", "10d"]).max_age == timedelta(days=10)
     with pytest.raises(SystemExit):
-        parser.parse_args(["--uid", "u", "--max-bytes", "10"])
+        parser.parse_args(["compact-spill", "--uid", "u", "--max-bytes", "10"])
     assert " 10B" in capsys.readouterr().err
 
 

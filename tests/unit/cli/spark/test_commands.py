@@ -79,3 +79,10 @@ def test_outcomes_and_report_keep_the_slashes_of_a_uri(options_of):
     outcomes = options_of("outcomes --outfeed hub:7119 --to s3a://lake/hub")
     report = options_of("report --outcomes s3a://lake/hub --to s3a://lake/hub.html")
     assert (outcomes.outfeed, outcomes.to, str(report.to)) == ("hub:7119", report.outcomes, "s3a://lake/hub.html")
+
+
+def test_omitted_options_get_the_defaults_of_the_job_and_the_usual_store(options_of, monkeypatch):
+    monkeypatch.setenv("FOREBAY_STORE", "s:1")
+    options = options_of("archive --queue a --output lake --master '' --file-size ''")
+    assert (options.store, options.master, options.file_size, options.tls) == (["s:1"], None, 128 << 20, [])
+    assert options_of("report --outcomes a --to b").days == 7
