@@ -15,6 +15,7 @@ from forebay.lifecycle.catalog import Catalog, CatalogEntry, ChildResource, Data
 from forebay.lifecycle.losses import Loss, merged
 from forebay.lifecycle.report import DetachedData, DetachedDataReport
 from forebay.lifecycle.set_aside import SetAside
+from forebay.lifecycle.succession import ClientKey, claimants, successions
 from forebay.msgstore import MessageStoreError
 from forebay.runtime.clock import Clock
 from forebay.runtime.config.changes import Action, Change, Identity
@@ -105,6 +106,8 @@ class DesiredState:
     retention: float
     """Seconds."""
     from_kubernetes: bool = False
+    client_key: ClientKey | None = None
+    """Recognizes the successor of a resource. Without it, data follows only the names of resources."""
 
 
 class Preview(NamedTuple):
@@ -166,10 +169,10 @@ class LifecycleManager:
         """Return what `apply` would do."""
         async with self._lock:
             before, after = self._catalog.entries, self._catalog.copy()
-            conflicts = after.assign(desired.uid, desired.children)
+            conflicts = await self._assign(after, desired, deleting=False)
             changes = {}
             for entry in after.entries.values():
-                if entry.id in before and before[entry.id].attached != entry.attached:
+                if entry.id in before and _changes_owner(before[entry.id], entry):
                     changes[self._backend.kind, self._service[1], entry.name] = _change(await self._inspect(entry))
             return Preview(conflicts, changes)
 
@@ -314,9 +317,7 @@ class LifecycleManager:
         self._check_can_detach(desired, catalog)
         before, self._catalog = self._catalog.entries, catalog
         self._age()
-        self._conflicts = catalog.assign(
-            desired.uid, desired.children, deleting=desired.from_kubernetes and self.active
-        )
+        self._conflicts = await self._assign(catalog, desired, deleting=desired.from_kubernetes and self.active)
         self.report.retention = desired.retention
         # Saved first, so that no message is confirmed into data that the catalog does not name.
         await self._save()
@@ -338,7 +339,28 @@ class LifecycleManager:
             await self._save()
         if await self._review_detached() and self._conflicts:  # the conflicting data may have been empty
             return await self._reconcile(desired, catalog.copy())
+        self.report.claimants = claimants(catalog, desired.client_key) if desired.client_key else {}
         return {**violations, **self._conflicts}
+
+    async def _assign(self, catalog: Catalog, desired: DesiredState, *, deleting: bool) -> dict[str, FieldViolation]:
+        """Like `Catalog.assign`, but also give the data of a removed resource to its successor."""
+        before = dict(catalog.entries)
+        conflicts = catalog.assign(desired.uid, desired.children, deleting=deleting)
+        moved: set[str] = set()
+        for former, current in list(successions(catalog, before, desired.client_key) if desired.client_key else ()):
+            if moved.isdisjoint((former.id, current.id)) and await self._can_replace(former, current):
+                catalog.rename(former.id, current.name)
+                moved |= {former.id, current.id}
+        return catalog.assign(desired.uid, desired.children) if moved else conflicts
+
+    async def _can_replace(self, former: CatalogEntry, current: CatalogEntry) -> bool:
+        """Return whether a successor gains by getting the former data in place of its own, and loses nothing."""
+        existing = await self._backend.existing({former.id, current.id})
+        if not self.active:  # Nothing is open yet, so nothing can be counted.
+            return existing == {former.id}
+        if not (await self._inspect(current)).empty:
+            return False
+        return existing == {former.id} or not (await self._inspect(former)).empty
 
     def _check_can_detach(self, desired: DesiredState, catalog: Catalog) -> None:
         """Refuse a change that would wait for disk space after taking away the name that a purge needs."""
@@ -480,6 +502,11 @@ class LifecycleManager:
         if current and current.id != entry.id and not swap and (messages := await self._backend.count(current.id)):
             problem = f"{kind} {name} holds {messages} messages: let it drain, or use --swap to detach them in exchange"
             raise FailedPreconditionError(problem, reason="TARGET_NOT_EMPTY")
+
+
+def _changes_owner(before: CatalogEntry, after: CatalogEntry) -> bool:
+    is_inherited = after.attached and before.name != after.name and before.uid != after.uid
+    return is_inherited or before.attached != after.attached
 
 
 def _change(data: DetachedData) -> Change:

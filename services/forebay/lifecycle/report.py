@@ -51,6 +51,8 @@ class DetachedDataReport:
         """Seconds."""
         self.detached: dict[str, DetachedData] = {}
         """By ID, oldest first."""
+        self.claimants: dict[str, str] = {}
+        """By the ID of detached data, the resource that now has its queue or peer."""
         self.aged_at = clock.monotonic()
         """The time up to which the entries count their `detached_seconds`."""
         self.save_error = ""
@@ -119,6 +121,12 @@ class DetachedDataReport:
             names = _summarize(unexpected)
             remedy = "reattach or purge it with `forebay detached`"
             yield Degradation("DetachedData", f"data without a {self.kind} is retained: {names}; {remedy}")
+        for data in unexpected:
+            # A team cannot read the conditions of a shared Store.
+            if name := self.claimants.get(data.entry.id):
+                problem = f"the data of the earlier {self.kind} {data} is retained, but not delivered"
+                remedy = f"the service's owner can reattach or purge {data.entry.id} with `forebay detached`"
+                yield Degradation("DetachedData", f"{problem}; {remedy}", self.kind, name)
 
     def collect(self) -> Iterator[Metric]:
         """Yield the metrics."""

@@ -1,5 +1,6 @@
 """Adapts an Outfeed's peers to the lifecycle manager, which detaches, adopts and purges their data."""
 
+import json
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
@@ -15,6 +16,13 @@ from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import FieldViolation
 
 KIND = "Peerfeed"
+
+
+def _client_key(_name: str, spec: Settings) -> str:
+    """Identify a peer by its whole spec, because several Peerfeeds may send different articles to one host."""
+    return json.dumps(
+        {field: value for field, value in spec.items() if field != "outfeedRef"}, sort_keys=True, default=str
+    )
 
 
 class PeerConfiguration:
@@ -34,7 +42,7 @@ class PeerConfiguration:
             ChildResource(each.name, each.uid, spec if each.name in self._valid else None) for each, spec in found
         ]
         retention = outfeed.spec.storage.detached_retention.total_seconds()
-        self.desired = DesiredState(outfeed.metadata.uid, children, retention, document.from_kubernetes)
+        self.desired = DesiredState(outfeed.metadata.uid, children, retention, document.from_kubernetes, _client_key)
 
     def options(self, entry: CatalogEntry, running: PeerOptions | None) -> PeerOptions | None:
         """Return the options to serve an entry with. An invalid change leaves working options in effect."""

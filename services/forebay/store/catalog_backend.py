@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
 from forebay.api.batch_cache import BatchCache
+from forebay.api.store_names import team_of
 from forebay.api.v1alpha1 import Store, StoreQueue, StoreSpec
 from forebay.lifecycle.catalog import CatalogEntry, ChildResource, Settings
 from forebay.lifecycle.children import child_specs, read_child
@@ -29,6 +30,7 @@ from forebay.store.queueing.dead_letters.set_aside import is_set_aside_queue
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.serving import ServingStore
+from forebay.util.qualified_names import DEFAULT_HOST
 from forebay.util.turns import in_turns
 
 if TYPE_CHECKING:
@@ -51,7 +53,12 @@ def desired_queues(document: ConfigDocument, store: Store, valid: Sequence[Queue
         for each, spec in child_specs(document, store.identity, KIND)
     ]
     retention = store.spec.storage.detached_retention.total_seconds()
-    return DesiredState(store.metadata.uid, children, retention, document.from_kubernetes)
+    return DesiredState(store.metadata.uid, children, retention, document.from_kubernetes, _client_key)
+
+
+def _client_key(name: str, spec: Settings) -> tuple[str, str, str]:
+    """Return a queue's virtual host and name, and the team that it belongs to: no backlog passes to another."""
+    return team_of(name), spec.get("virtualHost") or DEFAULT_HOST, spec.get("queueName") or name
 
 
 class QueueBackend(LifecycleBackend):

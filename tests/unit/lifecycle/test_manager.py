@@ -28,6 +28,7 @@ class LifecycleHarness:
         self.backend.held_up = tuple
         self.backend.restore.return_value = False
         self.backend.stored.side_effect = lambda: {key: {} for key in self.counts}
+        self.backend.existing.side_effect = lambda keys: set(keys) & self.counts.keys()
         self.backend.serve.return_value = {}
         self.backend.count.side_effect = lambda key: self.counts.get(key, 0)
         self.backend.claimed.return_value = False
