@@ -1,4 +1,4 @@
-"""Generate the chart's CustomResourceDefinitions in files/crds from services/forebay/api.
+"""Generate the chart's CustomResourceDefinitions and its admission policy in files from services/forebay/api.
 
 Usage: generate_crds.py [--check]
 
@@ -15,9 +15,11 @@ from typing import Any
 import yaml
 
 from forebay.api.crds import definition
+from forebay.api.crds.admission_policy import admission_policy
 from forebay.api.v1alpha1 import KINDS
 
-TARGET = Path(__file__).with_name("files") / "crds"
+TARGET = Path(__file__).with_name("files")
+POLICY = "admission-policy.yaml"
 HEADER = "# Generated from services/forebay/api by charts/forebay/generate_crds.py. Do not edit; run `make crds`.\n"
 
 
@@ -26,7 +28,8 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--check", action="store_true", help="write nothing; fail if a file is out of date")
     wanted = generated()
-    present = {path.name: path.read_text() for path in TARGET.glob("*")}
+    paths = *TARGET.glob("crds/*"), *TARGET.glob(POLICY)
+    present = {str(path.relative_to(TARGET)): path.read_text() for path in paths}
     if not parser.parse_args().check:
         write(wanted, present)
     elif names := [name for name in sorted(wanted | present) if wanted.get(name) != present.get(name)]:
@@ -34,9 +37,10 @@ def main() -> None:
 
 
 def generated() -> dict[str, str]:
-    """Return the content of each file by name."""
+    """Return the content of each file by its path below `TARGET`."""
     definitions = [marked(definition(kind)) for kind in KINDS.values()]
-    return {f"{each['metadata']['name']}.yaml": HEADER + text(each) for each in definitions}
+    bodies = {f"crds/{each['metadata']['name']}.yaml": each for each in definitions} | {POLICY: admission_policy()}
+    return {name: HEADER + text(body) for name, body in bodies.items()}
 
 
 def marked(body: dict[str, Any]) -> dict[str, Any]:
@@ -54,7 +58,7 @@ def text(body: dict[str, object]) -> str:
 
 def write(wanted: dict[str, str], present: dict[str, str]) -> None:
     """Write the generated files and delete any others."""
-    TARGET.mkdir(parents=True, exist_ok=True)
+    (TARGET / "crds").mkdir(parents=True, exist_ok=True)
     for name in present.keys() - wanted.keys():
         (TARGET / name).unlink()
     for name, content in wanted.items():

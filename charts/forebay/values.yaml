@@ -19,6 +19,9 @@ allNamespaces: false
 # Create ClusterRoles that add Forebay's resources to the built-in roles `admin`, `edit` and `view`. Null: the value of
 # `crds.enabled`.
 userRoles: null
+# Create a ValidatingAdmissionPolicy that makes `kubectl apply` print the warnings of `forebay validate`. It refuses
+# nothing. Null: only if the user roles are created.
+applyWarnings: null
 
 # Image of the operator and the services.
 image:

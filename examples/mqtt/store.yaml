@@ -31,3 +31,4 @@ metadata:
 spec:
   storeRef: {name: main}
   bindings: ["plant.#"]
+  alwaysPersistent: true

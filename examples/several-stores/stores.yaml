@@ -19,6 +19,7 @@ metadata:
 spec:
   storeRef: {name: west}
   bindings: [orders]
+  alwaysPersistent: true
 ---
 # Its ports differ only so that both Stores can run on one machine.
 apiVersion: forebay.dev/v1alpha1
@@ -37,6 +38,7 @@ metadata:
 spec:
   storeRef: {name: east}
   bindings: [orders]
+  alwaysPersistent: true
 ---
 # With `forebay up`, the table is the directory .forebay/volumes/lake/orders.
 apiVersion: forebay.dev/v1alpha1

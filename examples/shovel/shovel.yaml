@@ -28,6 +28,7 @@ metadata:
 spec:
   storeRef: {name: branch}
   bindings: ["sales.#", "returns.#"]
+  alwaysPersistent: true
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: StoreQueue
@@ -35,6 +36,7 @@ metadata:
   name: undeliverable
 spec:
   storeRef: {name: branch}
+  alwaysPersistent: true
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: Store
@@ -55,3 +57,4 @@ metadata:
 spec:
   storeRef: {name: office}
   bindings: ["sales.#"]
+  alwaysPersistent: true

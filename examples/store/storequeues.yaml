@@ -7,6 +7,7 @@ spec:
   storeRef:
     name: main
   bindings: ["orders.#"]
+  alwaysPersistent: true
 ---
 # `jobs` is a priority queue. A message is dead-lettered to `rejects` after five deliveries or one hour in the queue.
 apiVersion: forebay.dev/v1alpha1
@@ -21,6 +22,7 @@ spec:
   deliveryLimit: 5
   deadLetter:
     address: rejects
+  alwaysPersistent: true
 ---
 # `rejects` keeps the newest 10,000 messages, up to 64 MiB in total.
 apiVersion: forebay.dev/v1alpha1
@@ -33,3 +35,4 @@ spec:
   maxLength: 10000
   maxLengthBytes: 64MiB
   overflow: DropHead
+  alwaysPersistent: true

@@ -10,13 +10,14 @@ spec:
   managed: {memory: 128MiB, storage: 1GiB}
   durability: always
 ---
-# Devices connect to its UDP port, 7448. In a cluster, that is the LoadBalancer Service gateway-conduit-0.
-# Set `authentication` before you expose it to a network that you do not trust.
+# Devices connect to its UDP port, 7448. In a cluster, that is the Service gateway-conduit-0.
+# Set `authentication` or `loadBalancerSourceRanges` when you change its type to LoadBalancer.
 apiVersion: forebay.dev/v1alpha1
 kind: ConduitNode
 metadata:
   name: gateway
 spec:
+  externalService: {type: ClusterIP}
   spillRef: {name: samples}
 ---
 # Creates the durable subscription, and deletes a sample from it only after the Store has confirmed it.
@@ -70,6 +71,7 @@ spec:
   storeRef: {name: plant}
   # The Shovel's address, and the MQTT topics plant/+/temperature.
   bindings: [readings, plant.*.temperature]
+  alwaysPersistent: true
 ---
 # Keeps moving the queue to a typed table. With `forebay up`, the claim is the directory .forebay/volumes/lake.
 apiVersion: forebay.dev/v1alpha1

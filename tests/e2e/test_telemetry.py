@@ -55,7 +55,8 @@ def plant(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempPathF
     plant = ClusterNamespace(cluster, NAMESPACE, tmp_path_factory.mktemp("telemetry"))
     bodies = {body["kind"]: body for body in yaml.safe_load_all(MANIFEST.read_text())}
     bodies["Compaction"]["spec"]["suspend"] = True
-    # The additions that docs/telemetry.md describes for MQTT devices outside the cluster.
+    # The additions that docs/telemetry.md describes for devices outside the cluster.
+    bodies["ConduitNode"]["spec"]["externalService"] = {"type": "LoadBalancer"}
     bodies["Store"]["spec"]["externalService"] = {"type": "LoadBalancer", "listeners": ["mqtt"]}
     user = resource("StoreUser", "ovens", storeRef={"name": "plant"}, permissions=[{"write": r"^amq\.topic$"}])
     reader = reader_pod(release, {"persistentVolumeClaim": {"claimName": "lake"}})

@@ -196,17 +196,21 @@ async def test_a_pod_adopts_a_restored_volume_but_not_the_data_of_a_deleted_reso
 async def test_a_renamed_resource_gets_the_backlog_when_the_old_one_is_pruned(populated):
     populated.new_uids()
     await restart_as_pod(populated)
-    same_queue = {"queueName": "orders"} if populated.workload.kind == "Store" else {}
-    populated.children["prod-orders"] = populated.children["orders"] | same_queue
+    populated.children["prod-orders"] = dict(populated.children["orders"])
+    if populated.workload.kind == "Store":
+        populated.children["prod-orders"]["queueName"] = served_as = "orders"
+    else:
+        served_as = "prod-orders"
+        populated.workload.peers[served_as] = populated.workload.peers["orders"]
     both = document_of(populated, 2)
     del populated.children["orders"]
     async with ConfigClient.connect(populated.address) as client:
         await client.apply(both)
         await client.apply(document_of(populated, 3))
-    assert list((await populated.workload.depths()).values()) == [10]
+    assert await populated.workload.depths() == {served_as: 10}
     assert not await populated.detached()
     assert not await populated.refused()
-    await assert_delivers(populated, "orders")
+    await assert_delivers(populated, served_as)
 
 
 async def test_a_resource_that_is_invalid_at_start_keeps_receiving(populated):

@@ -23,6 +23,16 @@ class Admission:
         """Return the rejection message, or an empty string if the resource would be accepted."""
         return self._send("POST", f"{self._collection(manifest)}?dryRun=All", manifest, "application/json")
 
+    def dry_run(self, manifest: dict[str, Any]) -> tuple[dict[str, Any], list[str]]:
+        """Return a valid resource as it would be stored, and the sorted messages of admission policies about it."""
+        headers = {"Authorization": f"Bearer {self._token}", "Content-Type": "application/json"}
+        self._connection.request("POST", f"{self._collection(manifest)}?dryRun=All", json.dumps(manifest), headers)
+        response = self._connection.getresponse()
+        answer = json.loads(response.read())
+        assert response.status == 201, answer
+        warnings = response.headers.get_all("Warning", [])
+        return answer, sorted(each.partition("': ")[2].removesuffix('"') for each in warnings)
+
     def apply(self, manifest: dict[str, Any]) -> str:
         """Create or change a resource. Return the rejection message, or an empty string."""
         path = f"{self._collection(manifest)}/{manifest['metadata']['name']}?fieldManager=test"

@@ -51,7 +51,7 @@ async def hub(namespace):
 
 async def test_status_command_prints_problems_before_the_resource_tree(read, hub):
     status, out, err = read("status", "-n", hub.name)
-    assert (status, err) == (0, "")
+    assert (status, err.split(": ")[:3]) == (0, ["Warning", "Outfeed/hub", "spec.storage.whenFull"])
     problem, step, _, title, _, *rows = out.splitlines()
     assert problem == "Peerfeed/west: Ready is False (Refused): spec.port: is taken"
     assert step == f"  next: kubectl describe peerfeed west -n {hub.name}"
@@ -67,6 +67,7 @@ async def test_status_command_prints_a_single_resource_as_json(read, hub):
     assert outfeed["figures"] == {"peers": "1/2", "backlog": 0, "revision": 4}
     assert [child["name"] for child in outfeed["children"]] == ["east", "west"]
     assert [problem["about"] for problem in found["problems"]] == ["Peerfeed/west"]
+    assert [warning["about"] for warning in found["warnings"]] == ["Outfeed/hub"]
 
 
 async def test_status_command_supports_the_all_namespaces_flag(read, hub):

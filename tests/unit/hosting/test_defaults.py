@@ -6,12 +6,14 @@ import pytest
 import yaml
 
 from forebay.api import Manifests
+from forebay.api.conditions import LAST_APPLIED
 from forebay.api.manifests import read_object
 from forebay.api.v1alpha1 import API_VERSION, KINDS
+from forebay.api.warning_rules import IGNORE_WARNINGS
 from forebay.cli.manifests.importers import import_files
 from forebay.cli.options import Output
 from forebay.hosting.default_broker import DefaultBroker
-from forebay.hosting.defaults import IGNORE_WARNINGS, MAX_SHOWN, summarize, unchosen_defaults
+from forebay.hosting.defaults import MAX_SHOWN, cluster_risks, summarize, unchosen_defaults
 from forebay.hosting.host_options import HostOptions
 from support.common.environment import CHECKOUT
 
@@ -56,10 +58,15 @@ def backup(**spec):
     return manifest("ScheduledBackup", targetRef={"kind": "Store", **MAIN}, schedule="0 3 * * *", **BUCKET, **spec)
 
 
+def anonymous(**spec):
+    mqtt = {"anonymousUser": "guest", "backlogOverflow": "TrimOffline", "keepRefusedMessages": True}
+    return manifest("Store", listeners={"mqtt": {}}, mqtt=mqtt, **spec)
+
+
 def risks(values):
     parsed = [read_object(value) for value in values]
     assert [each.violations for each in parsed if each.violations] == []
-    return unchosen_defaults(Manifests(tuple(each.resource for each in parsed)))
+    return cluster_risks(Manifests(tuple(each.resource for each in parsed)))
 
 
 def warnings_in(texts):
@@ -71,44 +78,62 @@ def warnings_in(texts):
 STORE = manifest("Store")
 AMQP_STORE = manifest("Store", listeners={"amqp": {}})
 LIMITED = {"backlog": {"maxArticleBytes": "1GB"}}
+RANGES = {"loadBalancerSourceRanges": ["192.0.2.0/24"]}
+KEYS = {"keys": [{"id": 1, "keyFrom": {"secretRef": MAIN | {"key": "key"}}}]}
+CASES = [
+    ([manifest("Store", mirrors=2)], ["minInSyncReplicas"]),
+    ([manifest("Store", mirrors=2, minInSyncReplicas=1)], []),
+    ([manifest("Store", restoreFrom=BUCKET | {"allowEmpty": True})], ["restoreFrom.allowEmpty"]),
+    ([manifest("Store", restoreFrom=BUCKET)], []),
+    ([STORE, queue(maxLength=0)], ["overflow"]),
+    ([STORE, queue(maxLength=5, overflow="DropHead")], []),
+    ([STORE, queue(maxLength=5, deadLetter={"address": "failed"})], []),
+    ([STORE, queue(maxLength=5), policy(overflow="RejectPublish")], []),
+    ([STORE, queue(maxLength=5), policy(deadLetter={"address": "failed"})], []),
+    ([STORE, queue(maxLength=5), policy(overflow="RejectPublish", exclude="^jobs$")], ["overflow"]),
+    ([policy(maxLengthBytes="1GB")], ["overflow"]),
+    ([policy(maxLengthBytes="1GB", overflow="RejectPublish")], []),
+    ([AMQP_STORE, queue()], ["alwaysPersistent"]),
+    ([queue()], ["alwaysPersistent"]),
+    ([AMQP_STORE, queue(alwaysPersistent=False)], []),
+    ([AMQP_STORE, queue(durable=False)], []),
+    (outfeed(LIMITED, {}), ["storage.whenFull"]),
+    (outfeed({}), []),
+    (outfeed({}, {}, defaults=LIMITED), []),
+    (outfeed({}, {}, storage={"whenFull": "refuse"}), []),
+    (outfeed(restoreFrom=BUCKET | {"allowEmpty": True}), ["restoreFrom.allowEmpty"]),
+    ([shovel("shop::orders")], ["destination.store.exchange", "deadLetter.exchange"]),
+    ([shovel("shop::orders", exchange="/::amq.topic")], []),
+    ([shovel("shop::orders", queue="copies")], []),
+    ([shovel("orders")], []),
+    ([archive()], ["archive.format"]),
+    ([archive(format="parquet")], []),
+    ([archive(retention="7d")], []),
+    ([backup()], ["exclusive"]),
+    ([backup(exclusive=False)], []),
+    ([backup(takeOverFrom="a-uid")], []),
+    ([manifest("Store", mirrors=1)], ["minInSyncReplicas"]),
+    ([manifest("Store", listeners={"ws": {}})], ["mqtt.backlogOverflow", "mqtt.keepRefusedMessages"]),
+    ([shovel("/::orders")], []),
+    ([manifest("ConduitNode")], ["externalService"]),
+    ([manifest("ConduitNode", externalService={"type": "NodePort"})], ["externalService"]),
+    ([manifest("ConduitNode", externalService={"type": "ClusterIP"})], []),
+    ([manifest("ConduitNode", externalService=RANGES)], []),
+    ([manifest("ConduitNode", authentication=KEYS)], []),
+    ([manifest("ConduitNode", hostNetwork=True)], ["hostNetwork"]),
+    ([manifest("Announcer")], ["externalService"]),
+    ([manifest("Announcer", torrents={"mode": "allow"})], []),
+    ([manifest("Announcer", listeners={"http": {"enabled": False}, "udp": {"enabled": False}})], []),
+    ([anonymous()], []),
+    ([anonymous(service={"type": "LoadBalancer"})], ["mqtt.anonymousUser"]),
+    ([anonymous(service={"type": "LoadBalancer", **RANGES})], []),
+    ([anonymous(externalService={})], []),
+    ([anonymous(externalService={"listeners": ["mqtt"]})], ["mqtt.anonymousUser"]),
+]
+"""Manifests, and the fields that they are warned about."""
 
 
-@pytest.mark.parametrize(
-    ("values", "fields"),
-    [
-        ([manifest("Store", mirrors=2)], ["minInSyncReplicas"]),
-        ([manifest("Store", mirrors=2, minInSyncReplicas=1)], []),
-        ([manifest("Store", restoreFrom=BUCKET | {"allowEmpty": True})], ["restoreFrom.allowEmpty"]),
-        ([manifest("Store", restoreFrom=BUCKET)], []),
-        ([STORE, queue(maxLength=0)], ["overflow"]),
-        ([STORE, queue(maxLength=5, overflow="DropHead")], []),
-        ([STORE, queue(maxLength=5, deadLetter={"address": "failed"})], []),
-        ([STORE, queue(maxLength=5), policy(overflow="RejectPublish")], []),
-        ([STORE, queue(maxLength=5), policy(deadLetter={"address": "failed"})], []),
-        ([STORE, queue(maxLength=5), policy(overflow="RejectPublish", exclude="^jobs$")], ["overflow"]),
-        ([policy(maxLengthBytes="1GB")], ["overflow"]),
-        ([policy(maxLengthBytes="1GB", overflow="RejectPublish")], []),
-        ([AMQP_STORE, queue()], ["alwaysPersistent"]),
-        ([queue()], ["alwaysPersistent"]),
-        ([AMQP_STORE, queue(alwaysPersistent=False)], []),
-        ([AMQP_STORE, queue(durable=False)], []),
-        (outfeed(LIMITED, {}), ["storage.whenFull"]),
-        (outfeed({}), []),
-        (outfeed({}, {}, defaults=LIMITED), []),
-        (outfeed({}, {}, storage={"whenFull": "refuse"}), []),
-        (outfeed(restoreFrom=BUCKET | {"allowEmpty": True}), ["restoreFrom.allowEmpty"]),
-        ([shovel("shop::orders")], ["destination.store.exchange", "deadLetter.exchange"]),
-        ([shovel("shop::orders", exchange="/::amq.topic")], []),
-        ([shovel("shop::orders", queue="copies")], []),
-        ([shovel("orders")], []),
-        ([archive()], ["archive.format"]),
-        ([archive(format="parquet")], []),
-        ([archive(retention="7d")], []),
-        ([backup()], ["exclusive"]),
-        ([backup(exclusive=False)], []),
-        ([backup(takeOverFrom="a-uid")], []),
-    ],
-)
+@pytest.mark.parametrize(("values", "fields"), CASES)
 def test_only_a_default_that_applies_and_was_not_chosen_is_reported(values, fields):
     assert [risk.violation.field for risk in risks(values)] == [f"spec.{field}" for field in fields]
 
@@ -117,6 +142,17 @@ def test_annotation_silences_only_the_fields_that_it_lists():
     value = queue(maxLength=5)
     value["metadata"]["annotations"] = {IGNORE_WARNINGS: "spec.ttl, spec.overflow"}
     assert [risk.violation.field for risk in risks([value])] == ["spec.alwaysPersistent"]
+
+
+@pytest.mark.parametrize(
+    ("applied", "fields"),
+    [("", ["spec.overflow"]), ('{"spec":{"overflow":"DropHead"}}', [])],
+    ids=["default", "stated"],
+)
+def test_default_that_the_api_server_has_filled_in_is_not_a_choice(applied, fields):
+    value = queue(maxLength=5, overflow="DropHead", alwaysPersistent=True)
+    value["metadata"] |= {"generation": 1, "annotations": {LAST_APPLIED: applied}}
+    assert [risk.violation.field for risk in risks([value])] == fields
 
 
 def test_summary_counts_the_warnings_that_it_omits():
@@ -128,6 +164,11 @@ def test_summary_counts_the_warnings_that_it_omits():
 def test_examples_cause_no_warning():
     for directory in (CHECKOUT / "examples").iterdir():
         assert warnings_in(path.read_text() for path in directory.glob("*.yaml")) == [], directory
+
+
+def test_queues_of_the_examples_cause_no_warning_in_kubectl_apply_which_sees_no_store():
+    for path in (CHECKOUT / "examples").glob("*/*.yaml"):
+        assert warnings_in(each for each in path.read_text().split("\n---\n") if "kind: StoreQueue" in each) == [], path
 
 
 def test_default_broker_causes_no_warning(tmp_path):

@@ -5,7 +5,8 @@ from datetime import UTC, datetime
 from itertools import groupby
 from typing import Any
 
-from forebay.cli.kubectl.cluster import inventory
+from forebay.api import Manifests, read_objects
+from forebay.cli.kubectl.cluster import Inventory, inventory
 from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import Condition, Pod, Resource, format_age
 from forebay.cli.kubectl.problems import Problem, problems
@@ -13,6 +14,7 @@ from forebay.cli.kubectl.tree import Branch, find_trees, trees
 from forebay.cli.options import Output
 from forebay.cli.output import PlainConsole, make_table, print_json, stdout
 from forebay.cli.terminal import echo
+from forebay.hosting.defaults import Risk, cluster_risks, summarize
 from forebay.util.printable import printable_line
 
 UNLIMITED_WIDTH = 10_000
@@ -27,13 +29,26 @@ def show_status(kubectl: Kubectl, resource: str, output: Output) -> None:
     found = inventory(kubectl)
     branches = find_trees(found, resource) if resource else trees(found)
     now = datetime.now(UTC)
+    risks = audit(found, branches)
     if output is Output.JSON:
         listed = [problem_json(each) for each in problems(branches)]
-        print_json({"problems": listed, "resources": [tree_json(branch, now) for branch in branches]})
+        resources = [tree_json(branch, now) for branch in branches]
+        print_json({"problems": listed, "warnings": list(map(warning_json, risks)), "resources": resources})
     elif branches:
         print_trees(branches, now)
+        for warning in summarize(risks, "kubectl forebay status -o json"):
+            echo(f"Warning: {warning}", err=True)
     else:
         echo("No Forebay resources found. To get started: forebay init outfeed demo && kubectl apply -f demo")
+
+
+def audit(found: Inventory, branches: Sequence[Branch]) -> list[Risk]:
+    """Return the warnings of `forebay validate` about the resources in the trees."""
+    parsed = read_objects([each.body for each in found.resources])
+    manifests = Manifests(tuple(each.resource for each in parsed if each.resource))
+    resources = (each.resource for root in branches for each in root.walk())
+    shown = {(each.kind, each.namespace, each.name) for each in resources}
+    return [risk for risk in cluster_risks(manifests) if risk.resource.identity in shown]
 
 
 def print_trees(branches: Sequence[Branch], now: datetime) -> None:
@@ -123,6 +138,12 @@ def problem_json(problem: Problem) -> dict[str, Any]:
         **_condition_json(problem.condition),
         "next": problem.next_step,
     }
+
+
+def warning_json(risk: Risk) -> dict[str, str]:
+    """Convert a warning for JSON output."""
+    kind, namespace, name = risk.resource.identity
+    return {"about": f"{kind}/{name}", "namespace": namespace, "message": str(risk.violation)}
 
 
 def _pod_json(pod: Pod, now: datetime) -> dict[str, Any]:

@@ -10,7 +10,7 @@ from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
 from forebay.hosting.addresses import nntp_host
-from forebay.hosting.defaults import unchosen_defaults
+from forebay.hosting.defaults import cluster_risks
 from forebay.hosting.documents import build_document
 from forebay.hosting.service_kind import service_kind, service_resources
 from forebay.outfeed import OutfeedEnvironment
@@ -33,7 +33,7 @@ def validate_files(files: Sequence[Path], output: Output) -> None:
         for service in service_resources(manifests)
         for warning in loopback_listeners(service)
     ]
-    warnings += map(str, unchosen_defaults(manifests))
+    warnings += map(str, cluster_risks(manifests))
     if output is Output.JSON:
         resources = [{"kind": kind, "namespace": namespace, "name": name} for kind, namespace, name in identities]
         print_json({"valid": True, "problems": [], "warnings": warnings, "resources": resources})

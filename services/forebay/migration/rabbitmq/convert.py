@@ -2,7 +2,8 @@
 
 from forebay.api import Manifests
 from forebay.api.manifests import read_object
-from forebay.hosting.defaults import IGNORE_WARNINGS, unchosen_defaults
+from forebay.api.warning_rules import IGNORE_WARNINGS
+from forebay.hosting.defaults import unchosen_defaults
 from forebay.migration.rabbitmq.definitions import Definitions, read_definitions
 from forebay.migration.rabbitmq.policies import convert_policies
 from forebay.migration.rabbitmq.resources import Manifest, Resources, Subject, make_manifest

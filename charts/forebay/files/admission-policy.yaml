@@ -1,0 +1,167 @@
+# Generated from services/forebay/api by charts/forebay/generate_crds.py. Do not edit; run `make crds`.
+failurePolicy: Ignore
+matchConstraints:
+  resourceRules:
+  - apiGroups:
+    - forebay.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - announcers
+    - compactions
+    - conduitnodes
+    - outfeeds
+    - scheduledbackups
+    - shovels
+    - storepolicies
+    - storequeues
+    - stores
+variables:
+- name: spec
+  expression: 'has(object.spec) ? dyn(object.spec) : dyn({})'
+- name: applied
+  expression: '(has(dyn(object.metadata).annotations) && "kubectl.kubernetes.io/last-applied-configuration" in dyn(object.metadata).annotations
+    ? string(dyn(object.metadata).annotations["kubectl.kubernetes.io/last-applied-configuration"]) : '''')'
+- name: ignored
+  expression: '(has(dyn(object.metadata).annotations) && "forebay.dev/ignore-warnings" in dyn(object.metadata).annotations
+    ? string(dyn(object.metadata).annotations["forebay.dev/ignore-warnings"]) : '''').split('','').map(field, field.trim())'
+validations:
+- expression: request.kind.kind != "Store" || "spec.minInSyncReplicas" in variables.ignored || !(has(variables.spec.mirrors)
+    && variables.spec.mirrors == 1 && (!(has(variables.spec.minInSyncReplicas)) || has(variables.spec.minInSyncReplicas) &&
+    variables.spec.minInSyncReplicas == 1) && !variables.applied.contains("\"minInSyncReplicas\":"))
+  messageExpression: '"Store/" + string(object.metadata.name) + ": spec.minInSyncReplicas: is not set, so a primary that has
+    lost its mirrors confirms alone; set it and spec.mirrors to 2, or set it to 1 to keep publishing on one volume" + (variables.applied
+    == '''' ? ". If you have stated the default without client-side kubectl apply, add the annotation `forebay.dev/ignore-warnings:
+    spec.minInSyncReplicas`" : '''')'
+- expression: request.kind.kind != "Store" || "spec.minInSyncReplicas" in variables.ignored || !(has(variables.spec.mirrors)
+    && !(has(variables.spec.mirrors) && variables.spec.mirrors == 0 || has(variables.spec.mirrors) && variables.spec.mirrors
+    == 1) && (!(has(variables.spec.minInSyncReplicas)) || has(variables.spec.minInSyncReplicas) && variables.spec.minInSyncReplicas
+    == 1) && !variables.applied.contains("\"minInSyncReplicas\":"))
+  messageExpression: '"Store/" + string(object.metadata.name) + ": spec.minInSyncReplicas: is not set, so a primary that has
+    lost its mirrors confirms alone; set it to 2, or set it to 1 to keep publishing on one volume" + (variables.applied ==
+    '''' ? ". If you have stated the default without client-side kubectl apply, add the annotation `forebay.dev/ignore-warnings:
+    spec.minInSyncReplicas`" : '''')'
+- expression: request.kind.kind != "Store" || "spec.mqtt.backlogOverflow" in variables.ignored || !((has(variables.spec.listeners)
+    && has(variables.spec.listeners.mqtt) || has(variables.spec.listeners) && has(variables.spec.listeners.mqtts) || has(variables.spec.listeners)
+    && has(variables.spec.listeners.ws) || has(variables.spec.listeners) && has(variables.spec.listeners.wss)) && (!(has(variables.spec.mqtt)
+    && has(variables.spec.mqtt.backlogOverflow)) || has(variables.spec.mqtt) && has(variables.spec.mqtt.backlogOverflow) &&
+    variables.spec.mqtt.backlogOverflow == "BlockPublishers") && !variables.applied.contains("\"backlogOverflow\":"))
+  messageExpression: '"Store/" + string(object.metadata.name) + ": spec.mqtt.backlogOverflow: is not set, so abandoned sessions
+    can hold up publishers; set it to TrimOffline, or to BlockPublishers to drop nothing" + (variables.applied == '''' ? ".
+    If you have stated the default without client-side kubectl apply, add the annotation `forebay.dev/ignore-warnings: spec.mqtt.backlogOverflow`"
+    : '''')'
+- expression: request.kind.kind != "Store" || "spec.mqtt.keepRefusedMessages" in variables.ignored || !((has(variables.spec.listeners)
+    && has(variables.spec.listeners.mqtt) || has(variables.spec.listeners) && has(variables.spec.listeners.mqtts) || has(variables.spec.listeners)
+    && has(variables.spec.listeners.ws) || has(variables.spec.listeners) && has(variables.spec.listeners.wss)) && (!(has(variables.spec.mqtt)
+    && has(variables.spec.mqtt.keepRefusedMessages)) || has(variables.spec.mqtt) && has(variables.spec.mqtt.keepRefusedMessages)
+    && variables.spec.mqtt.keepRefusedMessages == false) && !variables.applied.contains("\"keepRefusedMessages\":") && (!(has(variables.spec.mqtt)
+    && has(variables.spec.mqtt.dropRefusedMessages)) || has(variables.spec.mqtt) && has(variables.spec.mqtt.dropRefusedMessages)
+    && variables.spec.mqtt.dropRefusedMessages == false) && !variables.applied.contains("\"dropRefusedMessages\":"))
+  messageExpression: '"Store/" + string(object.metadata.name) + ": spec.mqtt.keepRefusedMessages: is not set, so one forbidden
+    message can silence an MQTT 3 device; set it to true, or to false to disconnect such a device" + (variables.applied ==
+    '''' ? ". If you have stated the default without client-side kubectl apply, add the annotation `forebay.dev/ignore-warnings:
+    spec.mqtt.keepRefusedMessages`" : '''')'
+- expression: request.kind.kind != "Store" || "spec.restoreFrom.allowEmpty" in variables.ignored || !(has(variables.spec.restoreFrom)
+    && has(variables.spec.restoreFrom.allowEmpty) && variables.spec.restoreFrom.allowEmpty == true && !(has(variables.spec.restoreFrom)
+    && has(variables.spec.restoreFrom.backup)))
+  messageExpression: '"Store/" + string(object.metadata.name) + ": spec.restoreFrom.allowEmpty: is true, so a mistyped location
+    starts the Store without its data; remove it once the first backup exists, or add the annotation `forebay.dev/ignore-warnings:
+    spec.restoreFrom.allowEmpty`"'
+- expression: request.kind.kind != "Outfeed" || "spec.restoreFrom.allowEmpty" in variables.ignored || !(has(variables.spec.restoreFrom)
+    && has(variables.spec.restoreFrom.allowEmpty) && variables.spec.restoreFrom.allowEmpty == true && !(has(variables.spec.restoreFrom)
+    && has(variables.spec.restoreFrom.backup)))
+  messageExpression: '"Outfeed/" + string(object.metadata.name) + ": spec.restoreFrom.allowEmpty: is true, so a mistyped location
+    starts the Outfeed without its data; remove it once the first backup exists, or add the annotation `forebay.dev/ignore-warnings:
+    spec.restoreFrom.allowEmpty`"'
+- expression: request.kind.kind != "StoreQueue" || "spec.overflow" in variables.ignored || !((has(variables.spec.maxLength)
+    || has(variables.spec.maxLengthBytes)) && !(has(variables.spec.deadLetter)) && (!(has(variables.spec.overflow)) || has(variables.spec.overflow)
+    && variables.spec.overflow == "DropHead") && !variables.applied.contains("\"overflow\":"))
+  messageExpression: '"StoreQueue/" + string(object.metadata.name) + ": spec.overflow: is not set, so a full queue drops confirmed
+    messages; set it to RejectPublish, or to DropHead to drop the oldest" + (variables.applied == '''' ? ". If you have stated
+    the default without client-side kubectl apply, add the annotation `forebay.dev/ignore-warnings: spec.overflow`" : '''')'
+- expression: request.kind.kind != "StorePolicy" || "spec.overflow" in variables.ignored || !((has(variables.spec.maxLength)
+    || has(variables.spec.maxLengthBytes)) && !(has(variables.spec.deadLetter)) && !(has(variables.spec.overflow)))
+  messageExpression: '"StorePolicy/" + string(object.metadata.name) + ": spec.overflow: is not set, so a full queue drops
+    confirmed messages; set it to RejectPublish, or add the annotation `forebay.dev/ignore-warnings: spec.overflow` to drop
+    the oldest"'
+- expression: request.kind.kind != "StoreQueue" || "spec.alwaysPersistent" in variables.ignored || !(has(variables.spec.durable)
+    && variables.spec.durable == true && (!(has(variables.spec.alwaysPersistent)) || has(variables.spec.alwaysPersistent)
+    && variables.spec.alwaysPersistent == false) && !variables.applied.contains("\"alwaysPersistent\":"))
+  messageExpression: '"StoreQueue/" + string(object.metadata.name) + ": spec.alwaysPersistent: is not set, so a restart loses
+    AMQP messages without delivery mode 2, which is what pika sends; set it to true, or to false to let publishers decide"
+    + (variables.applied == '''' ? ". If you have stated the default without client-side kubectl apply, add the annotation
+    `forebay.dev/ignore-warnings: spec.alwaysPersistent`" : '''')'
+- expression: request.kind.kind != "Shovel" || "spec.destination.store.exchange" in variables.ignored || !(has(variables.spec.source)
+    && has(variables.spec.source.store) && has(variables.spec.source.store.queue) && variables.spec.source.store.queue.matches("::")
+    && !(has(variables.spec.source) && has(variables.spec.source.store) && has(variables.spec.source.store.queue) && variables.spec.source.store.queue.matches("^/::"))
+    && has(variables.spec.destination) && has(variables.spec.destination.store) && !(has(variables.spec.destination) && has(variables.spec.destination.store)
+    && has(variables.spec.destination.store.exchange) || has(variables.spec.destination) && has(variables.spec.destination.store)
+    && has(variables.spec.destination.store.queue)))
+  messageExpression: '"Shovel/" + string(object.metadata.name) + ": spec.destination.store.exchange: is not set, so messages
+    from the source queue''s virtual host are published in /; set it to amq.topic to stay in that virtual host, or to /::amq.topic"'
+- expression: request.kind.kind != "Shovel" || "spec.deadLetter.exchange" in variables.ignored || !(has(variables.spec.source)
+    && has(variables.spec.source.store) && has(variables.spec.source.store.queue) && variables.spec.source.store.queue.matches("::")
+    && !(has(variables.spec.source) && has(variables.spec.source.store) && has(variables.spec.source.store.queue) && variables.spec.source.store.queue.matches("^/::"))
+    && has(variables.spec.deadLetter) && !(has(variables.spec.deadLetter) && has(variables.spec.deadLetter.exchange) || has(variables.spec.deadLetter)
+    && has(variables.spec.deadLetter.queue)))
+  messageExpression: '"Shovel/" + string(object.metadata.name) + ": spec.deadLetter.exchange: is not set, so messages from
+    the source queue''s virtual host are published in /; set it to amq.topic to stay in that virtual host, or to /::amq.topic"'
+- expression: request.kind.kind != "Compaction" || "spec.archive.format" in variables.ignored || !(has(variables.spec.archive)
+    && !(has(variables.spec.archive) && has(variables.spec.archive.format) || has(variables.spec.archive) && has(variables.spec.archive.bodySchema)
+    || has(variables.spec.archive) && has(variables.spec.archive.protobuf) || has(variables.spec.archive) && has(variables.spec.archive.retention)
+    || has(variables.spec.archive) && has(variables.spec.archive.additionalStores) && variables.spec.archive.additionalStores.exists(item,
+    true)))
+  messageExpression: '"Compaction/" + string(object.metadata.name) + ": spec.archive.format: is not set, so a new archive
+    is plain Parquet, whose queries can fail or see rows twice during a run; set it to delta, or to parquet for an existing
+    Parquet archive"'
+- expression: request.kind.kind != "ScheduledBackup" || "spec.exclusive" in variables.ignored || !((!(has(variables.spec.exclusive))
+    || has(variables.spec.exclusive) && variables.spec.exclusive == false) && !variables.applied.contains("\"exclusive\":")
+    && !(has(variables.spec.takeOverFrom)))
+  messageExpression: '"ScheduledBackup/" + string(object.metadata.name) + ": spec.exclusive: is not set, so a copy in a recovery
+    drill can add to these backups and delete them; set it to true, or to false to accept every copy of the service" + (variables.applied
+    == '''' ? ". If you have stated the default without client-side kubectl apply, add the annotation `forebay.dev/ignore-warnings:
+    spec.exclusive`" : '''')'
+- expression: request.kind.kind != "ConduitNode" || "spec.externalService" in variables.ignored || !(!(has(variables.spec.authentication)
+    || has(variables.spec.hostNetwork) && variables.spec.hostNetwork == true) && !(has(variables.spec.externalService) &&
+    has(variables.spec.externalService.type) && variables.spec.externalService.type == "ClusterIP" || has(variables.spec.externalService)
+    && has(variables.spec.externalService.loadBalancerSourceRanges) && variables.spec.externalService.loadBalancerSourceRanges.exists(item,
+    true)))
+  messageExpression: '"ConduitNode/" + string(object.metadata.name) + ": spec.externalService: exposes the node in a cluster
+    without authentication, so anyone who can reach it can publish and subscribe; set spec.authentication, set loadBalancerSourceRanges
+    or the type ClusterIP, or add the annotation `forebay.dev/ignore-warnings: spec.externalService`"'
+- expression: request.kind.kind != "ConduitNode" || "spec.hostNetwork" in variables.ignored || !(has(variables.spec.hostNetwork)
+    && variables.spec.hostNetwork == true && !(has(variables.spec.authentication)))
+  messageExpression: '"ConduitNode/" + string(object.metadata.name) + ": spec.hostNetwork: exposes the node without authentication,
+    so anyone who can reach its host can publish and subscribe; set spec.authentication, or add the annotation `forebay.dev/ignore-warnings:
+    spec.hostNetwork`"'
+- expression: request.kind.kind != "Announcer" || "spec.externalService" in variables.ignored || !((!(has(variables.spec.listeners)
+    && has(variables.spec.listeners.http) && has(variables.spec.listeners.http.enabled) && variables.spec.listeners.http.enabled
+    == false || has(variables.spec.listeners) && has(variables.spec.listeners.http) && has(variables.spec.listeners.http.address)
+    && variables.spec.listeners.http.address.matches("^(127[.]|::1$)")) || !(has(variables.spec.listeners) && has(variables.spec.listeners.udp)
+    && has(variables.spec.listeners.udp.enabled) && variables.spec.listeners.udp.enabled == false || has(variables.spec.listeners)
+    && has(variables.spec.listeners.udp) && has(variables.spec.listeners.udp.address) && variables.spec.listeners.udp.address.matches("^(127[.]|::1$)")))
+    && !(has(variables.spec.torrents) && has(variables.spec.torrents.mode) && variables.spec.torrents.mode == "allow") &&
+    !(has(variables.spec.externalService) && has(variables.spec.externalService.type) && variables.spec.externalService.type
+    == "ClusterIP" || has(variables.spec.externalService) && has(variables.spec.externalService.loadBalancerSourceRanges)
+    && variables.spec.externalService.loadBalancerSourceRanges.exists(item, true)))
+  messageExpression: '"Announcer/" + string(object.metadata.name) + ": spec.externalService: exposes the tracker in a cluster,
+    so anyone who can reach it can announce any torrent; list the allowed ones in spec.torrents, set loadBalancerSourceRanges
+    or the type ClusterIP, or add the annotation `forebay.dev/ignore-warnings: spec.externalService`"'
+- expression: request.kind.kind != "Store" || "spec.mqtt.anonymousUser" in variables.ignored || !(has(variables.spec.mqtt)
+    && has(variables.spec.mqtt.anonymousUser) && (has(variables.spec.service) && has(variables.spec.service.type) && !(has(variables.spec.service)
+    && has(variables.spec.service.type) && variables.spec.service.type == "ClusterIP" || has(variables.spec.service) && has(variables.spec.service.loadBalancerSourceRanges)
+    && variables.spec.service.loadBalancerSourceRanges.exists(item, true)) && (has(variables.spec.listeners) && has(variables.spec.listeners.mqtt)
+    || has(variables.spec.listeners) && has(variables.spec.listeners.mqtts) || has(variables.spec.listeners) && has(variables.spec.listeners.ws)
+    || has(variables.spec.listeners) && has(variables.spec.listeners.wss)) || has(variables.spec.externalService) && !(has(variables.spec.externalService)
+    && has(variables.spec.externalService.type) && variables.spec.externalService.type == "ClusterIP" || has(variables.spec.externalService)
+    && has(variables.spec.externalService.loadBalancerSourceRanges) && variables.spec.externalService.loadBalancerSourceRanges.exists(item,
+    true)) && (has(variables.spec.externalService) && has(variables.spec.externalService.listeners) && variables.spec.externalService.listeners.exists(item,
+    item in ["mqtt", "mqtts", "ws", "wss"]) || !(has(variables.spec.externalService) && has(variables.spec.externalService.listeners)
+    && variables.spec.externalService.listeners.exists(item, true)) && (has(variables.spec.listeners) && has(variables.spec.listeners.mqtts)
+    || has(variables.spec.listeners) && has(variables.spec.listeners.wss)))))
+  messageExpression: '"Store/" + string(object.metadata.name) + ": spec.mqtt.anonymousUser: is set while MQTT is exposed,
+    so anyone who can reach the Service can log in; remove it, set the Service''s loadBalancerSourceRanges, or add the annotation
+    `forebay.dev/ignore-warnings: spec.mqtt.anonymousUser`"'

@@ -1,0 +1,23 @@
+{{/* Makes `kubectl apply` show the warnings of `forebay validate`. Like the user roles, it serves the whole cluster. */}}
+{{- $default := ternary .Values.userRoles .Values.crds.enabled (kindIs "bool" .Values.userRoles) }}
+{{- if ternary .Values.applyWarnings $default (kindIs "bool" .Values.applyWarnings) }}
+{{- $name := include "forebay.globalName" . | replace ":" "." }}
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- include "forebay.labels" . | nindent 4 }}
+spec:
+  {{- .Files.Get "files/admission-policy.yaml" | fromYaml | toYaml | nindent 2 }}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- include "forebay.labels" . | nindent 4 }}
+spec:
+  policyName: {{ $name }}
+  validationActions: [Warn]
+{{- end }}

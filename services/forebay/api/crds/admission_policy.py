@@ -1,0 +1,46 @@
+"""Builds the spec of the ValidatingAdmissionPolicy through which `kubectl apply` shows the warnings."""
+
+from typing import Any
+
+from forebay.api.conditions import APPLIED, LAST_APPLIED
+from forebay.api.crds.cel import literal
+from forebay.api.kinds import GROUP, RESOURCE_KINDS, VERSION
+from forebay.api.warning_rules import DEFAULTS, EXPOSURES, IGNORE_WARNINGS, WarningRule, how_to_ignore
+
+
+def admission_policy() -> dict[str, Any]:
+    """Return the policy's spec. It refuses nothing, even if an expression fails."""
+    rules = (*DEFAULTS, *EXPOSURES)
+    resources = {
+        "apiGroups": [GROUP],
+        "apiVersions": [VERSION],
+        "operations": ["CREATE", "UPDATE"],
+        "resources": sorted({RESOURCE_KINDS[rule.kind].plural for rule in rules}),
+    }
+    variables = {
+        # One policy serves several kinds, so the fields of a spec cannot be type-checked.
+        "spec": "has(object.spec) ? dyn(object.spec) : dyn({})",
+        "applied": _annotation(LAST_APPLIED),
+        "ignored": f"{_annotation(IGNORE_WARNINGS)}.split(',').map(field, field.trim())",
+    }
+    return {
+        "failurePolicy": "Ignore",
+        "matchConstraints": {"resourceRules": [resources]},
+        "variables": [{"name": name, "expression": expression} for name, expression in variables.items()],
+        "validations": list(map(_validation, rules)),
+    }
+
+
+def _annotation(name: str) -> str:
+    annotations = "dyn(object.metadata).annotations"
+    return f"(has({annotations}) && {literal(name)} in {annotations} ? string({annotations}[{literal(name)}]) : '')"
+
+
+def _validation(rule: WarningRule) -> dict[str, str]:
+    is_exempt = f"request.kind.kind != {literal(rule.kind)} || {literal(rule.violation.field)} in variables.ignored"
+    text = literal(f": {rule.violation}")
+    message = f"{literal(f'{rule.kind}/')} + string(object.metadata.name) + {text}"
+    if APPLIED in rule.condition.cel:
+        hint = f". If you have stated the default without client-side kubectl apply, {how_to_ignore(rule.field)}"
+        message += f" + ({APPLIED} == '' ? {literal(hint)} : '')"
+    return {"expression": f"{is_exempt} || !({rule.condition.cel})", "messageExpression": message}

@@ -1,0 +1,205 @@
+"""The warnings about a single resource, which `forebay validate` and the chart's admission policy both give.
+
+The settings keep their released behavior, because programs can rely on it. A manifest chooses a default by stating the
+field, or by listing it in the annotation `IGNORE_WARNINGS`.
+"""
+
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from forebay.api.conditions import AllOf, AnyOf, Condition, Equals, Has, Lists, Matches, Not, Unchosen
+from forebay.api.v1alpha1 import Resource
+from forebay.api.v1alpha1.store import MQTT_LISTENERS
+from forebay.api.violations import Violation
+
+IGNORE_WARNINGS = "forebay.dev/ignore-warnings"
+"""Its value is a comma-separated list of fields, such as `spec.overflow`."""
+
+
+class WarningRule(NamedTuple):
+    """A warning about a field of one kind."""
+
+    kind: str
+    field: str
+    condition: Condition
+    problem: str
+    remedy: str
+
+    @property
+    def violation(self) -> Violation:
+        """The warning as it is shown."""
+        return Violation(("spec", *self.field.split(".")), f"{self.problem}; {self.remedy}")
+
+
+def warnings_of(resource: Resource, rules: Iterable[WarningRule]) -> Iterator[Violation]:
+    """Yield the warnings that apply to a resource, except those that its annotation silences."""
+    ignored = [field.strip() for field in resource.metadata.annotations.get(IGNORE_WARNINGS, "").split(",")]
+    for rule in rules:
+        if rule.kind == resource.kind and f"spec.{rule.field}" not in ignored and rule.condition.holds(resource):
+            yield rule.violation
+
+
+def how_to_ignore(field: str) -> str:
+    """Return the remedy that silences the warning about a field."""
+    return f"add the annotation `{IGNORE_WARNINGS}: spec.{field}`"
+
+
+def _lone_primary(mirrors: Condition, remedy: str) -> WarningRule:
+    return WarningRule(
+        "Store",
+        "minInSyncReplicas",
+        AllOf(mirrors, Unchosen("minInSyncReplicas", 1)),
+        "is not set, so a primary that has lost its mirrors confirms alone",
+        f"{remedy}, or set it to 1 to keep publishing on one volume",
+    )
+
+
+def _empty_start(kind: str) -> WarningRule:
+    field = "restoreFrom.allowEmpty"
+    return WarningRule(
+        kind,
+        field,
+        AllOf(Equals(field, True), Not(Has("restoreFrom.backup"))),
+        f"is true, so a mistyped location starts the {kind} without its data",
+        f"remove it once the first backup exists, or {how_to_ignore(field)}",
+    )
+
+
+def _silent_limit(kind: str, unchosen: Condition, alternative: str) -> WarningRule:
+    return WarningRule(
+        kind,
+        "overflow",
+        AllOf(AnyOf(Has("maxLength"), Has("maxLengthBytes")), Not(Has("deadLetter")), unchosen),
+        "is not set, so a full queue drops confirmed messages",
+        f"set it to RejectPublish, or {alternative} to drop the oldest",
+    )
+
+
+def _other_virtual_host(field: str) -> WarningRule:
+    source = "source.store.queue"
+    is_elsewhere = AllOf(Matches(source, "::"), Not(Matches(source, "^/::")))
+    return WarningRule(
+        "Shovel",
+        f"{field}.exchange",
+        AllOf(is_elsewhere, Has(field), Not(Has(f"{field}.exchange"), Has(f"{field}.queue"))),
+        "is not set, so messages from the source queue's virtual host are published in /",
+        "set it to amq.topic to stay in that virtual host, or to /::amq.topic",
+    )
+
+
+def _any_listener(names: Iterable[str]) -> Condition:
+    return AnyOf(*(Has(f"listeners.{name}") for name in names))
+
+
+def _is_public(service: str) -> Condition:
+    """The type of a Service, or else its default, admits any address. Only a load balancer can have source ranges."""
+    return Not(Equals(f"{service}.type", "ClusterIP"), Lists(f"{service}.loadBalancerSourceRanges"))
+
+
+def _announces_over(protocol: str) -> Condition:
+    listener = f"listeners.{protocol}"
+    return Not(Equals(f"{listener}.enabled", False), Matches(f"{listener}.address", "^(127[.]|::1$)"))
+
+
+def _exposure(kind: str, condition: Condition, problem: str, remedy: str) -> WarningRule:
+    field = "externalService"
+    remedies = f"{remedy}, set loadBalancerSourceRanges or the type ClusterIP, or {how_to_ignore(field)}"
+    return WarningRule(kind, field, AllOf(condition, _is_public(field)), problem, remedies)
+
+
+def _anonymous_mqtt() -> WarningRule:
+    field = "mqtt.anonymousUser"
+    listed = "externalService.listeners"
+    by_service = AllOf(Has("service.type"), _is_public("service"), _any_listener(MQTT_LISTENERS))
+    has_mqtt = AnyOf(Lists(listed, MQTT_LISTENERS), AllOf(Not(Lists(listed)), _any_listener(("mqtts", "wss"))))
+    by_external_service = AllOf(Has("externalService"), _is_public("externalService"), has_mqtt)
+    return WarningRule(
+        "Store",
+        field,
+        AllOf(Has(field), AnyOf(by_service, by_external_service)),
+        "is set while MQTT is exposed, so anyone who can reach the Service can log in",
+        f"remove it, set the Service's loadBalancerSourceRanges, or {how_to_ignore(field)}",
+    )
+
+
+DEFAULTS = (
+    _lone_primary(Equals("mirrors", 1), "set it and spec.mirrors to 2"),
+    _lone_primary(AllOf(Has("mirrors"), Not(Equals("mirrors", 0), Equals("mirrors", 1))), "set it to 2"),
+    WarningRule(
+        "Store",
+        "mqtt.backlogOverflow",
+        AllOf(_any_listener(MQTT_LISTENERS), Unchosen("mqtt.backlogOverflow", "BlockPublishers")),
+        "is not set, so abandoned sessions can hold up publishers",
+        "set it to TrimOffline, or to BlockPublishers to drop nothing",
+    ),
+    WarningRule(
+        "Store",
+        "mqtt.keepRefusedMessages",
+        AllOf(
+            _any_listener(MQTT_LISTENERS),
+            Unchosen("mqtt.keepRefusedMessages", False),
+            Unchosen("mqtt.dropRefusedMessages", False),
+        ),
+        "is not set, so one forbidden message can silence an MQTT 3 device",
+        "set it to true, or to false to disconnect such a device",
+    ),
+    _empty_start("Store"),
+    _empty_start("Outfeed"),
+    _silent_limit("StoreQueue", Unchosen("overflow", "DropHead"), "to DropHead"),
+    # A stated DropHead could override the RejectPublish of another policy, or of a quorum queue.
+    _silent_limit("StorePolicy", Not(Has("overflow")), how_to_ignore("overflow")),
+    WarningRule(
+        "StoreQueue",
+        "alwaysPersistent",
+        AllOf(Equals("durable", True), Unchosen("alwaysPersistent", False)),
+        "is not set, so a restart loses AMQP messages without delivery mode 2, which is what pika sends",
+        "set it to true, or to false to let publishers decide",
+    ),
+    _other_virtual_host("destination.store"),
+    _other_virtual_host("deadLetter"),
+    WarningRule(
+        "Compaction",
+        "archive.format",
+        AllOf(
+            Has("archive"),
+            Not(
+                *(Has(f"archive.{field}") for field in ("format", "bodySchema", "protobuf", "retention")),
+                Lists("archive.additionalStores"),
+            ),
+        ),
+        "is not set, so a new archive is plain Parquet, whose queries can fail or see rows twice during a run",
+        "set it to delta, or to parquet for an existing Parquet archive",
+    ),
+    WarningRule(
+        "ScheduledBackup",
+        "exclusive",
+        AllOf(Unchosen("exclusive", False), Not(Has("takeOverFrom"))),
+        "is not set, so a copy in a recovery drill can add to these backups and delete them",
+        "set it to true, or to false to accept every copy of the service",
+    ),
+)
+"""Defaults that can lose or stop messages."""
+
+EXPOSURES = (
+    _exposure(
+        "ConduitNode",
+        Not(Has("authentication"), Equals("hostNetwork", True)),
+        "exposes the node in a cluster without authentication, so anyone who can reach it can publish and subscribe",
+        "set spec.authentication",
+    ),
+    WarningRule(
+        "ConduitNode",
+        "hostNetwork",
+        AllOf(Equals("hostNetwork", True), Not(Has("authentication"))),
+        "exposes the node without authentication, so anyone who can reach its host can publish and subscribe",
+        f"set spec.authentication, or {how_to_ignore('hostNetwork')}",
+    ),
+    _exposure(
+        "Announcer",
+        AllOf(AnyOf(_announces_over("http"), _announces_over("udp")), Not(Equals("torrents.mode", "allow"))),
+        "exposes the tracker in a cluster, so anyone who can reach it can announce any torrent",
+        "list the allowed ones in spec.torrents",
+    ),
+    _anonymous_mqtt(),
+)
+"""Access from outside a cluster without authentication. A Router always authenticates, and an Outfeed is refused."""
