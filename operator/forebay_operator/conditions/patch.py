@@ -58,4 +58,6 @@ def _urgent_part(status: Body) -> Body:
     conditions = [{**condition, "message": ""} for condition in status.get("conditions", [])]
     urgent = {name: value for name, value in status.items() if name not in THROTTLED_FIELDS}
     firsts = {"hasCommitted": "lastCommit" in status.get("archive", {}), "hasCounts": "ready" in status}
+    # A resource that waits for a pod keeps its reason when Kubernetes finds out why, which someone wants to read now.
+    firsts["namesPod"] = any("Pod " in each.get("message", "") for each in status.get("conditions", []))
     return urgent | firsts | {"conditions": conditions}

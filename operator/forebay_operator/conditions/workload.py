@@ -25,6 +25,14 @@ def is_ready(pod: Body) -> bool:
     return "deletionTimestamp" not in pod["metadata"] and _condition(pod, "Ready").get("status") == "True"
 
 
+def is_being_created(pod: Body) -> bool:
+    """Return whether a Pod has a node, but no container yet. Only its Events say what it waits for."""
+    status = pod.get("status", {})
+    containers = *status.get("initContainerStatuses", ()), *status.get("containerStatuses", ())
+    is_waiting = bool(containers) and all("waiting" in each.get("state", {}) for each in containers)
+    return status.get("phase") == "Pending" and is_waiting and not diagnose_pod(pod)
+
+
 def _not_scheduled(pod: Body) -> ResourceIssue | None:
     condition = _condition(pod, "PodScheduled")
     if condition.get("status") != "False":
@@ -111,6 +119,8 @@ class Workload:
     """The desired annotations of the Pod template, which stand for settings read at startup."""
     refusal: ResourceIssue | None = None
     """Why the API server refuses the missing Pods."""
+    delay: str = ""
+    """Why the containers of a Pod have not been created yet. That often passes by itself."""
 
     @property
     def replicas(self) -> int:
@@ -203,4 +213,6 @@ class Workload:
                 "PodMissing", f"the StatefulSet {name} has {len(self.pods)} of {self.replicas} Pods; {remedy}"
             )
         waiting = ", ".join(pod["metadata"]["name"] for pod in self.pods if not is_ready(pod))
+        if self.delay:
+            return ResourceIssue("Starting", self.delay)
         return restore_in_progress(self.pods) or ResourceIssue("Starting", f"{waiting} is not ready yet")

@@ -18,7 +18,7 @@ from forebay_operator.reconcile.checks import REPORTED_ERRORS, check_allowed, pa
 from forebay_operator.reconcile.client_access import check_granted, ensure_client_certificate
 from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.object_storage import check_storage_secret
-from forebay_operator.reconcile.refusals import pod_refusal
+from forebay_operator.reconcile.refusals import lasting_delay, pod_refusal
 from forebay_operator.reconcile.run_objects import RunObjects, list_run_objects, recorded_runs
 from forebay_operator.resources.backup import ROLE, backup_job, certificate_secret
 from forebay_operator.resources.labels import UID
@@ -87,7 +87,8 @@ class BackupReconciler:
         context.dependents.depend(key, [Key(spec.target_ref.kind, key.namespace, spec.target_ref.name)])
         objects = await list_run_objects(context.kube, observed.body)
         observed.runs = objects.runs(observed.runs, context.now())
-        observed.issue = objects.pod_issue(observed.runs)
+        pending = objects.pending_pods(observed.runs)
+        observed.issue = objects.pod_issue(observed.runs) or await lasting_delay(context.kube, pending)
         for job, pods in objects.waiting_jobs(observed.runs):
             observed.issue = await pod_refusal(context.kube, job, pods)
         target = await self._find_target(backup)

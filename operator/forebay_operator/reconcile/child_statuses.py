@@ -46,9 +46,23 @@ class ChildReport:
     """The issue of every child that has none of its own."""
     functions: Mapping[str, StatusFunction]
     """By the child's kind."""
+    pod_cause: str = ""
+    """Why a pod of the service does not run, if Kubernetes knows."""
 
     def status_of(self, child: Body, settings: Settings, now: datetime) -> Body:
         """Return a child's status. A namespace without a grant learns nothing about the service."""
+        status = self._own_status(child, settings, now)
+        if self.pod_cause:
+            status["conditions"] = list(map(self._with_pod_cause, status["conditions"]))
+        return status
+
+    def _with_pod_cause(self, condition: Body) -> Body:
+        """A team cannot read the conditions of a shared Store, so say what the service waits for."""
+        if (condition["type"], condition["reason"]) != ("Ready", "ServiceNotReady"):
+            return condition
+        return condition | {"message": f"waiting for the service: {self.pod_cause}"}
+
+    def _own_status(self, child: Body, settings: Settings, now: datetime) -> Body:
         function = self.functions[child["kind"]]
         own = self.issues.get(identity_of(child))
         if not is_foreign(child):

@@ -36,7 +36,7 @@ from forebay_operator.reconcile.checks import REPORTED_ERRORS, check_allowed, ch
 from forebay_operator.reconcile.compaction_access import check_queues, check_storage, ensure_access, ensure_certificate
 from forebay_operator.reconcile.compaction_teams import find_shared_store
 from forebay_operator.reconcile.context import ReconcileContext
-from forebay_operator.reconcile.refusals import pod_refusal
+from forebay_operator.reconcile.refusals import lasting_delay, pod_refusal
 from forebay_operator.reconcile.run_objects import RunObjects, list_run_objects, recorded_runs
 from forebay_operator.reconcile.spill_purger import DETACHED_AT
 from forebay_operator.resources import SparkRun, spark_application, spark_job, spark_policy
@@ -160,7 +160,9 @@ class CompactionReconciler:
         if compaction.spec.archive:
             objects = objects.without_lost_drivers(context.now())
         observed.runs = objects.runs(observed.runs, context.now())
-        observed.lingering, observed.pod_issue = objects.lingering(observed.runs), objects.pod_issue(observed.runs)
+        observed.lingering = objects.lingering(observed.runs)
+        pending = objects.pending_pods(observed.runs)
+        observed.pod_issue = objects.pod_issue(observed.runs) or await lasting_delay(context.kube, pending)
         for job, pods in objects.waiting_jobs(observed.runs):
             observed.pod_issue = await pod_refusal(context.kube, job, pods)
         observed.schedule, observed.until = schedule_in(observed, compaction.spec, context.now())

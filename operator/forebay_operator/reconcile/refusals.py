@@ -1,26 +1,26 @@
-"""Finds out why the API server refuses the pods of a StatefulSet or Job, which only their Events say."""
+"""Finds out what only Events say: why the API server refuses a pod, or why a node cannot create its containers."""
 
 from collections.abc import Sequence
 
 from forebay_operator.body import Body, name_of
 from forebay_operator.conditions import ResourceIssue
 from forebay_operator.conditions.common import truncate
+from forebay_operator.conditions.workload import is_being_created
 from forebay_operator.errors import ForbiddenError
 from forebay_operator.kube import KubeClient
 from forebay_operator.kube.kinds import EVENT
 
 REFUSALS = ("is forbidden", "is invalid", "denied")
 """Words of quotas, validation and admission. Other failures, such as a claim that is still terminating, pass."""
+DELAYS = ("FailedMount", "FailedAttachVolume", "FailedMapVolume", "FailedCreatePodSandBox", "NetworkNotReady")
+LASTING_COUNT = 5
+"""A delay that the node has reported this often is unlikely to pass by itself."""
 MAX_CAUSE_LENGTH = 750
 
 
 async def pod_refusal(kube: KubeClient, owner: Body, pods: Sequence[Body]) -> ResourceIssue | None:
     """Return the latest refusal of a pod or claim of `owner`, unless it has created one since."""
-    metadata = owner["metadata"]
-    try:
-        events = await kube.list_all(EVENT, metadata["namespace"], fields=f"involvedObject.uid={metadata['uid']}")
-    except ForbiddenError:
-        return None  # the Role of an older chart
+    events = await _events_of(kube, owner)
     failures = (each for each in events if each.get("reason") == "FailedCreate")
     latest = max(failures, key=_time, default=None)
     created = [pod["metadata"].get("creationTimestamp", "") for pod in pods]
@@ -31,6 +31,29 @@ async def pod_refusal(kube: KubeClient, owner: Body, pods: Sequence[Body]) -> Re
         return None
     cause, remedy = truncate(latest["message"], MAX_CAUSE_LENGTH), "change the spec, the quota or the admission policy"
     return ResourceIssue("PodRefused", f"{owner['kind']} {name_of(owner)}: {cause}; {remedy}")
+
+
+async def pod_delay(kube: KubeClient, pods: Sequence[Body], min_count: int = 1) -> str:
+    """Return the latest reason why a node cannot create the containers of a pod; empty if it has reported none."""
+    for pod in filter(is_being_created, pods):
+        events = (each for each in await _events_of(kube, pod) if each.get("reason") in DELAYS)
+        if latest := max((each for each in events if (each.get("count") or 1) >= min_count), key=_time, default=None):
+            return f"Pod {name_of(pod)} cannot start yet: {truncate(latest.get('message', ''), MAX_CAUSE_LENGTH)}"
+    return ""
+
+
+async def lasting_delay(kube: KubeClient, pods: Sequence[Body]) -> ResourceIssue | None:
+    """Like `pod_delay`, for a run, which is Degraded by it."""
+    delay = await pod_delay(kube, pods, LASTING_COUNT)
+    return ResourceIssue("ContainerNotCreated", delay) if delay else None
+
+
+async def _events_of(kube: KubeClient, body: Body) -> list[Body]:
+    metadata = body["metadata"]
+    try:
+        return await kube.list_all(EVENT, metadata["namespace"], fields=f"involvedObject.uid={metadata['uid']}")
+    except ForbiddenError:
+        return []  # the Role of an older chart
 
 
 def _time(event: Body) -> str:

@@ -61,9 +61,12 @@ class RunObjects:
 
     def pod_issue(self, runs: Sequence[Run]) -> ResourceIssue | None:
         """Return the problem that keeps a pod of an active run from starting, if any."""
+        return next(filter(None, map(diagnose_pod, self.pending_pods(runs))), None)
+
+    def pending_pods(self, runs: Sequence[Run]) -> list[Body]:
+        """Return the pods of active runs that have not started."""
         active = {run.name for run in runs if not run.state.is_final}
-        waiting = (pod for pod in self.pods if pod_phase(pod) == "Pending" and run_name(pod) in active)
-        return next(filter(None, map(diagnose_pod, waiting)), None)
+        return [pod for pod in self.pods if pod_phase(pod) == "Pending" and run_name(pod) in active]
 
     def waiting_jobs(self, runs: Sequence[Run]) -> list[tuple[Body, list[Body]]]:
         """Return the Jobs of active runs that need a new pod, each with its earlier pods."""

@@ -15,6 +15,7 @@ from forebay.runtime.network.listeners import loopback_listeners
 from forebay_operator.body import Body, Identity, identity_of, is_terminating, name_of, referenced_name
 from forebay_operator.conditions import ResourceIssue, RolloutStep, Workload, is_paused, paused_status, with_warnings
 from forebay_operator.conditions.common import violations_text
+from forebay_operator.conditions.workload import is_being_created
 from forebay_operator.configuration import Composition
 from forebay_operator.kube.kinds import STATEFUL_SET, STORE, STORE_USER
 from forebay_operator.pods import PodClient, PodView
@@ -321,8 +322,7 @@ class ServiceReconciler(Generic[S]):
     async def _observe(self, key: Key) -> Outcome:
         """Poll the pods and update the statuses."""
         observed = self.states.get(key)
-        if observed and not observed.issue and observed.workload.lacks_pods and not observed.workload.refusal:
-            # No watch reports that the API server refuses a pod.
+        if observed and not observed.issue and _awaits_events(observed.workload):
             self._context.put(key)
         if observed is None or not observed.clients:
             return Outcome.OK
@@ -368,7 +368,15 @@ class ServiceReconciler(Generic[S]):
         # Responding pods know more about a child than the service's own problem says.
         shared = None if any(view.reachable for view in observed.views) else observed.issue
         key = Key(*identity_of(observed.service))
-        self._report_children(key, observed.service, observed.children, views, observed.child_issues, shared)
+        self._report_children(
+            key,
+            observed.service,
+            observed.children,
+            views,
+            observed.child_issues,
+            shared,
+            _pod_cause(observed.workload),
+        )
 
     def _report_children(
         self,
@@ -378,10 +386,21 @@ class ServiceReconciler(Generic[S]):
         views: Sequence[PodView],
         child_issues: Mapping[Identity, ResourceIssue],
         shared: ResourceIssue | None,
+        pod_cause: str = "",
     ) -> None:
         functions = {each.kind.kind: each.status for each in self._kind.children}
-        report = ChildReport(service, children, views, dict(child_issues), shared, functions)
+        report = ChildReport(service, children, views, dict(child_issues), shared, functions, pod_cause)
         self._context.child_statuses.submit(key, report)
+
+
+def _awaits_events(workload: Workload) -> bool:
+    """No watch reports that the API server refuses a pod, or that a node cannot create its containers."""
+    is_unexplained = not workload.delay and any(map(is_being_created, workload.pods))
+    return is_unexplained or (workload.lacks_pods and not workload.refusal)
+
+
+def _pod_cause(workload: Workload) -> str:
+    return workload.pod_issue.message if workload.pod_issue else workload.delay
 
 
 async def write_paused_status(context: ReconcileContext, resource: Body) -> None:

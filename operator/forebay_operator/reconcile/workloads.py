@@ -12,7 +12,7 @@ from forebay_operator.kube.kinds import POD, SERVICE, STATEFUL_SET
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile.checks import controller_of
 from forebay_operator.reconcile.context import ReconcileContext
-from forebay_operator.reconcile.refusals import pod_refusal
+from forebay_operator.reconcile.refusals import pod_delay, pod_refusal
 from forebay_operator.reconcile.storage import ensure_stateful_set
 from forebay_operator.resources.labels import UID, selector
 from forebay_operator.resources.network import without_load_balancer
@@ -25,6 +25,7 @@ async def read_workload(context: ReconcileContext, owner: Resource, role: str, n
     found = await context.kube.find(STATEFUL_SET, namespace, name)
     pods = await context.kube.list_all(POD, namespace, labels)
     workload = Workload(found, [pod for pod in pods if is_member(pod, owner, name) or is_adopted(pod, owner, found)])
+    workload = replace(workload, delay=await pod_delay(context.kube, workload.pods))
     if found and workload.lacks_pods:
         return replace(workload, refusal=await pod_refusal(context.kube, found, pods))
     return workload

@@ -3,6 +3,7 @@
 import json
 import re
 import subprocess
+from base64 import b64decode
 from functools import partial
 
 import pytest
@@ -33,6 +34,8 @@ from support.kube.operator_namespace import resource
 pytestmark = pytest.mark.slow
 
 NAMES = ["spills.forebay.dev", "outfeeds.forebay.dev", "peerfeeds.forebay.dev", "compactions.forebay.dev"]
+MAX_RELEASE_BYTES = 800_000
+"""Helm stores a release in one Secret of 1 MiB. The rest is for dashboards, alerts and the Roles of many namespaces."""
 ADOPT = ("--set=crds.adopt=true", "--take-ownership")
 SPILL = {
     "apiVersion": "forebay.dev/v1alpha1",
@@ -235,13 +238,15 @@ async def test_release_owns_and_upgrades_its_crds_and_leaves_only_them_with_thei
     assert admin.get("spill", "kept", "-n", namespace)["metadata"]["uid"] == uid
 
 
-def test_default_installation_creates_all_crds_in_a_cluster_without_any(apiserver, release):
+def test_default_installation_creates_all_crds_and_leaves_room_in_helms_record(apiserver, namespace, release):
     names = [path.stem for path in CRDS.glob("*.yaml")]
     apiserver.admin.kubectl("delete", "crd", *names)
     with apiserver.prioritized():
         release("install", CHART)
     apiserver.admin.kubectl("wait", "--for=condition=Established", "crd", *names)
     assert all(has_current_schema(apiserver, name) for name in names)
+    record = apiserver.admin.get("secret", "sh.helm.release.v1.it.v1", "-n", namespace)
+    assert len(b64decode(record["data"]["release"])) < MAX_RELEASE_BYTES
 
 
 def has_current_schema(apiserver, name):

@@ -216,18 +216,22 @@ class Pod(Object):
         found = self.conditions.get("Ready") or Condition("Ready", FALSE)
         if found.status == TRUE:
             return Condition("Ready", TRUE, self.phase)
+        otherwise = "the pod is not ready" if self.running else "the pod is not running"
+        return Condition("Ready", FALSE, self.phase, self.obstacle or otherwise)
+
+    @property
+    def obstacle(self) -> str:
+        """Why it cannot be scheduled or started, if its status says so."""
         scheduled = self.conditions.get("PodScheduled")
-        unscheduled = scheduled is not None and scheduled.status != TRUE
-        return Condition("Ready", FALSE, self.phase, scheduled.message if scheduled and unscheduled else self._cause())
+        if scheduled and scheduled.status != TRUE:
+            return scheduled.message
+        messages = [state.get("waiting", {}).get("message", "") for state in self._states()]
+        return next(filter(None, messages), "")
 
     @property
     def restarts(self) -> int:
         """The total restart count of its containers."""
         return sum(int(each.get("restartCount", 0)) for each in self._containers())
-
-    def _cause(self) -> str:
-        messages = [state.get("waiting", {}).get("message", "") for state in self._states()]
-        return next(filter(None, messages), "the pod is not ready" if self.running else "the pod is not running")
 
     def _states(self) -> list[Mapping[str, Any]]:
         return [each.get("state") or {} for each in self._containers()]

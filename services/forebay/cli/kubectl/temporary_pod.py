@@ -1,12 +1,20 @@
 """Creates the pods that a command of the plugin needs while it runs."""
 
 import json
+import time
+from contextlib import suppress
 
-from forebay.cli.kubectl.errors import KubectlError
+from forebay.cli.kubectl.errors import ForbiddenError, KubectlError
 from forebay.cli.kubectl.kubectl import Body, Kubectl
-from forebay.cli.kubectl.objects import Pod
+from forebay.cli.kubectl.objects import TRUE, Pod
+from forebay.cli.terminal import echo
+from forebay.util.printable import printable_line
 
-POD_TIMEOUT = "--timeout=300s"
+POD_SECONDS = 300
+POD_TIMEOUT = f"--timeout={POD_SECONDS}s"
+CHECK_INTERVAL = "--timeout=2s"
+FINAL_PHASES = ("Failed", "Succeeded", "InvalidImageName", "ErrImageNeverPull")
+"""Other causes can pass, for example when a cluster adds a node."""
 PART_OF = {"app.kubernetes.io/part-of": "forebay"}
 
 
@@ -22,9 +30,35 @@ def create(kubectl: Kubectl, body: Body) -> None:
 
 
 def wait_until_ready(kubectl: Kubectl, name: str, remedy: str) -> None:
-    """Wait for a pod. Raises `KubectlError` with the reason why it is not ready."""
+    """Wait for a pod, and print why it does not start as soon as Kubernetes knows. Raises `KubectlError`."""
+    deadline = time.monotonic() + POD_SECONDS
+    printed = {""}
+    while not _becomes_ready(kubectl, name):
+        pod = Pod(kubectl.get("pod", name))
+        if pod.ready.status == TRUE:
+            return
+        cause = printable_line(pod.obstacle or _latest_warning(kubectl, pod))
+        if pod.phase in FINAL_PHASES or time.monotonic() >= deadline:
+            raise KubectlError(f"pod {name} did not become ready ({pod.phase}: {cause or pod.ready.message})", remedy)
+        if cause not in printed:
+            printed.add(cause)
+            echo(f"Pod {name} is waiting ({pod.phase}): {cause}", err=True)
+
+
+def _becomes_ready(kubectl: Kubectl, name: str) -> bool:
     try:
-        kubectl.run("wait", f"pod/{name}", "--for=condition=Ready", POD_TIMEOUT)
-    except KubectlError as error:
-        ready = Pod(kubectl.get("pod", name)).ready
-        raise KubectlError(f"{error.message} ({ready.reason}: {ready.message})", remedy) from error
+        kubectl.run("wait", f"pod/{name}", "--for=condition=Ready", CHECK_INTERVAL)
+    except ForbiddenError:
+        raise
+    except KubectlError:
+        return False
+    return True
+
+
+def _latest_warning(kubectl: Kubectl, pod: Pod) -> str:
+    """Only Events say that a volume cannot be mounted."""
+    events = []
+    with suppress(KubectlError):  # The user may not be allowed to list them.
+        events = kubectl.items("events", f"--field-selector=involvedObject.uid={pod.uid},type=Warning")
+    latest: Body = max(events, key=lambda each: each.get("lastTimestamp") or "", default={})
+    return str(latest.get("message", ""))

@@ -2,8 +2,10 @@
 
 import pytest
 
-from forebay_operator.kube.kinds import COMPACTION, JOB, POD, STATEFUL_SET, STORE
-from support.kube.operator_harness import NAMESPACE, store
+from forebay_operator.kube.kinds import COMPACTION, JOB, POD, STATEFUL_SET, STORE, STORE_QUEUE
+from forebay_operator.queue import Depth
+from forebay_operator.reconcile.refusals import LASTING_COUNT, lasting_delay
+from support.kube.operator_harness import NAMESPACE, SHOP, store, storequeue
 from unit.operator.reconcile.test_compaction import CompactionHarness
 
 pytestmark = pytest.mark.slow
@@ -78,3 +80,48 @@ async def test_driver_that_gives_up_on_its_executors_names_them_in_the_status():
     await harness.settle()
     await harness.finish("FAILED", "Error: Spark context stopped while waiting for backend", 11)
     assert "a quota or an admission policy refused" in harness.status["lastRun"]["message"]
+
+
+CREATING = {"phase": "Pending", "containerStatuses": [{"state": {"waiting": {"reason": "ContainerCreating"}}}]}
+UNSCHEDULED = {"conditions": [{"type": "PodScheduled", "status": "False", "message": "0/3 nodes are available"}]}
+
+
+async def waiting_pod(harness, status):
+    """Create a Store with a queue, whose pod never gets further than this status."""
+    harness.apply(store(), storequeue("jobs"))
+    harness.clock.advance(harness.queue.wait())
+    await harness.reconcile(*harness.queue.take())
+    harness.run_pods()
+    pod = harness.kube.get(POD, "shop-store-0")
+    pod["status"] = status
+    await harness.settle()
+    return pod
+
+
+def ready_message(harness, kind, name):
+    return next(
+        each["message"] for each in harness.kube.get(kind, name)["status"]["conditions"] if each["type"] == "Ready"
+    )
+
+
+async def test_queue_says_why_the_pod_of_its_store_does_not_run(harness):
+    await waiting_pod(harness, UNSCHEDULED)
+    assert harness.ready(STORE_QUEUE, "jobs") == ("Unknown", "ServiceNotReady")
+    assert "0/3 nodes are available" in ready_message(harness, STORE_QUEUE, "jobs")
+
+
+async def test_volume_that_cannot_be_attached_is_named_after_the_next_poll(harness):
+    harness.apply(event(await waiting_pod(harness, CREATING), "FailedAttachVolume", "Multi-Attach error"))
+    await harness.reconciler.reconcile(SHOP, Depth.OBSERVE)
+    await harness.settle()
+    assert harness.ready(STORE, "shop") == ("False", "Starting")
+    assert all(
+        "Multi-Attach error" in ready_message(harness, *each) for each in ((STORE, "shop"), (STORE_QUEUE, "jobs"))
+    )
+
+
+@pytest.mark.parametrize(("count", "is_reported"), [(1, False), (LASTING_COUNT, True)])
+async def test_only_a_repeated_delay_degrades_a_run(harness, count, is_reported):
+    pod = await waiting_pod(harness, CREATING)
+    harness.apply(event(pod, "FailedMount", "secret not found") | {"count": count})
+    assert bool(await lasting_delay(harness.kube, [pod])) == is_reported
