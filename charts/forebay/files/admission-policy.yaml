@@ -96,7 +96,6 @@ validations:
     `forebay.dev/ignore-warnings: spec.alwaysPersistent`" : '''')'
 - expression: request.kind.kind != "Shovel" || "spec.destination.store.exchange" in variables.ignored || !(has(variables.spec.source)
     && has(variables.spec.source.store) && has(variables.spec.source.store.queue) && variables.spec.source.store.queue.matches("::")
-    && !(has(variables.spec.source) && has(variables.spec.source.store) && has(variables.spec.source.store.queue) && variables.spec.source.store.queue.matches("^/::"))
     && has(variables.spec.destination) && has(variables.spec.destination.store) && !(has(variables.spec.destination) && has(variables.spec.destination.store)
     && has(variables.spec.destination.store.exchange) || has(variables.spec.destination) && has(variables.spec.destination.store)
     && has(variables.spec.destination.store.queue)))
@@ -104,7 +103,6 @@ validations:
     from the source queue''s virtual host are published in /; set it to amq.topic to stay in that virtual host, or to /::amq.topic"'
 - expression: request.kind.kind != "Shovel" || "spec.deadLetter.exchange" in variables.ignored || !(has(variables.spec.source)
     && has(variables.spec.source.store) && has(variables.spec.source.store.queue) && variables.spec.source.store.queue.matches("::")
-    && !(has(variables.spec.source) && has(variables.spec.source.store) && has(variables.spec.source.store.queue) && variables.spec.source.store.queue.matches("^/::"))
     && has(variables.spec.deadLetter) && !(has(variables.spec.deadLetter) && has(variables.spec.deadLetter.exchange) || has(variables.spec.deadLetter)
     && has(variables.spec.deadLetter.queue)))
   messageExpression: '"Shovel/" + string(object.metadata.name) + ": spec.deadLetter.exchange: is not set, so messages from

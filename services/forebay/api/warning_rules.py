@@ -76,8 +76,7 @@ def _silent_limit(kind: str, unchosen: Condition, alternative: str) -> WarningRu
 
 
 def _other_virtual_host(field: str) -> WarningRule:
-    source = "source.store.queue"
-    is_elsewhere = AllOf(Matches(source, "::"), Not(Matches(source, "^/::")))
+    is_elsewhere = Matches("source.store.queue", "::")
     return WarningRule(
         "Shovel",
         f"{field}.exchange",

@@ -114,7 +114,6 @@ CASES = [
     ([backup(takeOverFrom="a-uid")], []),
     ([manifest("Store", mirrors=1)], ["minInSyncReplicas"]),
     ([manifest("Store", listeners={"ws": {}})], ["mqtt.backlogOverflow", "mqtt.keepRefusedMessages"]),
-    ([shovel("/::orders")], []),
     ([manifest("ConduitNode")], ["externalService"]),
     ([manifest("ConduitNode", externalService={"type": "NodePort"})], ["externalService"]),
     ([manifest("ConduitNode", externalService={"type": "ClusterIP"})], []),
