@@ -63,6 +63,8 @@ async def test_application_sees_the_same_before_and_after_a_restart(tmp_path, im
         b"transient",
     )
     ours = Application(server.amqp_port)
+    # A queue that is not durable is not imported, since its application declares it whenever it connects.
+    assert [ours.call("queue_declare", "volatile", passive=each) for each in (True, False)] == [404, 200]
     assert ours.observe() == expected[0]
     assert ours.change() == expected[1]
     await server.stop()
