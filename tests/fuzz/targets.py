@@ -361,7 +361,7 @@ def mosquitto_files(data):
         parse_password_file(text(data)).hashes.keys() <= parse_password_file(shorten_hashes(text(data))).hashes.keys()
     )
     with suppress(InputError):
-        Acl(settings_of(Path("acl"), text(data)), "{clientId}", []).device_rules()
+        Acl(settings_of(Path("acl"), text(data)), []).device_rules()
 
 
 def mosquitto_records(data):
