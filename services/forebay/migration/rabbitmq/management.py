@@ -149,7 +149,9 @@ class ManagementApi:
 
     async def has_alarm(self) -> bool:
         """Return whether the broker blocks its publishers."""
-        nodes = self._parse(RootModel[list[_Node]], await self._get("nodes?columns=mem_alarm,disk_free_alarm")).root
+        # A node that is starting has no statistics, and without its name it would be an empty list.
+        body = await self._get("nodes?columns=name,mem_alarm,disk_free_alarm")
+        nodes = self._parse(RootModel[list[_Node]], body).root
         return any(each.mem_alarm or each.disk_free_alarm for each in nodes)
 
     def _parse(self, model: type[M], body: bytes) -> M:
