@@ -40,10 +40,11 @@ async def run_jetstream(parent: Path) -> AsyncIterator[str]:
             server.kill()
 
 
-async def run_load(address: str, load: Load) -> list[Sample]:
+async def run_load(address: str, load: Load, *, publishers: int = 1, work_queue: bool = False) -> list[Sample]:
     """Publish to and consume from one stream for `load.seconds`, and return the consumer's samples."""
     assert load == Load(size=load.size, window=load.window, seconds=load.seconds), f"not supported: {load}"
     options = {"size": load.size, "window": load.window, "seconds": load.seconds}
     options |= {"server": address, "prefetch": PREFETCH, "ack-every": ACK_EVERY}
+    options |= {"publishers": publishers, "work-queue": work_queue}
     output = await run(GENERATOR, *(f"-{name}={value}" for name, value in options.items()), timeout=load.seconds + 60)
     return [Sample(**json.loads(line), p99=0) for line in output.splitlines()]

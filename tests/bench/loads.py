@@ -18,6 +18,10 @@ class Load:
     consumes: bool = True
     window: int = 1000
     """Maximum number of unconfirmed messages."""
+    virtual_host: str = ""
+    """The one that a Store's clients choose."""
+    has_ids: bool = False
+    """Whether each message for a Store has an ID and names its exchange, so that the Store has to parse it."""
     rate: int = 0
     """Messages published per second; 0 for as many as the window allows."""
     seconds: float = 0

@@ -89,7 +89,6 @@ ROWS = {
     "unsynced-rabbitmq4": Row(BATCHED, store_brokers.RABBITMQ_4_UNSYNCED),
     "confirm-1": Row(SINGLE),
     "confirm-1-rabbitmq4": Row(SINGLE, store_brokers.RABBITMQ_4),
-    "confirm-1-jetstream": Row(SINGLE, store_brokers.JETSTREAM),
     "fan-out": Row(Load(queues=10)),
     "publish": Row(Load(consumes=False)),
     "8-KB": Row(Load(size=8192)),

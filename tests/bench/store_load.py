@@ -93,7 +93,10 @@ class Producer:
 
     async def publish(self, publisher: Publisher, count: int) -> None:
         body = STAMP.pack(time.monotonic_ns()) + self.padding
-        if self.load.window == 1:
+        if self.load.has_ids:
+            ids = map(str, range(self.sent, self.sent + count))
+            await publisher.send([make_message(ADDRESS, body, exchange="amq.topic", message_id=each) for each in ids])
+        elif self.load.window == 1:
             await publisher.publish(make_message(ADDRESS, body))
         else:
             await publisher.send([make_message(ADDRESS, body) for _ in range(count)])
@@ -175,9 +178,10 @@ async def samples_of(role: str, address: str, load: Load) -> list[Sample]:
 
 
 async def main() -> None:
-    role, address, load = sys.argv[1:]
-    async with Store.connect(address) as store:
-        await ROLES[role](store, Load(**json.loads(load)))
+    role, address, settings = sys.argv[1:]
+    load = Load(**json.loads(settings))
+    async with Store.connect(address, virtual_host=load.virtual_host or None) as store:
+        await ROLES[role](store, load)
 
 
 if __name__ == "__main__":

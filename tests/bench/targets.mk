@@ -5,7 +5,8 @@ BENCH := cd tests && $(abspath $(BIN))/python -m
 bench: venv ## Install the rivals and measure the figures of docs/performance.md (Debian 12, root, micromamba)
 	tests/bench/install.sh outfeed store announcer
 	$(BENCH) bench.store_bench --seconds 2 --rows everyday grpc
-	$(BENCH) bench.store_bench --seconds 2 --rows store-rabbitmq4 store-jetstream confirm-1-jetstream
+	$(BENCH) bench.store_bench --seconds 2 --rows store-rabbitmq4 store-jetstream
+	$(BENCH) bench.grpc_bench
 	$(BENCH) bench.store_bench --seconds 2 --rows mqtt-1 mqtt-subscriber mqtt-memory connections
 	$(BENCH) bench.failover_bench --rounds 1
 	$(BENCH) bench.queues_bench --rounds 1 --rows memory
@@ -35,6 +36,11 @@ bench-store: venv ## Measure store against RabbitMQ, NATS JetStream and Mosquitt
 bench-ordering: venv ## Measure an ordering key against an unordered queue, and against RabbitMQ with 16 partitions
 	@tests/bench/install.sh store
 	$(BENCH) bench.ordering_bench $(ARGS)
+
+.PHONY: bench-grpc
+bench-grpc: venv ## Measure a Store's CPU time per gRPC message against release 0.5.0, and single confirms against JetStream
+	@tests/bench/install.sh store
+	$(BENCH) bench.grpc_bench $(ARGS)
 
 .PHONY: bench-queues
 bench-queues: venv ## Measure a Store with 1,000 queues against one with 10

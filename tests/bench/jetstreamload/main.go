@@ -1,4 +1,4 @@
-// The load generator for NATS JetStream: one publisher and one consumer, each with its own connection.
+// The load generator for NATS JetStream: publishers and one consumer, each with its own connection.
 //
 // It is written in Go so that the server, not the client, is the limit. It prints one JSON sample per second.
 package main
@@ -25,6 +25,8 @@ var (
 	window   = flag.Int("window", 1000, "maximum number of unacknowledged publishes")
 	prefetch = flag.Int("prefetch", 1000, "maximum number of unacknowledged deliveries")
 	ackEvery = flag.Int64("ack-every", 100, "deliveries per cumulative acknowledgement")
+	count    = flag.Int("publishers", 1, "connections that publish, each with its own window")
+	isQueue  = flag.Bool("work-queue", false, "remove acknowledged messages; needs an acknowledgement for each")
 	seconds  = flag.Float64("seconds", 5, "duration of the run")
 )
 
@@ -77,18 +79,22 @@ func awaitAck(acks *nats.Subscription) {
 	}
 }
 
-// consume creates the stream and counts its deliveries. The stream retains acknowledged messages: a work queue would
-// sync each removal.
+// consume creates the stream and counts its deliveries. A plain stream retains acknowledged messages, and a work queue
+// syncs each removal.
 func consume(connection *nats.Conn, received *atomic.Int64) {
 	ctx := context.Background()
+	retention, acks, every := jetstream.LimitsPolicy, jetstream.AckAllPolicy, *ackEvery
+	if *isQueue {
+		retention, acks, every = jetstream.WorkQueuePolicy, jetstream.AckExplicitPolicy, 1
+	}
 	stream := must(must(jetstream.New(connection)).CreateStream(ctx, jetstream.StreamConfig{
-		Name: name, Storage: jetstream.FileStorage, AllowAtomicPublish: true,
+		Name: name, Storage: jetstream.FileStorage, AllowAtomicPublish: true, Retention: retention,
 	}))
 	consumer := must(stream.CreateConsumer(ctx, jetstream.ConsumerConfig{
-		Durable: name, AckPolicy: jetstream.AckAllPolicy, MaxAckPending: *prefetch,
+		Durable: name, AckPolicy: acks, MaxAckPending: *prefetch,
 	}))
 	must(consumer.Consume(func(message jetstream.Msg) {
-		if received.Add(1)%*ackEvery == 0 {
+		if received.Add(1)%every == 0 {
 			check(message.Ack())
 		}
 	}, jetstream.PullMaxMessages(*prefetch)))
@@ -98,7 +104,9 @@ func main() {
 	flag.Parse()
 	var received atomic.Int64
 	consume(must(nats.Connect(*server)), &received)
-	go publish(must(nats.Connect(*server)))
+	for range *count {
+		go publish(must(nats.Connect(*server)))
+	}
 
 	output := json.NewEncoder(os.Stdout)
 	began, since, counted := time.Now(), 0.0, int64(0)
