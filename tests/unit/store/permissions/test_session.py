@@ -75,7 +75,7 @@ ADMINISTRATIVE = {"check_migration": ("jobs",), "resend": ("amq.set-aside", "", 
 
 FORBIDDEN = {
     "is internal": [call("check_publish", "inner", "old")],
-    "exclusive to another connection": [
+    "another connection owns it": [
         call("queue", "private"),
         call("claimable", "private"),
         call("inspect", "private"),
