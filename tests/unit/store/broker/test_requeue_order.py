@@ -76,3 +76,19 @@ async def test_message_leaves_the_back_if_no_deliveries_would_bring_its_turn(cor
     else:
         await queue.get(2, 0)
     assert queue.status().delayed == 0
+
+
+@pytest.mark.parametrize("limit", [{"x-max-length": 3}, {"x-max-length-bytes": 3}])
+async def test_message_at_the_back_keeps_its_place_in_a_queue_that_refuses_publishers(core, limit):
+    peer = await start(core, UNLIMITED | limit | {"x-overflow": "reject-publish"})
+    await requeue_first(peer)
+    await core.publish("jobs", b"c", exchange="")
+    assert await peer.bodies("jobs") == [b"a", b"b", b"X"]
+    await core.publish("jobs", b"d", b"e", b"f", exchange="")
+    assert await peer.bodies("jobs") == [b"d", b"e", b"f"]
+
+
+async def test_deletion_counts_a_message_at_the_back(core):
+    peer = await start(core, UNLIMITED)
+    await requeue_first(peer)
+    assert (await peer.call(Queue.Delete(0, "jobs"))).message_count == 3
