@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from pika.spec import Basic, Queue
+from pika.spec import Basic, Channel, Queue
 
 from forebay.store.queueing.spec import FRONT_REDELIVERIES
 from support.store.amqp_peer import AmqpPeer
@@ -92,3 +92,24 @@ async def test_deletion_counts_a_message_at_the_back(core):
     peer = await start(core, UNLIMITED)
     await requeue_first(peer)
     assert (await peer.call(Queue.Delete(0, "jobs"))).message_count == 3
+
+
+@pytest.mark.parametrize(
+    ("arguments", "expected"),
+    [
+        (QUORUM, "X" * (FRONT_REDELIVERIES + 1) + "abX"),
+        (QUORUM | {"x-single-active-consumer": True}, "X" * ATTEMPTS),
+        (UNLIMITED, "X" * ATTEMPTS),
+    ],
+)
+async def test_order_in_which_consumers_get_a_job_that_ends_them_and_the_others(core, arguments, expected):
+    peer = await start(core, arguments)
+    received = ""
+    for _ in expected:
+        delivery = await peer.call(Basic.Get(0, "jobs"))
+        received += delivery.body.decode()
+        if delivery.body != b"X":
+            peer.send(Basic.Ack(delivery.delivery_tag))
+        await peer.call(Channel.Close(200, "", 0, 0))
+        await peer.call(Channel.Open())
+    assert received == expected

@@ -607,7 +607,11 @@ class DeliveryDispatcher:
         others = [run.span for run in held if run is not suspect]
         self.redelivery.uncertain([*others, *(span for span in around if span.count)])
         if fits(blamed.size_bytes, limit):
-            self.redelivery.failed([blamed.span], backoff=consumer.backoff, ended=True)
+            spec = self._core.spec
+            # With a lifted limit, RabbitMQ sends only those messages to the back that a consumer requeues.
+            stays_in_front = self.limited or consumer.backoff or spec.lifts_delivery_limit
+            front = inf if stays_in_front else spec.front_redeliveries
+            self.redelivery.failed([blamed.span], backoff=consumer.backoff, ended=True, front=front)
         else:
             self.pass_over(blamed, in_order=consumer.exclusive)
 
