@@ -5,6 +5,7 @@ import tracemalloc
 import pytest
 from pika.spec import Basic, Confirm, Tx
 
+from forebay.client.shovel import REASON_HEADER
 from forebay.client.store.replays import replayed_message
 from forebay.client.store.target import PublishTarget
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -12,9 +13,11 @@ from forebay.store.queueing.publishing import message_ids
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.message_ids import BLOCK_MARK, MessageIds
 from forebay.store.queueing.publishing.messages import Messages
+from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock
 from support.common.power_loss import PowerLossDisk
 from support.store.amqp_peer import AmqpPeer
+from support.store.broker import BrokerHarness
 from support.store.hub import (
     CONFIRMED,
     DUPLICATE,
@@ -179,12 +182,71 @@ async def test_replayed_message_is_no_duplicate(store):
     (letter,) = with_ids("a", "rejects", deaths=[pb.Death(queue="orders", address="orders")])
     copies = [
         replayed_message(letter, pb.QueueStatus(name="rejects"), PublishTarget(), all_queues=True),
-        *with_ids("a", only_queue="orders"),
+        *with_ids("a", headers={REASON_HEADER: "no queue is bound"}),
         *with_ids("a", deaths=letter.deaths),
         *with_ids("a", headers={"x-forebay-replay": "run"}),
     ]
     await send(store, [*copies, *with_ids("a")])
     assert await stored(store) == "a" * 5
+
+
+@pytest.mark.parametrize(("origin", "expected"), [(None, "aab"), (pb.Origin(publisher="shovel", numbers=[1]), "ab")])
+async def test_replay_of_an_older_client_is_recognized_by_its_stream(store, origin, expected):
+    await send(store, with_ids("a"))
+    forwarded = Messages.of(with_ids("a"))
+    forwarded.forwarding, forwarded.origin = True, origin
+    forwarder = RecordingPublisher(store.hub, "replay")
+    other = RecordingPublisher(store.hub, shared=forwarder.shared)
+    forwarder.session.publish(1, forwarded)
+    other.send(with_ids("ab"))
+    assert [*await forwarder.outcomes(1), *await other.outcomes(2)] == [CONFIRMED] * 3
+    assert await stored(store) == expected
+
+
+@pytest.fixture
+async def delaying():
+    harness = BrokerHarness(FakeClock())
+    await harness.open(windowed(), queue("plain", bindings=("orders",)))
+    await harness.broker.delayed.open()
+    yield harness
+    await harness.close()
+
+
+async def end_delays(store):
+    async def is_empty():
+        await store.pass_time(1)
+        status = store.broker.delayed.process.status()
+        return not status.ready + status.dead_letters_pending
+
+    await eventually(is_empty)
+
+
+async def test_resent_delayed_message_is_stored_once(delaying):
+    await send(delaying, with_ids("aab", delay_ms=5000))
+    await delaying.pass_time(3)
+    await send(delaying, with_ids("b", delay_ms=5000))
+    await end_delays(delaying)
+    await delaying.restart(clean=False)
+    await send(delaying, with_ids("a"))
+    assert [await stored(delaying, name) for name in ("orders", "plain")] == ["ab", "aabba"]
+
+
+async def test_consumer_can_retry_a_message_with_a_delay(delaying):
+    await send(delaying, with_ids("a"))
+    for _ in range(2):
+        assert len((await delaying.hub.queue("orders").get(10)).deliveries) == 1
+        await send(delaying, with_ids("aa", delay_ms=1000))
+        await end_delays(delaying)
+    assert await stored(delaying) == "a"
+
+
+async def test_delayed_message_and_its_repetition_wait_for_a_full_queue(delaying):
+    await delaying.apply(windowed(max_length=1, overflow="reject-publish"))
+    await send(delaying, [*with_ids("a"), *with_ids("bb", delay_ms=1000)])
+    await delaying.pass_time(3)
+    await delaying.hub.queue("orders").get(1)
+    await end_delays(delaying)
+    assert await stored(delaying) == "b"
 
 
 async def test_amqp_confirms_and_transactions(core):

@@ -188,6 +188,8 @@ class SharedPublisher:
             return False
         if messages.origin or messages.faults or messages.targets:  # A migration has chosen its queue.
             return False
+        if messages.forwarding:  # It applies to a whole batch.
+            return False
         try:
             read = messages.read
         except DecodeError:

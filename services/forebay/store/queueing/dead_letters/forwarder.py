@@ -129,7 +129,7 @@ class LetterForwarder:
         """Decide the outcome of each letter, and put it into the queues that it is to reach now."""
         if self.reconfiguring or self.loading:
             return Forwarded([Outcome.WAIT_IN_LINE] * len(letters))
-        incoming = IncomingBatch(Messages.of_store(letters, targets), self._now_ms(), letters=True)
+        incoming = IncomingBatch(Messages.of_store(letters, targets), self._now_ms(), letters=True, due=source.delays)
         offer = _Offer(source, kind, strategy, incoming, self._router.shares(incoming))
         offer.ask()
         forwarded = Forwarded(offer.outcomes, offer.problem(), strategy.wait)

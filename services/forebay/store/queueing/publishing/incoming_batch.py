@@ -35,11 +35,12 @@ _cached_varint = lru_cache(maxsize=1)(proto_wire.varint)
 class IncomingBatch:
     """One batch from any number of publishers. Messages are identified by their zero-based position."""
 
-    def __init__(self, messages: Messages, taken_ms: int, *, letters: bool = False) -> None:
-        """`letters` marks a batch of dead letters, which keep their `deaths` history."""
+    def __init__(self, messages: Messages, taken_ms: int, *, letters: bool = False, due: bool = False) -> None:
+        """`letters` marks dead letters, which keep their `deaths` history, or with `due` delayed messages."""
         self.taken_ms = taken_ms
         self.messages = messages
         self.letters = letters
+        self.due = due
         self.oversized: dict[int, str] = {}
         """Refusal reason for each message above the maximum size, by position."""
         count = len(messages.contents)
@@ -120,8 +121,10 @@ class IncomingBatch:
 
     @property
     def has_ids(self) -> bool:
-        """Whether any message has an ID that a queue may compare. Those of dead letters and due messages are not."""
-        return not self.letters and self.messages.publisher.is_deduplicated_by_id and any(self._id_digests)
+        """Whether any message has an ID that a queue may compare. Those of dead letters are not."""
+        if self.letters and not self.due:
+            return False
+        return self.messages.publisher.is_deduplicated_by_id and any(self._id_digests)
 
     def id_digests(self, positions: Sequence[int]) -> Sequence[bytes]:
         """Return the digest of each message's ID, which is empty if it has none."""

@@ -9,7 +9,6 @@ from struct import Struct
 from typing import NamedTuple
 
 from forebay.msgstore.queue_index.marks import REMOVED
-from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.amqp_codec.death_history import DEATH_HEADER
 from forebay.store.backing.incarnation import NOT_A_GAP
 from forebay.store.queueing.publishing.incoming_batch import ID_DIGEST_BYTES, IncomingBatch
@@ -24,7 +23,8 @@ EXPIRED_AT_ONCE = 4096
 """IDs after which `expire` lets other work run."""
 ID_BYTES, BLOCK_BYTES = 240, 300
 """Estimated memory, in the queue and its index, of each ID and of each block."""
-ARCHIVE_REPLAY_HEADER = "x-forebay-replay"
+RETURN_HEADERS = frozenset({DEATH_HEADER, "x-shovel-reason", "x-forebay-replay"})
+"""The headers of a dead letter of a queue, of a dead letter of a Shovel, and of a replay from an archive."""
 
 _ENTRY = Struct(f">{ID_DIGEST_BYTES}sQ")
 """The digest of an ID, and the Unix time in milliseconds at which its message arrived."""
@@ -89,8 +89,10 @@ class MessageIds:
         firsts: dict[bytes, int] = {}
         found: dict[int, int | None] = {}
         for at, digest in compress(zip(positions, digests, strict=True), digests):
-            first = None if self._times.get(digest, start_ms) > start_ms else firsts.setdefault(digest, at)
-            if first != at and not _is_sent_again_on_purpose(incoming.whole_message(at)):
+            # A delayed message that was published after the first had arrived may be a consumer's retry of that.
+            since_ms = max(start_ms, incoming.messages.read[at].taken_ms) if incoming.due else start_ms
+            first = None if self._times.get(digest, since_ms) > since_ms else firsts.setdefault(digest, at)
+            if first != at and not _is_sent_again_on_purpose(incoming, at):
                 found[at] = first
         return found
 
@@ -191,8 +193,10 @@ class MessageIds:
         )
 
 
-def _is_sent_again_on_purpose(message: pb.Message) -> bool:
-    """Return whether a message comes from a replay, or was a dead letter. Release 0.5.0 replays with `only_queue`."""
-    if message.replayed or message.only_queue or message.deaths:
+def _is_sent_again_on_purpose(incoming: IncomingBatch, position: int) -> bool:
+    """Return whether a message comes from a replay, or was a dead letter."""
+    # Release 0.5.0 replays like this, and does not set `replayed`. A Shovel forwards with an origin.
+    if incoming.messages.forwarding and not incoming.messages.origin:
         return True
-    return DEATH_HEADER in message.headers or ARCHIVE_REPLAY_HEADER in message.headers
+    message = incoming.whole_message(position)
+    return message.replayed or bool(message.deaths) or not RETURN_HEADERS.isdisjoint(message.headers)
