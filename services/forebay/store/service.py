@@ -14,6 +14,7 @@ import grpc
 import structlog
 from prometheus_client.metrics_core import GaugeMetricFamily, Metric
 
+from forebay.api.queue_settings import NEEDING_UPGRADED_PODS, describe_older_pods
 from forebay.api.v1alpha1 import AccessRule, Store, StoreSpec
 from forebay.backup.export import BackupSource
 from forebay.backup.servicer import BackupServicer
@@ -464,6 +465,7 @@ class StoreService(BaseService[Store, Selection]):
         mirrors = self._replica.degradations() if self._replica else ()
         if self._serving:
             found += self._serving.degradations()
+            found += _ignored_settings(self._serving.hub, self._older_pods())
             return [*found, *degradations(self._serving.hub), *mirrors, *self._lifecycle.report.degradations()]
         return [*found, *mirrors] if self._election else [*found, self._refusal or NOT_CONFIGURED]
 
@@ -545,6 +547,15 @@ def degradations(hub: QueueHub) -> list[Degradation]:
         problem = "a queue was unreadable at startup, so no disk space is reclaimed: repair or purge it, then restart"
         found.append(Degradation("DeletionHeld", problem))
     return found
+
+
+def _ignored_settings(hub: QueueHub, older_pods: Sequence[str]) -> Iterator[Degradation]:
+    """Report the settings that queues already had when an older mirror connected, too late for a refusal."""
+    for setting in NEEDING_UPGRADED_PODS if older_pods else ():
+        if names := [name for name, queue in hub.router.queues.items() if getattr(queue.spec, setting.attribute)]:
+            more = f" and {len(names) - 1} more" if len(names) > 1 else ""
+            subject = f"the {setting.field} of queue {names[0]!r}{more}"
+            yield Degradation("MirrorOlder", f"{subject} {describe_older_pods(older_pods)}")
 
 
 def _problems(queue: store_pb2.QueueStatus) -> Iterator[Degradation]:
