@@ -64,4 +64,4 @@ def read_credentials(metadata: Mapping[str, str | bytes]) -> tuple[str, bytes] |
 
 def read_virtual_host(metadata: Mapping[str, str | bytes]) -> str:
     """Return the virtual host that a call has chosen; empty if none."""
-    return unquote(str(metadata.get(VIRTUAL_HOST, "")))
+    return unquote(str(metadata[VIRTUAL_HOST])) if VIRTUAL_HOST in metadata else ""

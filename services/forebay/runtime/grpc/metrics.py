@@ -21,16 +21,17 @@ class MethodMetrics:
         """`calls` returns the counter for the name of a status code."""
         self._calls = calls
         self._seconds = seconds
-        self._open = open_calls
+        self._open = 0
+        open_calls.set_function(lambda: self._open)
 
     def begin(self) -> float:
         """Count a call as open, and return the time to pass to `end`."""
-        self._open.inc()
+        self._open += 1
         return time.perf_counter()
 
     def end(self, began: float, code: str) -> None:
         """Count a call as completed."""
-        self._open.dec()
+        self._open -= 1
         self._seconds.observe(time.perf_counter() - began)
         self._calls(code).inc()
 

@@ -24,29 +24,20 @@ MAX_REASON_LENGTH = 1000
 MESSAGE_FAULTS = InvalidArgumentError, NotFoundError, PermissionDeniedError
 
 
-class CheckedBatches:
-    """Passes on the batches that may be published. Unlike a generator, it keeps none in memory."""
+class BatchChecks:
+    """The checks of one call's batches."""
 
-    def __init__(
-        self,
-        batches: AsyncIterator[PublishBatch],
-        session: Session,
-        refused: Callable[[str], None] = lambda _: None,
-        *,
-        isolates_faults: bool | None = None,
-    ) -> None:
-        """`refused` is given the reason for each isolated fault. By default, the first batch chooses that mode."""
-        self._batches = batches
+    def __init__(self, session: Session, refused: Callable[[str], None], *, isolates_faults: bool | None) -> None:
+        """`refused` is given the reason for each isolated fault. With None, the first batch chooses that mode."""
+        self.may_have_waited = False
+        """Whether a check has prepared the Store for a message, so that time may have passed."""
         self._session = session
         self._refused = refused
         self._isolates_faults = isolates_faults
         self._is_forwarding: bool | None = None
 
-    def __aiter__(self) -> "CheckedBatches":
-        return self
-
-    async def __anext__(self) -> PublishBatch:
-        batch = await anext(self._batches)
+    async def check(self, batch: PublishBatch) -> PublishBatch:
+        """Return a batch as it may be published. Raises `ServiceError` for a fault that is not isolated."""
         if self._isolates_faults is None:
             self._isolates_faults = batch.isolate_faults
         if self._is_forwarding is None:
@@ -59,6 +50,7 @@ class CheckedBatches:
             batch = batch._replace(messages=self._without_faults(batch.messages))
             must_prepare = True
         if must_prepare:
+            self.may_have_waited = True
             await self._prepare(batch.messages)
         if batch.migration is not None:
             batch = batch._replace(messages=self._migrated(batch.migration, batch.messages), migration=None)
@@ -176,3 +168,20 @@ class CheckedBatches:
             raise invalid("messages.amqp_properties", start, f"those of a delivered message ({error})") from None
         self._session.check_user_id(properties.text("user_id"))
         return is_changed
+
+
+class CheckedBatches:
+    """Passes on the batches of a stream that may be published. Unlike a generator, it keeps none in memory."""
+
+    def __init__(
+        self, batches: AsyncIterator[PublishBatch], session: Session, refused: Callable[[str], None] = lambda _: None
+    ) -> None:
+        """`refused` is as for `BatchChecks`."""
+        self._batches = batches
+        self._checks = BatchChecks(session, refused, isolates_faults=None)
+
+    def __aiter__(self) -> "CheckedBatches":
+        return self
+
+    async def __anext__(self) -> PublishBatch:
+        return await self._checks.check(await anext(self._batches))

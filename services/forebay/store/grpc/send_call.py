@@ -8,9 +8,11 @@ from google.protobuf.message import DecodeError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import InvalidArgumentError, ServiceError, UnavailableError, invalid_field
 from forebay.store.broker.publisher_owners import PublisherOwners
+from forebay.store.broker.session import Session
 from forebay.store.broker.shared_publisher import SharedPublisher
 from forebay.store.broker.stream_publisher import MAX_PUBLISHER_LENGTH, MAX_SEQUENCE_NUMBER, to_confirm
 from forebay.store.budgets.intake import Intake
+from forebay.store.grpc.publish_checks import BatchChecks
 from forebay.store.grpc.publish_stream import SIZE_OF, out_of_memory, shutting_down
 from forebay.store.queueing.publishing.messages import PublishBatch
 from forebay.store.queueing.publishing.pending_confirm import PendingConfirm
@@ -29,7 +31,8 @@ class SendCall:
         self._publisher = publisher
         self._intake = intake
         self._owners = owners
-        self._reading: asyncio.Timeout | None = None
+        self._reading: asyncio.Task[object] | None = None
+        """The task of the call while it reads, unless a refusal has cancelled it."""
         self._refusal: ServiceError | None = None
         self.block(blocked)
 
@@ -44,17 +47,25 @@ class SendCall:
             self._refuse(UnavailableError(problem, reason="PUBLISHING_BLOCKED", retry_after=BLOCKED_RETRY_SECONDS))
 
     def _refuse(self, error: ServiceError) -> None:
-        if self._reading and not self._refusal:
-            self._reading.reschedule(0)
+        if self._reading and self._reading is not asyncio.current_task():
+            self._reading.cancel()
+            self._reading = None
         self._refusal = error
 
-    async def run(self, requests: AsyncIterator[PublishBatch], authorize: Callable[[], object]) -> pb.SendResponse:
+    async def run(
+        self, requests: AsyncIterator[PublishBatch], authorize: Callable[[], Session], refused: Callable[[str], None]
+    ) -> pb.SendResponse:
         """Read the request within the memory budget, publish it, and wait for its outcomes.
 
-        `authorize` raises if the caller has lost its access while the request was awaited.
+        `authorize` raises if the caller has lost its access in the meantime. `refused` is as for `BatchChecks`.
         """
         request = await self._read(requests)
-        authorize()
+        checks = BatchChecks(authorize(), refused, isolates_faults=True)
+        request = await checks.check(request)
+        if checks.may_have_waited:
+            authorize()
+            if self._refusal:
+                raise self._refusal
         _check(request)
         messages = request.messages
         messages.origin = None
@@ -67,13 +78,14 @@ class SendCall:
         return _response(await self._publisher.publish_call(messages))
 
     async def _read(self, requests: AsyncIterator[PublishBatch]) -> PublishBatch:
+        if self._refusal:
+            raise self._refusal
         request = None
+        self._reading = task = asyncio.current_task()
         try:
-            if not self._refusal:
-                async with asyncio.timeout(None) as self._reading:
-                    request = await self._intake.read(requests, SIZE_OF, None, self._shed)
-        except TimeoutError:
-            if not self._refusal:
+            request = await self._intake.read(requests, SIZE_OF, None, self._shed)
+        except asyncio.CancelledError:
+            if self._reading or (task and task.uncancel()):  # gRPC or the deadline has cancelled the call
                 raise
         except DecodeError:
             raise InvalidArgumentError("the request cannot be parsed: send a SendRequest") from None

@@ -118,14 +118,15 @@ class StoreServicer(GeneratedServicer):
         self, requests: AsyncIterator[PublishBatch], context: Context
     ) -> pb.SendResponse:
         """Publish one request. It arrives as a stream, so that it is received only when the memory budget allows."""
-        session = self._session(context)
+        broker = self._broker()
         if self._ending.is_set():
             raise shutdown_error()
-        broker = session.broker
         call = SendCall(broker.publisher, self._blocked, broker.intake, broker.publisher_owners)
-        with _registered(self._publishing, call):
-            batches = CheckedBatches(requests, session, self._record_refusal, isolates_faults=True)
-            return await call.run(batches, partial(self._principal, context))
+        self._publishing.add(call)
+        try:
+            return await call.run(requests, partial(self._session, context), self._record_refusal)
+        finally:
+            self._publishing.discard(call)
 
     def _record_refusal(self, reason: str) -> None:
         self._connections.refusals.record("MESSAGE_REFUSED", reason, current_client()[1])

@@ -292,3 +292,19 @@ async def test_consumer_that_only_credit_holds_back_is_shown_as_such(store, star
         await store.flush()
         [consumer] = (await store.call("GetQueue", queue="jobs")).consumers
     assert consumer.lacks_credit == lacks_credit
+
+
+@pytest.mark.parametrize("is_blocked", [False, True])
+async def test_deadline_ends_a_call_that_is_still_receiving(store, is_blocked):
+    receiving = asyncio.ensure_future(store.handle("Send", Requests()))
+    await settle()
+    receiving.cancel()
+    store.service._servicer.block("DISK: 12 MiB are free" if is_blocked else "")
+    with pytest.raises(asyncio.CancelledError):
+        await receiving
+
+
+async def test_call_that_loses_its_access_while_the_store_prepares_a_delay_stores_nothing(store, monkeypatch):
+    monkeypatch.setattr(store.service._servicer, "_principal", Mock(side_effect=[UNRESTRICTED, user_changed()]))
+    with pytest.raises(UnavailableError, match="has changed"):
+        await store.send(pb.Message(address="jobs", delay_ms=1000))
