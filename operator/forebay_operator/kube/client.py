@@ -125,8 +125,9 @@ class KubeClient:
         more: str | None = None
         while True:
             page = await self._send("list", kind, namespace, limit=PAGE_SIZE, _continue=more or None, **options)
-            # List items omit apiVersion and kind.
-            items += (reduce({"apiVersion": kind.api_version, "kind": kind.kind, **item}) for item in page["items"])
+            # List items omit apiVersion and kind, and an empty list of metadata has null in their place.
+            listed = page["items"] or ()
+            items += (reduce({"apiVersion": kind.api_version, "kind": kind.kind, **item}) for item in listed)
             more = page["metadata"].get("continue")
             if not more:
                 return items, page["metadata"]["resourceVersion"]

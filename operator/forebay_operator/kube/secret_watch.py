@@ -11,6 +11,8 @@ from forebay_operator.kube.client import KubeClient
 from forebay_operator.kube.index import ALL_NAMESPACES
 from forebay_operator.kube.kinds import SECRET
 
+RESUME_SECONDS = 0.1
+"""Limits the requests if a proxy ends every watch at once."""
 RETRY_SECONDS = 5.0
 FORBIDDEN_RETRY_SECONDS = 30.0
 
@@ -76,6 +78,9 @@ class SecretWatch:
             except KubeError as error:
                 log.debug("the watch of Secrets is interrupted", namespace=namespace, problem=str(error))
                 await asyncio.sleep(RETRY_SECONDS)
+            except Exception:  # Polling takes over, so the other watches can go on.
+                log.exception("unexpected error in the watch of Secrets", namespace=namespace)
+                await asyncio.sleep(FORBIDDEN_RETRY_SECONDS)
 
     async def _watch(self, namespace: str) -> None:
         """List, and then follow the changes until an error."""
@@ -88,6 +93,7 @@ class SecretWatch:
                     version = secret["metadata"]["resourceVersion"]
                     if event != "BOOKMARK":
                         self.take_event(namespace, secret, deleted=event == "DELETED")
+                await asyncio.sleep(RESUME_SECONDS)
                 if namespace in self._refused:
                     self._refused.remove(namespace)
                     log.info("Secrets are watched again", namespace=namespace or "all")

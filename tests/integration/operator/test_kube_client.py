@@ -51,6 +51,7 @@ async def test_version_of_an_object_is_read_without_its_content(client, namespac
 
 
 async def test_list_and_watch_of_metadata_transfer_no_values(client, namespace, secret):
+    assert (await client.snapshot(SECRET, namespace, dict, metadata_only=True))[0] == []
     first = await client.create(secret(a="AA=="))
     [listed], version = await client.snapshot(SECRET, namespace, dict, metadata_only=True)
     large = secret("two", a="AA==")

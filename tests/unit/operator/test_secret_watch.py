@@ -66,8 +66,9 @@ async def test_watch_applies_events_and_resumes_from_the_last_bookmark(play):
     assert kube.resumed_from == ["1", "9"]
 
 
-async def test_interrupted_watch_gives_no_answer(play):
-    watch = await play(ScriptedKube([metadata("old", "1")], KubeError("watch", 410, "too old")))
+@pytest.mark.parametrize("error", [KubeError("watch", 410, "too old"), KeyError("object")])
+async def test_interrupted_watch_gives_no_answer(play, error):
+    watch = await play(ScriptedKube([metadata("old", "1")], error))
     assert watch.version("news/old") is None
 
 
