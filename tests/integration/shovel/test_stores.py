@@ -292,3 +292,14 @@ async def test_a_store_refuses_an_invalid_origin(target, origin, field):
         with pytest.raises(InvalidArgumentError, match=field):
             await store.publish_batch([make_message("out", b"")] * 2, Origin(**origin))
     assert await depth(target, "out") == 0
+
+
+async def test_queue_with_an_ordering_key_is_moved_whole_and_in_the_order_of_each_key(deployment, target):
+    source = await deployment.store("source", {"in": {"orderingKey": "header:account"}})
+    accounts = "aaaabacbbaac"
+    async with Store.connect(source.address) as store:
+        for number, account in enumerate(accounts):
+            await store.publish("in", b"%d" % number, headers={"account": account})
+    await deployment.shovel()
+    moved = [(each.headers["account"], int(each.body)) for each in await messages(target, "out", len(accounts))]
+    assert sorted(moved, key=lambda each: each[0]) == sorted(zip(accounts, range(len(accounts)), strict=True))

@@ -20,6 +20,8 @@ from support.store.hub import (
     queue,
 )
 
+FULL = {"max_length": 0, "overflow": "reject-publish"}
+
 
 def jobs(**spec):
     return queue("jobs", **{"bindings": ("key.*",), "ordering_key": "address", **spec})
@@ -232,6 +234,20 @@ async def test_length_limit_drops_the_oldest_waiting_messages(queues):
     await queues.until(lambda: queues.status("jobs").counters.dropped == 2)
     assert await queues.contents("jobs") == [b"a1", b"a4", b"a5"]
     await worker.expect("a1")
+
+
+async def test_dropped_message_whose_dead_letter_waits_is_not_delivered_after_later_ones(queues):
+    await queues.open(jobs(max_length=2, dead_letter_address="failed"), queue("failed", **FULL))
+    worker = queues.worker()
+    for name in ("a1", "a2", "a3", "a4"):
+        await queues.send(name)
+    await queues.until(lambda: queues.status("jobs").dead_letter_problem)
+    await worker.expect("a1")
+    worker.finish("a1")
+    await worker.expect("a3")
+    await worker.settle_safely(worker.number("a3"))
+    await queues.restart(clean=False)
+    await queues.worker().expect("a4")
 
 
 async def test_idle_consumer_does_not_let_waiting_messages_pass_the_length_limit(queues):

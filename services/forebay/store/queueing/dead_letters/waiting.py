@@ -123,7 +123,9 @@ class WaitingLetters:
     def _record(self, batches: Iterable[LetterBatch]) -> None:
         for batch in batches:
             self._rejections.add_waiting(batch.span)
-            if batch.cause.reason == deaths.REJECTED:
+            # A dropped message might otherwise be delivered after a restart, behind later ones of its ordering key.
+            is_overtaken = batch.cause.reason == deaths.MAXLEN and self._core.spec.ordering_key
+            if batch.cause.reason == deaths.REJECTED or is_overtaken:
                 self._rejections.add(batch.span)
 
     # Moving the line
