@@ -118,6 +118,11 @@ bench-tables: venv ## Measure typed archives and backfills against version 0.3.0
 	$(BENCH) bench.table_bench $(ARGS)
 	$(BENCH) bench.reread_bench $(ARGS)
 
+.PHONY: bench-archives
+bench-archives: venv ## Measure an archive's start and steady rate, its commits as the table grows, and real protobuf
+	$(BENCH) bench.archive_rate_bench $(ARGS)
+	$(BENCH) bench.table_growth_bench
+
 .PHONY: bench-links
 bench-links: venv ## Measure router and conduit through emulated slow and lossy links
 	$(BENCH) bench.link_bench $(ARGS)
