@@ -92,7 +92,7 @@ class OverwrittenCommit:
             record = records[queue]
             for store, lost in self._record(queue, transaction).items():
                 rivals = (each[store] for each in following if store in each and each[store].batch == lost.batch)
-                if any(rival.ranges != lost.ranges or rival.committed_at != lost.committed_at for rival in rivals):
+                if any(rival.committed_at != lost.committed_at for rival in rivals):
                     superseded.add((queue, store))
                 elif _is_ahead(lost, record.get(store), record.values()):
                     record[store] = lost
