@@ -50,6 +50,7 @@ class FakeClient:
     """The listener's side of a connection, on which every login succeeds."""
 
     peer = "test"
+    listener = "mqtt"
     has_certificate = False
     is_current = True
     relay_works = None
