@@ -65,11 +65,14 @@ def test_devices_of_one_user_leave_room_for_another_user(sessions):
     assert fill(sessions, OTHER) == 0.8
 
 
-def test_store_above_its_budget_still_admits_a_new_user_and_the_guaranteed_part(budget, sessions):
-    sessions.charge(FLEET, 1, 2 * SIZE)
+@pytest.mark.parametrize(("share", "percent"), [(1, 5), (1.05, 3), (2, 0.3)])
+def test_store_above_its_budget_admits_a_new_user_and_the_guaranteed_part_below_the_ceiling(
+    budget, sessions, share, percent
+):
+    sessions.charge(FLEET, 1, int(share * SIZE))
     connections = MemoryQuota(budget, "connections", guaranteed=0.05)
     assert fill(sessions, FLEET) == 0
-    assert fill(connections, FLEET) == 5
+    assert fill(connections, FLEET) == percent
     assert not sessions.check(OTHER, 1, ITEM)
     assert not connections.check(OTHER, 1, ITEM)
 
@@ -77,9 +80,9 @@ def test_store_above_its_budget_still_admits_a_new_user_and_the_guaranteed_part(
 @pytest.mark.parametrize(("users", "percent"), [(2, 0.5), (1000, 0.3)])
 def test_user_keeps_its_allowance_when_another_has_taken_the_guaranteed_part(budget, sessions, users, percent):
     budget.tenants.users = users
-    connections = MemoryQuota(budget, "connections", guaranteed=0.15)
+    connections = MemoryQuota(budget, "connections", guaranteed=0.1)
     fill(sessions, FLEET)
-    assert fill(connections, FLEET) == 15
+    assert fill(connections, FLEET) == 10
     assert fill(connections, OTHER) == percent
 
 

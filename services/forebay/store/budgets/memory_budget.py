@@ -14,6 +14,8 @@ OVERDRAFT_SHARE = 0.1
 """The part of the budget by which MQTT backlogs may exceed it, if uses other than MQTT hold as much."""
 MQTT_SHARE = 0.2
 """The part of the budget within which MQTT state loses no backlogs, however much the other uses hold."""
+CEILING = 1.08
+"""The multiple of the budget at which guaranteed room ends, so that it cannot raise the memory alarm."""
 ALLOWANCE_SHARE, ALLOWANCE_BYTES = 0.01, 64 << 10
 """Even if the budget is used up, each user may hold an equal part of this share of each kind, and at least so much."""
 OWNER_BYTES = 250
@@ -61,8 +63,14 @@ class MemoryBudget:
         return self.size - int(backlogs + mqtt + others - self._overdraft(others))
 
     @property
+    def below_ceiling(self) -> float:
+        """The bytes that remain below `CEILING` if all reserves are used. Weights do not apply: this is real memory."""
+        used = sum(use() for use in self.other_uses) + sum(kind.total_cost for kind in self.kinds)
+        return self.size * CEILING - used - sum(self._unused_reserves(self.kinds).values())
+
+    @property
     def safe_backlog_bytes(self) -> float:
-        """The size up to which MQTT backlogs are neither stopped nor trimmed, even in a Store above its budget."""
+        """The size up to which MQTT backlogs are not trimmed, even in a Store above its budget."""
         _, mqtt, others = self._uses()
         size = self.size
         return max(size * MARGIN_SHARE, self._overdraft(others), size * MQTT_SHARE - mqtt)
@@ -97,12 +105,9 @@ class MemoryBudget:
         unused = self._unused_reserves(self.kinds)
         return Reserves(int(self.free / weight), {host: int(left / weight) for host, left in unused.items()})
 
-    def backlog_room(self, weight: float) -> Callable[[str], int]:
-        """Return what the MQTT backlogs of each virtual host may still take now, in units of `weight` bytes."""
-        reserves = self.reserves(weight)
-        # A reserve holds even above the budget, and the connections or queues of its owner cost it no messages.
-        own = self._unused_reserves([kind for kind in self.kinds if kind.is_mqtt])
-        return lambda host: max(reserves.room(host), int(own.get(host, 0) / weight))
+    def reserves_for_mqtt(self) -> dict[str, float]:
+        """Return the bytes that MQTT state leaves of each reserve, whatever else its virtual host holds."""
+        return self._unused_reserves([kind for kind in self.kinds if kind.is_mqtt])
 
     def _unused_reserves(self, kinds: Iterable["MemoryQuota"]) -> dict[str, float]:
         """Return the bytes that these kinds leave of each virtual host's reserve."""
@@ -121,7 +126,7 @@ class MemoryQuota(Quota):
     State that a login owns uses `check` and `charge`. State that a virtual host owns uses `refusal` and `add`.
 
     Args:
-        guaranteed: The part of the budget that this kind may have, however much the others hold.
+        guaranteed: The part of the budget that this kind may have, however much the others hold, up to `CEILING`.
         is_mqtt: Whether this kind is MQTT state.
         is_trimmed: Whether this kind loses data when the budget runs out.
     """
@@ -238,7 +243,8 @@ class MemoryQuota(Quota):
         return sum(2 * HYSTERESIS * size for size in sizes if size < held)
 
     def _unused_guarantee(self) -> int:
-        return int(self.budget() * self._guaranteed) - self.total_cost
+        unused = int(self.budget() * self._guaranteed) - self.total_cost
+        return min(unused, int(self._memory.below_ceiling)) if unused > 0 else 0
 
     def _describe(self, host: str, login: str, held: int) -> str:
         where = f"virtual host {host!r}" if host else "the Store"

@@ -28,6 +28,8 @@ class Shortage(NamedTuple):
     used: float
     left: float
     """What remains of the margin. Only a backlog that is smaller than this may grow."""
+    may_trim: bool = True
+    """False if other state has caused it. The backlogs then only stop growing."""
 
     @property
     def setting(self) -> str:
@@ -85,19 +87,26 @@ class BacklogSpace:
     def _measure_memory(self, log: MessageLog, recovering: Container[str]) -> None:
         self.count_memory(log)
         budget = self._context.quotas.memory
-        room_of = budget.backlog_room(self._memory.weight())
+        reserves = self._memory.reserves()
+        for_mqtt = budget.reserves_for_mqtt()
         margin = self._memory.margin
-        safe_bytes = budget.safe_backlog_bytes / self._memory.weight()
+        weight = self._memory.weight()
+        safe_bytes = budget.safe_backlog_bytes / weight
         pending = log.count - self._context.quotas.retained.counts.total()
         for host, used in self._memory.costs.items():
-            # The margin is for the other kinds of state.
-            room = room_of(host) - min(used, margin)
+            # A reserve holds even if the Store is above its budget. The margin is for the other kinds of state.
+            room = max(reserves.room(host), reserves.unused(host)) - min(used, margin)
             spare = self._spare(host, used, recovering)
-            # Small backlogs do not pay for what other kinds of state hold.
-            is_small = self._memory.total_cost + spare <= safe_bytes
-            if log.feed_bytes[host] and not is_small and room < min(used, margin) + spare:
-                messages = pending * log.feed_bytes[host] / log.feed_bytes.total()
+            if not log.feed_bytes[host] or room >= min(used, margin) + spare:
+                continue
+            messages = pending * log.feed_bytes[host] / log.feed_bytes.total()
+            total = self._memory.total_cost + spare
+            # Small backlogs lose nothing for what other kinds of state hold.
+            is_small = total <= safe_bytes or for_mqtt.get(host, 0) / weight >= 2 * min(used, margin) + spare
+            if not is_small:
                 self._shortages[host] = [Shortage(True, messages, room / MESSAGE_BYTES)]
+            elif total > margin and budget.below_ceiling < spare:
+                self._shortages[host] = [Shortage(True, messages, 0, may_trim=False)]
 
     def _count_disk(self, log: MessageLog) -> None:
         self._disk.clear()

@@ -115,7 +115,7 @@ class Trimmer:
 
     def _lacks(self, host: str, shortage: Shortage) -> bool:
         present = self._space.measure(self._log, recovering={host}).get(host, ())
-        return any(each.is_memory == shortage.is_memory for each in present)
+        return any(each.may_trim and each.is_memory == shortage.is_memory for each in present)
 
     def _shorten(self, session: ClientSession, weigh: Callable[[ClientSession], int], cap: float) -> None:
         """Drop the oldest messages of an offline session, beginning with those that it has not acknowledged."""

@@ -30,6 +30,7 @@ def fitted_in_release(backlogs, sessions, connections):
 
 
 def full_hosts(backlogs, sessions, others, *, trims=True):
+    """Return the virtual hosts whose backlogs would be trimmed, if the settings allow that."""
     budget = budget_of(SIZE, sessions)
     budget.trims_backlogs = lambda: trims
     quotas = MqttQuotas(Quotas(), budget, lambda: 0)
@@ -39,7 +40,7 @@ def full_hosts(backlogs, sessions, others, *, trims=True):
         other_uses.add(host, 0, others[host])
     context = SimpleNamespace(quotas=quotas, settings=SimpleNamespace(max_backlog_bytes=1 << 40))
     log = SimpleNamespace(sizes=backlogs, feed_bytes=backlogs, index_bytes=backlogs.total(), count=1, size_bytes=0)
-    return set(BacklogSpace(context, None).measure(log))
+    return {host for host, (shortage,) in BacklogSpace(context, None).measure(log).items() if shortage.may_trim}
 
 
 def spread(rng, hosts):
