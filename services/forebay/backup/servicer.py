@@ -77,12 +77,13 @@ class BackupServicer(BackupServiceServicer):
 
     async def _stream(self, export: BackupExport, context: Context) -> None:
         chunks = export.chunks()
-        send_heartbeats(context, lambda: pb.BackupResponse(estimated_bytes=export.estimated_bytes))
         try:
             while data := await asyncio.wrap_future(self._thread.submit(next, chunks, b"")):
                 if self._stopping:
                     raise BackupError("the service is shutting down")
                 await _send(context, pb.BackupResponse(data=data, estimated_bytes=export.estimated_bytes))
+                # Not earlier, because clients read backup.json from the first response.
+                send_heartbeats(context, lambda: pb.BackupResponse(estimated_bytes=export.estimated_bytes))
         finally:
             await asyncio.shield(asyncio.wrap_future(self._thread.submit(chunks.close)))
 

@@ -1,5 +1,7 @@
 """The Backup call, with gRPC's default limits and with clients that stall, vanish or lack permission."""
 
+import threading
+import time
 from contextlib import closing
 from dataclasses import replace
 from io import BytesIO
@@ -10,6 +12,7 @@ from cryptography.x509 import DNSName
 from grpc.aio import AioRpcError
 
 from forebay.backup import servicer
+from forebay.backup.export import BackupExport
 from forebay.backup.image import RETAINED
 from forebay.backup.reader import ArchiveReader
 from forebay.cli.backup.save import back_up
@@ -19,6 +22,7 @@ from forebay.pb.backup.v1.backup_pb2 import BackupRequest
 from forebay.pb.backup.v1.backup_pb2_grpc import BackupServiceStub
 from forebay.pb.store.v1.store_pb2 import OUTCOME_CONFIRMED
 from forebay.runtime import PermissionDeniedError
+from forebay.runtime.grpc import heartbeats
 from support.common.certificate_authority import CertificateAuthority
 from support.common.direct import insecure_channel
 from support.common.eventually import eventually
@@ -142,3 +146,22 @@ async def test_access_rules_apply_over_mutual_tls(store, tmp_path):
         await back_up("Store", file, f"db@{store.address}", shop, Output.TABLE)
     await back_up("Store", file, f"db@{store.address}", admin, Output.TABLE)
     assert list(tmp_path.glob("main.tar*")) == [file]
+
+
+async def test_heartbeats_of_a_slow_backup_follow_its_first_part(channel, monkeypatch):
+    chunks, has_heartbeat = BackupExport.chunks, threading.Event()
+
+    def slow_chunks(export):
+        time.sleep(0.2)
+        yield from chunks(export)
+        has_heartbeat.wait(30)
+
+    monkeypatch.setattr(heartbeats, "HEARTBEAT_SECONDS", 0.01)
+    monkeypatch.setattr(BackupExport, "chunks", slow_chunks)
+    parts = []
+    async for response in start_backup(channel):
+        parts.append(response.data)
+        if not response.data:
+            has_heartbeat.set()
+    assert ArchiveReader(BytesIO(parts[0])).info.kind == "Store"
+    assert b"" in parts
