@@ -24,6 +24,13 @@ def is_url(address: object) -> bool:
     return isinstance(address, str) and "://" in address and not address.startswith("unix:")
 
 
+def without_login(address: str) -> str:
+    """Return an address without the login and the virtual host of a URL. Raises `AddressError`."""
+    if not is_url(address):
+        return address
+    return f"{address.partition('://')[0]}://{parse_destination(address, has_tls=True).address}"
+
+
 def parse_destination(
     address: str,
     *,

@@ -73,6 +73,10 @@ async def test_printed_urls_work_and_a_login_replaces_guest_without_losing_messa
 
         other = {"FOREBAY_USERNAME": "device", "FOREBAY_PASSWORD": "for another program"}
         assert (await forebay("store", "queues", "--address", urls["gRPC"], **other)).status == 0
+        beyond_loopback = urls["gRPC"].replace("127.0.0.1", "0.0.0.0")
+        assert (await forebay("store", "queues", "--address", beyond_loopback, **other)).status == 0
+        status = await forebay("status", "-o", "json", FOREBAY_STORE=f"grpc://app:secret@{urls['gRPC']}/shop")
+        assert f'"grpc://{urls["gRPC"]}"' in status.out
         assert "gRPC" in (await run_as("app", "connections")).out
         assert "the login was refused" in (await run_as("guest", "queues")).err
     assert "including a proxy and its callers, need no login" in (tmp_path / "app.log").read_text()
@@ -90,6 +94,8 @@ async def test_required_login_holds_on_loopback_and_leaves_the_private_socket_to
         assert "all callers must log in" in (await forebay(*queues, urls["gRPC"])).err
         assert (await forebay(*queues, urls["gRPC"], **login)).status == 0
         assert (await forebay(*queues, f"grpc://app:boat-hook@{urls['gRPC']}/%2F")).status == 0
+        top = await forebay("top", "--once", "-o", "json", FOREBAY_STORE=f"grpc://app:boat-hook@{urls['gRPC']}")
+        assert ('"kind": "Store"' in top.out, "boat-hook" in top.out) == (True, False)
         assert (await forebay("status", "--data", directory / "data")).status == 0
         private = f"unix:{directory}/data/sockets/default.main"
         assert (await forebay(*queues, private)).status == 0

@@ -11,6 +11,7 @@ from forebay.cli.errors import IncompleteError, UnreachableError
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo_line
 from forebay.client import ConfigClient, ServiceError, UnavailableError
+from forebay.client.urls import without_login
 from forebay.hosting.local_services import read_record
 from forebay.pb.config.v1 import config_pb2 as pb
 
@@ -44,7 +45,7 @@ async def show_status(
     """Print the status of the services. Raises `UnreachableError` or `IncompleteError` unless all are ready."""
     expected = dict.fromkeys(addresses, "") | _from_manifests(files) or read_record(data)
     names = expected or dict.fromkeys(default_addresses(), "")
-    rows = await asyncio.gather(*(_ask(name, address, tls) for address, name in names.items()))
+    rows = await asyncio.gather(*(_ask(name, without_login(address), tls) for address, name in names.items()))
     if not expected:
         rows = [row for row in rows if row.state != UNREACHABLE or not is_refused(row.problems[0])]
     _print(rows, output)

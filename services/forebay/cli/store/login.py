@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from forebay.client.store.client import Store
 
 PROBE_SECONDS = 10.0
-"""Time for a local Store to say whether it needs a login."""
+"""Time for a Store to say whether it needs a login."""
 
 UsernameOption = Annotated[
     str,
@@ -78,7 +78,7 @@ def _login_from_environment(address: str, tls: Path | None) -> dict[str, str]:
 
 
 def _is_trusted(address: str) -> bool:
-    """Return whether a Store on this machine needs no login. The variables may be meant for another program then."""
+    """Return whether a Store without TLS needs no login. The variables may be meant for another program then."""
     import grpc
 
     from forebay.client.channels import parse_target
@@ -87,14 +87,14 @@ def _is_trusted(address: str) -> bool:
     from forebay.runtime.network.proxy import grpc_proxy_options
 
     target, _ = parse_target(address)
-    if not parse_address(target.removeprefix("dns:///")).is_loopback:
-        return False
     with grpc.insecure_channel(target, grpc_proxy_options(target)) as channel:
         stub: Any = store_pb2_grpc.StoreServiceStub(cast("grpc.aio.Channel", channel))
         try:
             stub.GetStore(store_pb2.GetStoreRequest(), timeout=PROBE_SECONDS)
         except grpc.RpcError as error:
-            return error.code() is not grpc.StatusCode.UNAUTHENTICATED
+            if error.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED):
+                return parse_address(target.removeprefix("dns:///")).is_loopback  # the default of a broker
+            return error.code() not in (grpc.StatusCode.UNAUTHENTICATED, grpc.StatusCode.PERMISSION_DENIED)
     return True
 
 

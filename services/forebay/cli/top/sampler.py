@@ -8,6 +8,7 @@ from pathlib import Path
 from forebay.cli.status.report import TIMEOUT, summarize
 from forebay.cli.store.login import connect
 from forebay.client import ConfigClient, ServiceError, Store
+from forebay.client.urls import without_login
 from forebay.console.kinds import KINDS
 from forebay.console.model import Item
 from forebay.console.session import Session
@@ -22,11 +23,12 @@ class Sampler(Closing):
     def __init__(self, address: str, tls: Path | None, title: str = "") -> None:
         """`title` is the kind and name of the service, if they are known."""
         self._title = title
-        self.address = address
+        self.address = without_login(address)
         self.items: Sequence[Item] = ()
         """The service, followed by its queues, peers or the like. Empty while it is unreachable."""
         self.problems: Sequence[str] = ()
-        self._session = Session(Ref("", "", address), Endpoint(address, tls), {Store: connect})
+        endpoint = Endpoint(self.address, tls)
+        self._session = Session(Ref("", "", self.address), endpoint, {Store: lambda _, tls: connect(address, tls)})
         self._sampled_at = 0.0
 
     @property
