@@ -235,7 +235,8 @@ class ConduitServicer(GeneratedServicer):
     async def WatchPeers(self, request: pb.WatchPeersRequest, context: Context) -> AsyncIterator[pb.WatchPeersResponse]:
         """Stream the current peers, then each session change."""
         node = self._node()
-        send_heartbeats(context, pb.WatchPeersResponse)
+        if request.heartbeats:
+            send_heartbeats(context, pb.WatchPeersResponse)
         with node.peers.watched() as watch, self._set_on_shutdown(watch.changed):
             yield pb.WatchPeersResponse(events=map(connected_event, node.runtime.peers))
             while await self._wait_for_event(watch.changed):

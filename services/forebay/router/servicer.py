@@ -192,7 +192,8 @@ class RouterServicer(GeneratedServicer):
         """Stream copies of the messages that pass this router."""
         traces, wakeup = self._switch().traces, asyncio.Event()
         trace = Trace(request.address, wakeup.set, request.max_response_bytes)
-        send_heartbeats(context, pb.TraceResponse)
+        if request.heartbeats:
+            send_heartbeats(context, pb.TraceResponse)
         with traces.watched(trace), self._wake_on_shutdown(wakeup):
             yield pb.TraceResponse()
             while await self._wait(wakeup):

@@ -74,11 +74,14 @@ class ConduitClient(ServiceClient):
         Raises:
             ServiceError: The stream failed, or the events were not read fast enough.
         """
-        call = self._stub().WatchPeers(pb.WatchPeersRequest())
+        call = self._stub().WatchPeers(pb.WatchPeersRequest(heartbeats=True))
+        is_first = True
         try:
             with service_errors(self._channel):
                 async for response in call:
-                    yield list(response.events)
+                    if is_first or response.events:
+                        yield list(response.events)
+                    is_first = False
         finally:
             call.cancel()
 
@@ -130,7 +133,8 @@ class ConduitClient(ServiceClient):
         try:
             with service_errors(self._channel):
                 async for response in call:
-                    yield response
+                    if response.replies or response.end:
+                        yield response
         finally:
             call.cancel()
 

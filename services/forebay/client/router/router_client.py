@@ -121,11 +121,14 @@ class RouterClient(ServiceClient):
         Raises:
             ServiceError: The stream failed.
         """
-        call = self._stub().Trace(pb.TraceRequest(address=address, max_response_bytes=MESSAGE_LIMIT))
+        call = self._stub().Trace(pb.TraceRequest(address=address, max_response_bytes=MESSAGE_LIMIT, heartbeats=True))
+        is_first = True
         try:
             with service_errors(self._channel):
                 async for response in call:
-                    yield response
+                    if is_first or response.messages or response.missed:
+                        yield response
+                    is_first = False
         finally:
             call.cancel()
 

@@ -496,8 +496,10 @@ class AnswerFault(_message.Message):
     def __init__(self, query: _Optional[int] = ..., problem: _Optional[str] = ...) -> None: ...
 
 class WatchPeersRequest(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("heartbeats",)
+    HEARTBEATS_FIELD_NUMBER: _ClassVar[int]
+    heartbeats: bool
+    def __init__(self, heartbeats: _Optional[bool] = ...) -> None: ...
 
 class PeerEvent(_message.Message):
     __slots__ = ("change", "peer_id", "address", "previous", "reason", "time", "resumed")

@@ -691,12 +691,14 @@ class ClearAlarmResponse(_message.Message):
     def __init__(self, alarm: _Optional[_Union[Alarm, _Mapping]] = ...) -> None: ...
 
 class TraceRequest(_message.Message):
-    __slots__ = ("address", "max_response_bytes")
+    __slots__ = ("address", "max_response_bytes", "heartbeats")
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     MAX_RESPONSE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    HEARTBEATS_FIELD_NUMBER: _ClassVar[int]
     address: str
     max_response_bytes: int
-    def __init__(self, address: _Optional[str] = ..., max_response_bytes: _Optional[int] = ...) -> None: ...
+    heartbeats: bool
+    def __init__(self, address: _Optional[str] = ..., max_response_bytes: _Optional[int] = ..., heartbeats: _Optional[bool] = ...) -> None: ...
 
 class TraceResponse(_message.Message):
     __slots__ = ("messages", "missed")
