@@ -10,6 +10,7 @@ import grpc
 from grpc.aio import AioRpcError
 
 from forebay.client.retrying import StreamRetry
+from forebay.client.router.pacing import Pacing
 from forebay.client.router.socket_call import SocketCall, connect, required_id
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
@@ -62,6 +63,7 @@ class RouterStream:
         process.outgoing.wake = self._wakeup.set
         process.outgoing.wake_later = self._wake_later
         self._receipt_timer: asyncio.TimerHandle | None = None
+        self._pacing = Pacing(process)
         clock = process.clock
         self._initial_retry = StreamRetry("attaching", settings.backoff, settings.retry_timeout, clock)
         self._reconnect_retry = StreamRetry("attaching", settings.backoff, math.inf, clock)
@@ -75,6 +77,7 @@ class RouterStream:
                 with raise_if_interrupted(lambda: failed("the stream was cancelled")):
                     await self._attach(channel)
             except AioRpcError as error:
+                self._pacing.note_failure(error)
                 # Try the next router immediately, and back off only when all have failed.
                 if self._attempt % len(self._channels) and error.code() is grpc.StatusCode.UNAVAILABLE:
                     continue
@@ -197,6 +200,8 @@ class RouterStream:
                 self._has_left = True
                 self._wakeup.set()
             return (pb.AttachRequest(leaving=self._leaving),) if heartbeat_due or self._leaving else ()
+        if self._pacing.is_active:
+            self._pacing.note_request(request)
         if self._receipt_timer is not None and not outgoing.has_receipts:
             self._receipt_timer.cancel()
             self._receipt_timer = None
@@ -220,6 +225,8 @@ class RouterStream:
             self._start_heartbeats(call, response.welcome)
             self._process.outgoing.confirm_heartbeat(response.welcome.heartbeat_ms)
         self._process.receive(response)
+        if self._pacing.is_active:
+            self._pacing.note_response()
         return True
 
     async def _heartbeat(self, call: Call, terms: HeartbeatTerms) -> None:
@@ -254,10 +261,12 @@ class RouterStream:
     def leave(self) -> None:
         """Announce a clean shutdown to the router, and stop reconnecting."""
         self._leaving = True
+        self._pacing.stop()
         self._process.outgoing.flush_receipts()
         self._process.outgoing.wake()
 
     async def close(self) -> None:
         """Close all channels."""
+        self._pacing.stop()
         for channel in self._channels:
             await channel.close()

@@ -18,8 +18,8 @@ from forebay.util.aliases import renamed
 PARCEL_MESSAGES = 1024
 PARCEL_BYTES = 256 * 1024
 """Size at which a parcel is closed. Both limits are capped at a quarter of the window. One message may be larger."""
-ALONE_BYTES = 1 << 20
-"""A larger message gets its own parcel, so that neighbors cannot push it over the recipient's receive limit."""
+ALONE_BYTES = PARCEL_BYTES
+"""A larger message gets its own parcel, so that neighbors cannot push it over the limit of a recipient or a proxy."""
 DEADLINE_SPREAD = 0.05
 """Seconds by which the deadlines of the requests in one parcel may differ. The latest applies to all."""
 

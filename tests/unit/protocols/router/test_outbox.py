@@ -51,9 +51,11 @@ def test_change_of_flags_or_ttl_starts_a_new_parcel(outbox):
 def test_parcel_is_closed_at_its_message_or_byte_limit():
     outbox = Outbox("a@x", "b@x", 7, OutboxSettings())
     put(outbox, PARCEL_MESSAGES + 1)
-    outbox.put("m", b"x" * 300_000, None, 4, 0)
+    outbox.put("m", b"x" * 150_000, None, 4, 0)
+    outbox.put("m", b"x" * 150_000, None, 4, 0)
     outbox.put("m", b"", {"n": 1}, 4, 0, correlation=3)
-    assert [count for _, count, _ in take_all(outbox)] == [PARCEL_MESSAGES, 2, 1]
+    outbox.put("m", b"x" * 300_000, None, 4, 0)
+    assert [count for _, count, _ in take_all(outbox)] == [PARCEL_MESSAGES, 3, 1, 1]
 
 
 def test_receipt_releases_messages_from_the_outbox(outbox):

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.events import Failure
-from forebay.protocols.router.flags import CONFIRM, PROMPT_RECEIPT
+from forebay.protocols.router.flags import CONFIRM, PROMPT_RECEIPT, SENT_ONCE
 from forebay.protocols.router.message import Message
 from forebay.protocols.router.outbox import ALONE_BYTES, Outbox
 from forebay.protocols.router.receipts import receipt_for
@@ -48,6 +48,10 @@ class RequestBuffer:
         """
         self.parcel_bytes = 0
         """Size of the messages in the request that was taken last."""
+        self.step_bytes = 0
+        """If not 0, a lower target size of the messages in one request."""
+        self.is_paused = False
+        """Whether messages are held back. Everything else is still sent."""
         self._max_bytes = min(max_bytes, MAX_PARCEL_BYTES)
         self._ready: deque[Outbox] = deque()
         self._large: pb.Parcel | None = None
@@ -75,6 +79,18 @@ class RequestBuffer:
     def has_receipts(self) -> bool:
         """Whether receipts are pending."""
         return bool(self._receipts)
+
+    @property
+    def has_large(self) -> bool:
+        """Whether the next message needs a request of its own."""
+        return self._large is not None
+
+    def prefer(self, outbox: Outbox) -> None:
+        """Schedule an outbox before all others."""
+        if outbox.queued:
+            self._ready.remove(outbox)
+        outbox.queued = True
+        self._ready.appendleft(outbox)
 
     def ready(self, outbox: Outbox) -> None:
         """Schedule an outbox that has something to send."""
@@ -190,12 +206,13 @@ class RequestBuffer:
         """Return the next request, or None if there is nothing to send."""
         control = self._births or self._memberships or self._alarms or self._deaths or self._dropped
         has_control = bool(control or self._holds or self._tickets or self._heartbeat_ms)
-        if not (has_control or self._ready or self._signals or self._flush_requested or self._probes or self._large):
+        has_parcels = (self._ready or self._large) and not self.is_paused
+        if not (has_control or has_parcels or self._signals or self._flush_requested or self._probes):
             return None
         request, self.parcel_bytes = pb.AttachRequest(), 0
         if has_control and self._add_control(request):
             return request
-        if self._large:
+        if self._large and (has_parcels or self._deaths):  # Deregistrations cannot overtake it.
             request.freight.parcels.append(self._large)
             self.parcel_bytes, self._large = len(self._large.messages), None
             return request
@@ -231,7 +248,7 @@ class RequestBuffer:
         # Skip empty fields: most requests are small, and accessing a protobuf field costs as much as filling it.
         if self._probes:
             freight.parcels.extend(_take_some(self._probes))
-        if self._ready:
+        if self._ready and not self.is_paused:
             self._add_parcels(freight, now)
         if self._signals:
             freight.signals.extend(_take_some(self._signals))
@@ -250,7 +267,8 @@ class RequestBuffer:
         """Add parcels from the ready outboxes, round robin."""
         parcels = freight.parcels
         nbytes, ready = 0, self._ready
-        while ready and nbytes < self._max_bytes:
+        max_bytes = min(self.step_bytes, self._max_bytes) if self.step_bytes else self._max_bytes
+        while ready and nbytes < max_bytes:
             outbox = ready.popleft()
             parcel = outbox.take(now)
             if outbox.waiting:
@@ -270,6 +288,8 @@ class RequestBuffer:
     def restart(self) -> None:
         """Discard registrations, signals and probes, which are stale after a reconnect."""
         self._births, self._memberships, self._signals, self._deaths, self._probes = [], [], [], [], []
+        if self._large and not self._large.flags & SENT_ONCE:
+            self._large = None  # Its outbox sends it again, after the earlier messages.
         self._holds.clear()
         self._tickets.clear()
 
