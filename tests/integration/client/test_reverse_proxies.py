@@ -19,6 +19,7 @@ from forebay.client.conduitservice import ConduitClient
 from forebay.client.errors import OversizedError
 from forebay.client.router import Process, RouterClient
 from forebay.client.settings import OfferSettings, PublishSettings
+from forebay.client.store import long_jobs
 from forebay.client.store.messages import make_message
 from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay.pb.router.v1 import router_pb2
@@ -34,6 +35,7 @@ from support.outfeed.server import OutfeedServer
 from support.peers.reverse_proxies import PROXIES, SHORT_HEARTBEAT_SECONDS, run_proxy, with_short_heartbeats
 from support.peers.valkey import run_valkey
 from support.router.server import SETTINGS, RouterProcess
+from support.store.pods import StorePods
 from support.store.server import StoreServer
 
 pytestmark = [pytest.mark.slow, pytest.mark.external]
@@ -149,19 +151,21 @@ async def idle_attachment_keeps_its_streams(services, proxy):
     await publisher.publish([b"first"])
     await consumer.read()
     reading = services.background(consumer.read())
-    watching = services.background(collect(client.watch_peers(), []))
+    changes = []
+    watching = services.background(collect(client.watch_peers(), changes))
     await outlast_timeout(proxy)
     assert (await publisher.publish([b"second"])).accepted == 1
     assert [list(each.samples) for each in await reading] == [[b"second"]]
     assert [list((await anext(subscription)).samples) for _ in range(2)] == [[b"first"], [b"second"]]
-    assert (attachment.attachments, watching.done()) == (1, False)
+    assert (attachment.attachments, watching.done(), changes) == (1, False, [[]])
 
 
 async def idle_process_subscriber_and_watches_keep_their_streams(services, proxy):
     client = await services.enter(RouterClient.connect(*proxy))
     settings = replace(SETTINGS, sockets=False)
     process = await services.enter(Process.connect(proxy.address, "idle", tls=proxy.tls, settings=settings))
-    watches = [services.background(collect(each, [])) for each in (client.watch_alarms(), client.trace("nobody"))]
+    seen = []
+    watches = [services.background(collect(each, seen)) for each in (client.watch_alarms(), client.trace("nobody"))]
     stub = RouterServiceStub(client._channel.get())
     call = stub.Subscribe()
     requests = await services.enter(HeartbeatWriter(call.write))
@@ -176,6 +180,7 @@ async def idle_process_subscriber_and_watches_keep_their_streams(services, proxy
     await sending
     assert process._stream.attachments == 1
     assert not any(each.done() for each in watches)
+    assert seen == [router_pb2.TraceResponse()]
 
 
 @pytest.mark.parametrize("name", PROXIES)
@@ -192,6 +197,25 @@ async def test_idle_streams_outlast_the_timeouts_of_a_proxy(services, name):
             group.create_task(run(services, proxy))
 
 
+class StoreWithShortHeartbeats(StoreServer):
+    def factory(self):
+        return partial(with_short_heartbeats, super().factory())
+
+
+async def test_heartbeats_pass_through_a_mirror(tmp_path, monkeypatch):
+    monkeypatch.setattr(heartbeats, "HEARTBEAT_SECONDS", SHORT_HEARTBEAT_SECONDS)
+    pods = StorePods(tmp_path, server=StoreWithShortHeartbeats)
+    pods.queue("jobs")
+    async with AsyncExitStack() as stack:
+        stack.push_async_callback(pods.close)
+        await pods.start()
+        await pods.wait_in_sync()
+        services = Services(tmp_path, stack)
+        # A client that uses TLS cannot follow a referral to these pods, so the mirror forwards its streams.
+        proxy = await services.proxy("nginx", pods.mirrors()[0], timeouts=TIMEOUT)
+        await long_job_and_idle_publisher_keep_their_streams(services, proxy)
+
+
 RELEASED_PROGRAM = """
 import asyncio, sys
 from forebay.client import Store
@@ -206,8 +230,13 @@ async def main(store_address, store_tls, conduit_address):
                 await store.publish("jobs", "first", exchange="")
                 await publisher.publish([b"first"])
                 [job], _ = await jobs.read(), await samples.read()
+                changes = client.watch_peers()
+                await anext(changes)
+                change = asyncio.ensure_future(anext(changes))
                 print("idle", flush=True)
                 await asyncio.to_thread(input)
+                assert not change.done()
+                change.cancel()
                 job.ack()
                 await store.publish("jobs", "second", exchange="")
                 await publisher.publish([b"second"])
@@ -243,7 +272,7 @@ async def test_configuration_of_the_manual_passes_a_large_message(services, name
 
 async def test_only_the_message_above_the_size_limit_of_a_proxy_fails(services):
     server = await services.store()
-    proxy = await services.proxy("nginx", server, default_size_limit=True)
+    proxy = await services.proxy("nginx", server, size_limit="1m")
     store = await services.enter(Store.connect(*proxy, publish_settings=PublishSettings(backoff=QUICK_RETRIES)))
     sizes = [*[50_000] * 60, 2 << 20, *[50_000] * 60]
     publishing = (store.publish("jobs", b"%03d" % at + bytes(size), exchange="") for at, size in enumerate(sizes))
@@ -259,7 +288,7 @@ async def test_only_the_message_above_the_size_limit_of_a_proxy_fails(services):
 
 
 async def test_only_the_article_above_the_size_limit_of_a_proxy_is_rejected(services):
-    proxy = await services.proxy("nginx", await services.outfeed(), default_size_limit=True)
+    proxy = await services.proxy("nginx", await services.outfeed(), size_limit="1m")
     client = await services.enter(OutfeedClient.connect(*proxy))
     lines = [*[500] * 40, 15_000, *[500] * 40]
     articles = [compose_article(f"a{at}", (b"x" * 98 + b"\r\n") * count).content for at, count in enumerate(lines)]
@@ -270,12 +299,55 @@ async def test_only_the_article_above_the_size_limit_of_a_proxy_is_rejected(serv
 
 
 async def test_only_the_samples_above_the_size_limit_of_a_proxy_are_refused(services):
-    proxy = await services.proxy("nginx", await services.conduit(), default_size_limit=True)
+    proxy = await services.proxy("nginx", await services.conduit(), size_limit="1m")
     client = await services.enter(ConduitClient.connect(*proxy))
     publisher = await (await services.enter(client.attach("test"))).publisher(URI)
     results = await asyncio.gather(*(publisher.publish([bytes(1000)] * count) for count in (600, 2000, 600, 600)))
     assert [(each.accepted, each.refused) for each in results] == [(600, 0), (0, 2000), (600, 0), (600, 0)]
     assert "client_max_body_size" in results[1].problem
+
+
+async def test_only_the_message_of_a_process_above_the_size_limit_of_a_proxy_fails(services):
+    server, received = await services.router(), []
+
+    async def keep(thread, message):
+        received.append(int(message.name))
+
+    await (await services.enter(server.process("direct"))).thread("sink", keep)
+    proxy = await services.proxy("nginx", server, size_limit="1m")
+    process = await services.enter(Process.connect(proxy.address, "proxied", tls=proxy.tls, settings=SETTINGS))
+    source = await process.thread("source")
+    sizes = [*[50_000] * 40, 2 << 20, *[50_000] * 4, 900_000, *[50_000] * 40]
+    sending = (source.send_confirmed("sink", str(at), bytes(size), handled=False) for at, size in enumerate(sizes))
+    results = await asyncio.gather(*sending, return_exceptions=True)
+    [(position, error)] = [(at, each) for at, each in enumerate(results) if each]
+    assert position == 40
+    assert "client_max_body_size" in str(error)
+    await eventually(lambda: len(received) == len(sizes) - 1)
+    assert received == [*range(40), *range(41, len(sizes))]
+
+
+async def test_long_job_finishes_although_short_ones_exhaust_the_size_limit_of_a_proxy(services, monkeypatch):
+    monkeypatch.setattr(long_jobs, "MIN_LIMIT_BYTES", 1000)
+    server = await services.store()
+    direct = await services.enter(server.client())
+    await asyncio.gather(*(direct.publish("jobs", body, exchange="") for body in ["long", *["short"] * 3000]))
+    proxy = await services.proxy("nginx", server, size_limit="4k")
+    store = await services.enter(Store.connect(*proxy))
+    consumer, held = await services.enter(store.consume("jobs", prefetch=2)), []
+
+    async def work():
+        async for job in consumer:
+            if job.body == b"long":
+                held.append(job)
+            else:
+                job.ack()
+                await consumer.flush()
+
+    services.background(work())
+    await eventually(lambda: consumer._long_jobs._held_credit)
+    held[-1].ack()
+    assert await consumer.flush()
 
 
 async def test_job_that_a_proxy_always_interrupts_ends_at_the_retry_timeout(services):

@@ -63,9 +63,12 @@ def _is_listening(port: int) -> bool:
 
 @asynccontextmanager
 async def run_proxy(
-    name: str, directory: Path, upstream: str, *, timeouts: str = "", default_size_limit: bool = False
+    name: str, directory: Path, upstream: str, *, timeouts: str = "", size_limit: str = ""
 ) -> AsyncIterator[ReverseProxy]:
-    """Run a proxy for one address. `timeouts`, such as `3s`, replaces all those of the manual."""
+    """Run a proxy for one address. `timeouts`, such as `3s`, replaces all those of the manual.
+
+    `size_limit` is for nginx, whose default is `1m`.
+    """
     program = Path("/usr/sbin", name)
     if not os.access(program, os.X_OK):
         missing(f"{name} is not installed")
@@ -76,8 +79,8 @@ async def run_proxy(
     text = _configuration(name, directory, port, upstream)
     if timeouts:
         text = TIMEOUTS.sub(rf"\1 {timeouts}", text)
-    if default_size_limit:
-        text = text.replace("client_max_body_size 0;", "")
+    if size_limit:
+        text = text.replace("client_max_body_size 0;", f"client_max_body_size {size_limit};")
     file, log = directory / "conf", directory / "log"
     file.write_text(text)
     with _start(program, file, log) as process:

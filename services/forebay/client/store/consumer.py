@@ -13,9 +13,11 @@ from grpc.aio import AioRpcError
 
 from forebay.client.errors import ClosedError, ProtocolError
 from forebay.client.failures import is_proxy_refusal
+from forebay.client.resending import may_be_cut
 from forebay.client.retrying import StreamRetry
 from forebay.client.settings import ConsumeSettings
 from forebay.client.store.delivery import Delivery, SettlementBuffer
+from forebay.client.store.long_jobs import LongJobGuard
 from forebay.client.store.primary_discovery import PrimaryRoute, Redirect, cut_off
 from forebay.client.store.settlement_pacer import SettlementPacer
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -61,6 +63,7 @@ class Consumer(Closing):
         self._connected_at: float | None = None
         self._is_stalled = False
         """Whether a proxy has cut the last stream before any of its deliveries was settled, so that they repeat."""
+        self._long_jobs = LongJobGuard()
         self._connected = asyncio.Event()
         """Set from the first response of a stream until that fails."""
         self._requeue_mode = pb.REQUEUE_MODE_UNSPECIFIED
@@ -337,6 +340,7 @@ class Consumer(Closing):
                 if self._ending:
                     return
                 self._note_stall(error)
+                self._long_jobs.note_failure(may_be_cut=may_be_cut(error) and not self._start.no_ack)
                 redirect = await self._route.failed(error, endpoint)
                 await self._retrying.wait_after(error, endpoint.channel, led=redirect is Redirect.PRIMARY)
                 if from_rpc_error(error).reason == "ACK_TIMEOUT":
@@ -402,6 +406,7 @@ class Consumer(Closing):
                 self._pace_reports()
                 if not self._ending and (request := settlements.take()):
                     self._pacer.sent(sum(run.count for run in request.settlements), self._clock.monotonic())
+                    self._long_jobs.adjust(request)
                     self._sent.set()
                     await requests.write(request)
         last = settlements.take() or pb.ConsumeRequest()
@@ -433,6 +438,7 @@ class Consumer(Closing):
             settlements.answer(response)
             self._durable.set()
         if response.deliveries and (self._start.no_ack or not self._ending):
+            self._long_jobs.note_response(response)
             self._received += len(response.deliveries)
             self._ungranted_bytes += response.credit_bytes
             to_settle = None if self._start.no_ack else settlements
