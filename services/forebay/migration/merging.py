@@ -23,6 +23,9 @@ KEPT = "kept"
 CONFLICT = "conflict"
 STORE_IMPORT = "StoreImport/"
 
+Note = tuple[str, str, str]
+"""The place, the setting and the reason of something that was not converted exactly."""
+
 
 class Change(NamedTuple):
     """One difference between the broker and the directory."""
@@ -37,6 +40,7 @@ class _Import(BaseModel):
 
     store: dict[str, Any] = {}
     digests: dict[str, str] = {}
+    notes: list[Note] = []
 
 
 class _Record(BaseModel):
@@ -47,7 +51,9 @@ class _Record(BaseModel):
 class Merge:
     """The constructor plans it, and raises `InputError` or `ManifestError`."""
 
-    def __init__(self, path: Path | None, broker: str, files: Mapping[str, Sequence[Manifest]]) -> None:
+    def __init__(
+        self, path: Path | None, broker: str, files: Mapping[str, Sequence[Manifest]], notes: Sequence[Note]
+    ) -> None:
         """`files` has one Store and its resources, by the name of the file for new ones."""
         self.changes: list[Change] = []
         self.directory = ManifestDirectory(path)
@@ -60,7 +66,7 @@ class Merge:
         self._previous = self._imports.get(broker, _Import())
         self._namespace = (self.directory.get(store_title) or store)["metadata"].get("namespace")
         specs_before = [each.store for each in self._imports.values()]
-        self._imports[broker] = self._present = _Import(store=store["spec"])
+        self._imports[broker] = self._present = _Import(store=store["spec"], notes=list(notes))
         self._titles = dict.fromkeys((*imported, *self._previous.digests))
 
         entries_before = self._entries()
@@ -169,6 +175,11 @@ class Merge:
                 self.changes.append(Change(CHANGED, subject, _differing_keys(before[subject], entry)))
         detail = "a Store that has declared it keeps it"
         self.changes += (Change(REMOVED, subject, detail) for subject in before if subject not in after)
+
+
+def recorded_notes(directory: Path, store: str, broker: str) -> list[Note]:
+    """Return the notes of a broker's last import into a directory. Raises `InputError`."""
+    return _read_record(directory / RECORD_FILE).imports.get(store, {}).get(broker, _Import()).notes
 
 
 def _read_record(path: Path) -> _Record:

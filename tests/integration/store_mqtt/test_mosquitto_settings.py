@@ -182,6 +182,19 @@ async def test_dry_run_shows_what_the_store_would_refuse_or_drop(tmp_path, capsy
     assert unreachable.startswith("the real load would fail now")
 
 
+async def test_dry_run_shows_the_differences_that_no_loaded_message_reveals(tmp_path, capsys):
+    settings = OPEN + "acl_file {directory}/acl\nqueue_qos0_messages true\nupgrade_outgoing_qos true\n"
+    site = Site(tmp_path, Case(settings + f"listener {free_port()} 127.0.0.1\nmount_point old/\n"))
+    await site.fill()
+    capsys.readouterr()
+
+    await migrate_mosquitto(f"127.0.0.1:{free_port()}", None, site.job(dry_run=True))
+
+    notes = json.loads(capsys.readouterr().out)["notes"]
+    assert {"acl_file", "queue_qos0_messages", "upgrade_outgoing_qos"} <= {each["subject"] for each in notes}
+    assert any("is skipped" in each["reason"] for each in notes)
+
+
 async def test_session_that_filled_up_while_its_client_was_connected_fits(tmp_path):
     """By default, Mosquitto 2.1 then saves 1,040 messages as unsent. Debian's version needs a higher limit for that."""
     site = Site(tmp_path, Case(OPEN))

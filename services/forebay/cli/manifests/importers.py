@@ -24,7 +24,7 @@ from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
 from forebay.migration.directory import PRIVATE
-from forebay.migration.merging import Change, Merge
+from forebay.migration.merging import Change, Merge, Note
 from forebay.migration.mosquitto.convert import MosquittoImport
 from forebay.migration.mosquitto.files import is_mosquitto_file
 from forebay.migration.rabbitmq.convert import convert_definitions
@@ -79,7 +79,7 @@ class ImportReport:
         return {
             "files": list(map(str, self.files)),
             "resources": [{"kind": kind, "name": name} for kind, name in self.imported.resources],
-            "notes": [dict(zip(("place", "subject", "reason"), note, strict=True)) for note in self.imported.notes],
+            "notes": notes_as_json(self.imported.notes),
             "changes": [each._asdict() for each in self.changes or ()],
         }
 
@@ -94,9 +94,19 @@ class ImportReport:
             print_table(title, ("action", "subject", "detail"), self.changes)
         else:
             echo(f"Nothing has changed since the last import into {self.directory}.")
-        if notes := self.imported.notes:
-            echo()
-            print_table("Settings that were dropped or changed:", ("location", "setting", "reason"), notes)
+        print_notes(self.imported.notes)
+
+
+def notes_as_json(notes: Sequence[Note]) -> list[dict[str, str]]:
+    """Return the JSON form of an import's notes."""
+    return [dict(zip(("place", "subject", "reason"), note, strict=True)) for note in notes]
+
+
+def print_notes(notes: Sequence[Note]) -> None:
+    """Print an import's notes, if it has any."""
+    if notes:
+        echo()
+        print_table("Settings that were dropped or changed:", ("location", "setting", "reason"), notes)
 
 
 @dataclass(frozen=True)
@@ -171,7 +181,7 @@ def _save(imported: ImportResult, to: Path | None, *, dry_run: bool = False) -> 
     _validate([value for values in files.values() for value in values])
     if to and not imported.broker:
         return ImportReport(imported, to, _write(imported, to))
-    merge = Merge(to, imported.broker, files)
+    merge = Merge(to, imported.broker, files, imported.notes)
     if to and not dry_run:
         merge.write()
     changes = None if merge.directory.was_empty else merge.changes

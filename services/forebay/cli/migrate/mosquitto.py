@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from forebay.cli.errors import IncompleteError, InputError
+from forebay.cli.manifests.importers import notes_as_json, print_notes
 from forebay.cli.migrate.rehearsal import RehearsalStore
 from forebay.cli.migrate.report import describe_progress, print_columns, warn
 from forebay.cli.options import Output
@@ -14,6 +15,7 @@ from forebay.cli.store.login import chosen_host, connect
 from forebay.cli.store.progress import showing_progress
 from forebay.cli.terminal import echo_line
 from forebay.client.store.client import Store
+from forebay.migration.merging import Note
 from forebay.migration.mosquitto.counts import COLUMNS, Account
 from forebay.migration.mosquitto.database import MAGIC, Database, DatabaseError, parse_database
 from forebay.migration.mosquitto.migration import Migration, read_totals
@@ -44,11 +46,10 @@ async def migrate_mosquitto(address: str, tls: Path | None, job: Job) -> None:
     account = Account.of(database)
     if job.manifests:
         warnings = await _probe(address, tls)
-        async with (
-            RehearsalStore(job.manifests) as copy,
-            Store.connect(copy.address, virtual_host=chosen_host(address)) as store,
-        ):
-            await _load(store, database, account, job, *warnings)
+        copy = RehearsalStore(job.manifests)
+        notes = copy.differences()
+        async with copy, Store.connect(copy.address, virtual_host=chosen_host(address)) as store:
+            await _load(store, database, account, job, warnings, notes)
     elif job.dry_run:
         _show(database, account, job)
         return
@@ -61,7 +62,14 @@ async def migrate_mosquitto(address: str, tls: Path | None, job: Job) -> None:
     _check_complete(account, job)
 
 
-async def _load(store: Store, database: Database, account: Account, job: Job, *warnings: str) -> None:
+async def _load(
+    store: Store,
+    database: Database,
+    account: Account,
+    job: Job,
+    warnings: Sequence[str] = (),
+    notes: Sequence[Note] = (),
+) -> None:
     migration = Migration(store, account, SystemClock(), job.retry_seconds, warn)
     await migration.start()
     try:
@@ -69,7 +77,7 @@ async def _load(store: Store, database: Database, account: Account, job: Job, *w
             await migration.move(database)
         await migration.reconcile()
     finally:
-        _show(database, account, job, *warnings)
+        _show(database, account, job, warnings, notes)
 
 
 async def _probe(address: str, tls: Path | None) -> list[str]:
@@ -109,10 +117,13 @@ def read_database(path: Path) -> Database:
         raise InputError(f"{path} {error}", error.remedy) from None
 
 
-def _show(database: Database, account: Account, job: Job, *probed: str) -> None:
+def _show(
+    database: Database, account: Account, job: Job, probed: Sequence[str] = (), notes: Sequence[Note] = ()
+) -> None:
     warnings = [*_warnings(database, account), *probed]
     if job.output is Output.JSON:
-        print_json({"state": [each.as_json() for each in account], "warnings": warnings})
+        rehearsed = {"notes": notes_as_json(notes)} if job.manifests else {}
+        print_json({"state": [each.as_json() for each in account], "warnings": warnings} | rehearsed)
         return
     print_columns("kind", COLUMNS[:1] if job.dry_run and not job.manifests else COLUMNS, account)
     for counts in account:
@@ -120,6 +131,7 @@ def _show(database: Database, account: Account, job: Job, *probed: str) -> None:
             echo_line(f"{counts.queue}: {count:,} left: {reason}")
         if counts.reasons and (others := counts.left - counts.reasons.total()):
             echo_line(f"{counts.queue}: {others:,} more are left")
+    print_notes(notes)
     for warning in warnings:
         echo_line(f"Warning: {warning}")
     if job.manifests:

@@ -7,6 +7,7 @@ from typing import Any
 from forebay.api import read_files
 from forebay.api.manifest_files import find_documents
 from forebay.cli.errors import InputError
+from forebay.migration.merging import Note, recorded_notes
 from forebay.testing.temporary_store import DEFAULT_SPEC, TemporaryStore
 
 Manifest = dict[str, Any]
@@ -29,6 +30,12 @@ class RehearsalStore(TemporaryStore):
             remedy = "Specify the directory that `forebay import` has written."
             raise InputError(f"-f must name the manifests of one Store, but has {len(stores)}", remedy)
         self._store = stores[0]
+        self._directories = dict.fromkeys(path if path.is_dir() else path.parent for path in paths)
+
+    def differences(self) -> list[Note]:
+        """Return what the import could not convert, which no load would show. Raises `InputError`."""
+        name = self._store["metadata"]["name"]
+        return [note for each in self._directories for note in recorded_notes(each, name, "mosquitto")]
 
     def _resources(self) -> list[Manifest]:
         stated = self._store.get("spec") or {}

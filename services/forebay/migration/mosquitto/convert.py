@@ -129,6 +129,10 @@ class MosquittoImport:
             fields["ignoreUnknownLogins"] = True
             if setting := first.settings.get("acl_file"):
                 self.notes.append(setting.note("a name without a password gets only the topics of anonymous clients"))
+        else:
+            reason = "a name that is in no password file is refused here too, since another listener checks names"
+            unchecked = (each.start for each in listeners.values() if not has_logins(each))
+            self.notes += (each._replace(name="allow_anonymous").note(reason) for each in unchecked)
         return fields
 
     def _acl(self, listener: Listener) -> Acl | None:

@@ -143,3 +143,10 @@ def test_implicit_limits_are_carried_over_and_stricter_ones_are_named(run):
     assert found["main"]["messages"] == {"maxSize": 64 << 20}
     assert "spec.listeners.ws.allowedOrigins" in notes["websockets_origin"]
     assert notes.keys() >= {"message_size_limit", "topics and filters", "retained messages", "offline sessions"}
+
+
+def test_open_listener_that_begins_to_check_names_is_named(run):
+    listeners = "listener 1883\nallow_anonymous true\nlistener 8080\nprotocol websockets\nallow_anonymous true\n"
+    found, notes = run(f"per_listener_settings true\n{listeners}password_file passwd\n")
+    assert "ignoreUnknownLogins" not in found["main"]["mqtt"]
+    assert "in no password file is refused" in notes["allow_anonymous"]
