@@ -23,7 +23,7 @@ class QueueCounts:
     in_store: int | None = None
     """Messages in the target's queue at the end; None if that is unknown."""
     discarded: int = 0
-    """Messages that expired in the Store's queue during the run, or that its length limit pushed out."""
+    """Messages that expired in the target's queue during the run, or that its length limit pushed out."""
     problem: str = ""
     """Why messages do not move, with the remedy."""
     notice: str = ""

@@ -31,6 +31,12 @@ import os, signal
 from forebay.migration.destination import QueueWriter
 QueueWriter.send = lambda *_: os.kill(os.getpid(), signal.SIGKILL)
 """
+KILL_BEFORE_BINDING = """
+import os, signal
+import amqp
+from forebay.client.store.client import Store
+Store.bind = amqp.Channel.queue_bind = lambda *_, **__: os.kill(os.getpid(), signal.SIGKILL)
+"""
 LOSE_CONFIRMS = """
 from forebay.migration.rabbitmq.publishing import TargetConnection
 from forebay.util.command_errors import UnreachableError

@@ -18,6 +18,7 @@ from cryptography import x509
 from integration.store_migration.application import Application
 from integration.store_migration.installation import (
     ENVIRONMENT,
+    KILL_BEFORE_BINDING,
     KILL_BEFORE_SENDING,
     LOSE_CONFIRMS,
     Installation,
@@ -608,6 +609,80 @@ async def test_an_interrupted_return_loses_nothing_and_names_each_duplicate(site
     assert repeated
     assert repeated <= {each["message_id"].encode() for each in site.named_duplicates()}
     assert await site.stored("orders") == 0
+
+
+@pytest.mark.parametrize("is_back", [False, True], ids=["over", "back"])
+async def test_a_rerun_adds_the_bindings_that_a_kill_has_left_out(site, is_back):
+    await site.import_definitions()
+    source, target = (site.target, site.source) if is_back else (site.source, site.target)
+    with source() as channel:
+        channel.confirm_delivery()
+        channel.exchange_declare("due", "fanout", durable=True)
+        channel.queue_declare("later", durable=True, arguments={"x-dead-letter-exchange": "due"})
+        channel.queue_declare("work", durable=True)
+        channel.queue_bind("later", "amq.topic", "#")
+        channel.queue_bind("work", "due")
+        channel.basic_publish("", "later", b"old")
+    if is_back:
+        await site.move_back(patch=KILL_BEFORE_BINDING, status=-signal.SIGKILL)
+    else:
+        assert (await site.migrate("--move", patch=KILL_BEFORE_BINDING)).status == -signal.SIGKILL
+
+    await (site.move_back() if is_back else site.move())
+
+    with target() as channel:
+        channel.confirm_delivery()
+        channel.basic_publish("amq.topic", "key", b"new", mandatory=True)
+        channel.basic_reject(channel.basic_get("later")[0].delivery_tag, requeue=False)
+        await eventually(lambda: ready(channel, "work"))
+    assert not (site.directory / "unfinished-bindings").exists()
+
+
+async def test_messages_stay_if_their_dead_letter_target_cannot_be_declared(site):
+    await site.import_definitions()
+    delay = {"x-message-ttl": 10**7, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "work"}
+    site.fill("later", [], delay)
+    with site.target() as channel:
+        channel.confirm_delivery()
+        channel.queue_declare("work", durable=True, arguments={"x-delivery-limit": 5})  # only for quorum queues there
+        channel.queue_declare("later", durable=True, arguments=delay)
+        channel.basic_publish("", "later", b"job")
+    later = (await site.move_back(status=1))["later"]
+    assert (*pick(later, "moved", "left"), "x-delivery-limit" in later["problem"]) == (0, 1, True)
+
+
+async def test_a_retry_to_the_exchange_of_a_returned_message_reaches_its_queue_in_both_brokers(site):
+    def retry(channel):
+        channel.confirm_delivery()
+        [(exchange, key, _, body)] = drain(channel, "jobs")
+        channel.basic_publish(exchange, key, body, mandatory=True)
+        assert (ready(channel, "jobs"), ready(channel, "audit")) == (1, 0)
+
+    def allow(write):
+        site.rabbit.call("PUT", "permissions", site.host, "worker", **EVERYTHING | {"write": write})
+
+    add_user(site, "worker")
+    allow("^work$")
+    with site.source() as channel:
+        channel.exchange_declare("work", "topic", durable=True)
+        for queue, key in (("jobs", "job.*"), ("audit", "audit.*")):
+            channel.queue_declare(queue, durable=True)
+            channel.queue_bind(queue, "work", key)
+    await site.import_definitions()
+    with site.target() as channel:
+        channel.confirm_delivery()
+        channel.basic_publish("work", "job.mail", b"job")
+
+    words = ["forebay", "migrate", "to-rabbitmq", site.store_url, site.rabbit.url, "--dry-run"]
+    assert "write permission of 'worker'" in (await run_command(words, ENVIRONMENT)).out
+    assert "write permission of 'worker'" in (await site.move_back(status=1))["jobs"]["problem"]
+    allow(r"^(work$|forebay\.returned\.)")
+    await site.move_back()
+    with site.source("worker") as channel:
+        retry(channel)
+    await site.move()
+    with site.target() as channel:
+        retry(channel)
 
 
 async def test_a_return_refuses_the_brokers_in_the_wrong_order(site):

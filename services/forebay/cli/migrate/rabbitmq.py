@@ -28,10 +28,11 @@ from forebay.migration.rabbitmq.endpoint import BACK, FORWARD, STORE, Direction,
 from forebay.migration.rabbitmq.management import STORE_PRODUCT, ManagementApi, Overview
 from forebay.migration.rabbitmq.migration import Migration
 from forebay.migration.rabbitmq.pool import ConnectionPool
+from forebay.migration.rabbitmq.provider import UNFINISHED_DIRECTORY, Provider
 from forebay.migration.rabbitmq.publishing import TargetConnection
 from forebay.migration.rabbitmq.queue_mover import Shared
 from forebay.migration.rabbitmq.resources import DEFAULT_STORE
-from forebay.migration.rabbitmq.returning import RabbitMqTarget
+from forebay.migration.rabbitmq.returning import RabbitMqTarget, refused_retries
 from forebay.migration.rabbitmq.survey import Selection, Survey
 from forebay.migration.rabbitmq.targets import StoreTarget, Target, TargetQueue
 from forebay.migration.saved_messages import DIRECTORY, SavedMessages
@@ -90,7 +91,7 @@ async def migrate_rabbitmq(endpoint: Endpoint, address: str, tls: Path | None, j
             _show(report, survey, job, FORWARD, await _dependencies(api, survey))
             return
         shared = _shared(pool, overview, job, FORWARD)
-        migration = Migration(survey, target, shared)
+        migration = Migration(survey, target, _provider(survey, target, overview, job), shared)
         await migration.start()
         for risk in _risks(survey):
             echo(f"Warning: {risk}", err=True)
@@ -119,10 +120,11 @@ async def return_to_rabbitmq(store: Endpoint, rabbitmq: Endpoint, job: Job) -> N
         if not job.moves:
             await survey.measure(await target.queues())
             dependencies = await _dependencies(api, survey)
-            _show({"warnings": await _count_internal_queues(api, survey)}, survey, job, BACK, dependencies)
+            warnings = [*await _count_internal_queues(api, survey), *await _retry_warnings(target_api, survey)]
+            _show({"warnings": warnings}, survey, job, BACK, dependencies)
             return
         shared = _shared(pool, overview, job, BACK)
-        migration = Migration(survey, target, shared)
+        migration = Migration(survey, target, _provider(survey, target, overview, job), shared)
         await migration.start()
         warnings = []
         try:
@@ -153,6 +155,22 @@ def _shared(pool: ConnectionPool[SourceConnection], source: Overview, job: Job, 
     return Shared(
         pool, slots, asyncio.Event(), SystemClock(), job.retry_seconds, job.duplicates, saved, warn, direction
     )
+
+
+def _provider(survey: Survey, target: Target, source: Overview, job: Job) -> Provider:
+    unfinished = SavedMessages(job.duplicates.with_name(UNFINISHED_DIRECTORY), source.cluster_name)
+    return Provider(survey, target, unfinished, warn)
+
+
+async def _retry_warnings(rabbitmq: ManagementApi, survey: Survey) -> list[str]:
+    """A plan does not see the exchanges of the messages, so it assumes those to which their queue is bound."""
+    permissions = await rabbitmq.permissions()
+    warnings = []
+    for name, queue in sorted(survey.queues.items()):
+        exchanges = {each.source for each in survey.routes.bindings_to(name)} - {""}
+        if name in survey.counts and queue.is_readable and (problem := refused_retries(queue, exchanges, permissions)):
+            warnings.append(f"{name}: its messages may have to stay, since {problem}")
+    return warnings
 
 
 async def _count_internal_queues(store: ManagementApi, survey: Survey) -> list[str]:
@@ -260,7 +278,7 @@ def _show(
         print_json(report | planned | {"queues": rows})
         return
     if job.moves:
-        print_counts(queues, column)
+        print_counts(queues, column, direction.target.name)
     else:
         print_plan(queues)
         print_dependencies(dependencies)

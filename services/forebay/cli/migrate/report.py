@@ -39,7 +39,7 @@ def _plan(counts: QueueCounts) -> str:
     return f"stay: {counts.problem}" if counts.problem else "; ".join(filter(None, ("move", counts.notice)))
 
 
-def print_counts(queues: Sequence[QueueCounts], target_column: str) -> None:
+def print_counts(queues: Sequence[QueueCounts], target_column: str, target: str) -> None:
     """Print the counts of the queues that had messages, and why any are left."""
     used = [each for each in queues if each.before or each.moved or each.may_have_messages]
     fields = ("before", "arrived", "removed", "moved", "left", "possible_duplicates", "in_store")
@@ -50,7 +50,7 @@ def print_counts(queues: Sequence[QueueCounts], target_column: str) -> None:
         if each.may_have_messages:
             echo_line(f"{each.queue}: {each.left_text} left: {each.problem}")
         if each.discarded:
-            echo_line(f"{each.queue}: {each.discarded:,} expired in the Store, or exceeded the queue's limit there")
+            echo_line(f"{each.queue}: {each.discarded:,} expired in {target}, or exceeded the queue's limit there")
 
 
 def print_columns(heading: str, fields: Sequence[str], counts: Sequence[QueueCounts]) -> None:

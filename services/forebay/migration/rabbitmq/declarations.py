@@ -1,13 +1,17 @@
 """Finds what the target of a move must have for the messages of a queue. No I/O."""
 
-from collections.abc import Container, Mapping
+from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass, field
+from hashlib import sha256
 
 from forebay.api.v1alpha1 import ExchangeType
 from forebay.migration.rabbitmq.definitions import BUILT_IN_EXCHANGES, RESERVED, Binding, Declaration
 from forebay.migration.rabbitmq.management import SourceQueue
 from forebay.migration.rabbitmq.routes import Routes
 from forebay.util.qualified_names import qualify
+
+RETURNED = "forebay.returned."
+MAX_NAME_BYTES = 255
 
 
 @dataclass
@@ -17,6 +21,40 @@ class Declarations:
     exchanges: list[Declaration] = field(default_factory=list)
     queues: list[Declaration] = field(default_factory=list)
     bindings: list[Binding] = field(default_factory=list)
+
+    @property
+    def virtual_host(self) -> str:
+        """That of all the objects."""
+        return (self.queues or self.bindings)[0].vhost
+
+
+def return_exchange(queue: str) -> str:
+    """Return the name of the exchange through which the messages of a queue return to RabbitMQ."""
+    name = RETURNED + queue
+    return name if len(name.encode()) <= MAX_NAME_BYTES else RETURNED + sha256(queue.encode()).hexdigest()
+
+
+def return_route(queue: SourceQueue) -> Declarations:
+    """Return that exchange with its binding. It leads only to the queue, and ends with it."""
+    host, name = queue.vhost, return_exchange(queue.name)
+    exchange = Declaration(vhost=host, name=name, type="fanout", auto_delete=True, arguments={})
+    binding = Binding(vhost=host, source=name, destination=queue.name, destination_type="queue", arguments={})
+    return Declarations(exchanges=[exchange], bindings=[binding])
+
+
+def possible_bindings(bindings: Iterable[Binding], queues: Container[str], exchanges: Container[str]) -> list[Binding]:
+    """Return the bindings whose two ends exist."""
+
+    def exists(host: str, kind: str, name: str) -> bool:
+        if kind == "queue":
+            return qualify(host, name) in queues
+        return name in BUILT_IN_EXCHANGES or qualify(host, name) in exchanges
+
+    return [
+        each
+        for each in bindings
+        if exists(each.vhost, "exchange", each.source) and exists(each.vhost, each.destination_type, each.destination)
+    ]
 
 
 def missing_queues(

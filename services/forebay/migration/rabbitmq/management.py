@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 import aiohttp
 from pydantic import BaseModel, RootModel, ValidationError
 
-from forebay.migration.rabbitmq.definitions import Binding, Declaration, Table
+from forebay.migration.rabbitmq.definitions import Binding, Declaration, Permission, Table
 from forebay.migration.rabbitmq.endpoint import Endpoint
 from forebay.util.command_errors import CliError, UnreachableError
 from forebay.util.qualified_names import qualify
@@ -141,6 +141,10 @@ class ManagementApi:
     async def bindings(self) -> list[Binding]:
         """Return all bindings, also those of exclusive queues, which the definitions lack."""
         return self._parse(RootModel[list[Binding]], await self._get("bindings")).root
+
+    async def permissions(self) -> list[Permission]:
+        """Return those of all users in all virtual hosts."""
+        return self._parse(RootModel[list[Permission]], await self._get("permissions")).root
 
     async def internal_queues(self) -> list[InternalQueue] | None:
         """Return those of a Store; None if it is older than 0.6.0."""

@@ -3,15 +3,14 @@
 import asyncio
 import math
 from collections.abc import Awaitable, Callable
-from functools import partial
 from typing import TypeVar
 
 from forebay.migration.counts import QueueCounts
 from forebay.migration.destination import TEMPORARY_ERRORS
 from forebay.migration.outages import OutageReporter
 from forebay.migration.rabbitmq.connection import QueueDownError, QueueError
-from forebay.migration.rabbitmq.declarations import declarations_for, missing_queues
 from forebay.migration.rabbitmq.management import SourceQueue
+from forebay.migration.rabbitmq.provider import Provider
 from forebay.migration.rabbitmq.queue_mover import RETRY_SECONDS, QueueMover, Shared
 from forebay.migration.rabbitmq.survey import Survey
 from forebay.migration.rabbitmq.targets import Target, TargetQueue
@@ -31,15 +30,18 @@ STOP_SECONDS = 10.0
 UNACKNOWLEDGED = "a client of {source} has not acknowledged them: stop it, and run the command again"
 ARRIVED = "they arrived late, or the run was stopped: run the command again, or use --follow"
 HELD = "they wait for a retry or for their dead-letter target: use --follow until they are due"
+NO_QUEUE = "{target} has no such queue, and it cannot be declared: {cause}"
+NO_ROUTE = "{target} lacks a binding, or the route of their dead letters or retries, and it cannot be declared: {cause}"
 SAVED = "{count:,} reached {source}'s delivery limit and are saved in {directory}, from where the next run moves them"
 
 
 class Migration:
     """One run. Methods raise `UnreachableError` or `ServiceError` if a broker stays down for too long."""
 
-    def __init__(self, survey: Survey, target: Target, shared: Shared) -> None:
+    def __init__(self, survey: Survey, target: Target, provider: Provider, shared: Shared) -> None:
         self._survey = survey
         self._target = target
+        self._provider = provider
         self._shared = shared
         self._movers: dict[str, QueueMover] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
@@ -54,6 +56,7 @@ class Migration:
         """Check that both brokers answer, without waiting for them."""
         await self._list_target()
         await self._survey.measure(self._target_queues)
+        await self._provider.resume()
         self._first_status = self._target_queues
         for name, files in self._shared.saved.files.items():
             if self._survey.selection.includes(name):
@@ -197,30 +200,19 @@ class Migration:
 
     async def _provide(self, mover: QueueMover) -> bool:
         """Declare what the target lacks for the messages of a queue, and return whether they can move."""
-        survey = self._survey
-        # A later listing would hide the queues whose bindings a failed attempt has not declared.
-        existing = self._target_queues
-        if not missing_queues(mover.queue, survey.queues, survey.routes, existing):
-            return True
+        name = mover.counts.queue
+        describe = self._shared.direction.describe
         try:
-            await self._retrying(partial(self._declare, mover.queue, existing))
+            declared = await self._retrying(lambda: self._provider.provide(mover.queue, self._target_queues))
         except QueueError as error:
-            if mover.counts.queue in existing:
-                return True  # Only a target of its dead letters is missing.
-            self._undeclared.add(mover.counts.queue)
-            problem = self._shared.direction.describe("{target} has no such queue, and it cannot be declared")
-            mover.counts.problem = f"{problem}: {error.message}"
+            if name in self._target_queues:
+                mover.give_up(describe(NO_ROUTE, cause=error.message))
+            else:
+                self._undeclared.add(name)
+                mover.counts.problem = describe(NO_QUEUE, cause=error.message)
             return False
-        return True
-
-    async def _declare(self, queue: SourceQueue, existing: dict[str, TargetQueue]) -> None:
-        survey = self._survey
-        async with self._shared.slots:
-            await survey.update_routes()
-            if missing := missing_queues(queue, survey.queues, survey.routes, existing):
-                exchanges = await self._target.exchanges()
-                await self._target.declare(declarations_for(missing, survey.routes, existing, exchanges))
-                self._target_queues = dict.fromkeys(missing, TargetQueue(0, 0)) | self._target_queues
+        self._target_queues = dict.fromkeys(declared or (), TargetQueue(0, 0)) | self._target_queues
+        return declared is not None
 
     def _reap(self) -> None:
         """Forget the finished tasks, and raise their errors."""

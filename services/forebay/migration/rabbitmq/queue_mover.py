@@ -119,7 +119,7 @@ class QueueMover:
             is_at_risk = self.queue.type == "quorum" and self.rejected
             await self.disconnect()
             if is_at_risk:
-                self._give_up(self.rejection)
+                self.give_up(self.rejection)
             raise
         except (QueueError, NotFoundError) as error:
             self._is_checked = False
@@ -127,9 +127,10 @@ class QueueMover:
             self.counts.problem = error.message
         except (GivenUpError, ServiceError) as error:
             await self.disconnect()
-            self._give_up(str(error))
+            self.give_up(str(error))
 
-    def _give_up(self, problem: str) -> None:
+    def give_up(self, problem: str) -> None:
+        """Leave the queue's messages for a later run."""
         self.has_given_up = True
         self.counts.problem = problem
 

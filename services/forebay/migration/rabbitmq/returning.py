@@ -1,14 +1,14 @@
 """RabbitMQ as the target of a move: the way back from a Store."""
 
-from collections.abc import Callable, Collection, Iterator
+import re
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import suppress
-from hashlib import sha256
 from typing import TypeVar
 
 from forebay.migration.destination import Outcome, Writer
-from forebay.migration.rabbitmq.connection import QueueError
-from forebay.migration.rabbitmq.declarations import Declarations
-from forebay.migration.rabbitmq.definitions import Binding, Declaration
+from forebay.migration.rabbitmq.connection import Depth, QueueError
+from forebay.migration.rabbitmq.declarations import Declarations, return_exchange, return_route
+from forebay.migration.rabbitmq.definitions import Permission
 from forebay.migration.rabbitmq.management import ManagementApi, SourceQueue
 from forebay.migration.rabbitmq.pool import ConnectionPool
 from forebay.migration.rabbitmq.publishing import RefusedError, TargetConnection
@@ -21,8 +21,6 @@ from forebay.util.qualified_names import qualify
 
 T = TypeVar("T")
 
-EXCHANGE_PREFIX = "forebay.returned."
-MAX_NAME_BYTES = 255
 STORE_ARGUMENTS = "x-forebay-"
 FULL = "the queue is full in RabbitMQ: consume there"
 ALARM = "RabbitMQ has a memory or disk alarm"
@@ -33,17 +31,22 @@ class RabbitMqTarget:
 
     def __init__(self, api: ManagementApi, pool: ConnectionPool[TargetConnection]) -> None:
         self.api = api
+        self.expected: dict[str, int] = {}
+        """How many messages each queue without consumers should hold. RabbitMQ does not count those that it drops."""
         self._pool = pool
 
     async def queues(self, counted: Collection[str] = ()) -> dict[str, TargetQueue]:
         """See `Target`."""
         found = {}
         for queue in await self.api.queues():
-            ready = queue.messages_ready
-            if queue.qualified_name in counted:
+            name = queue.qualified_name
+            depth = Depth(queue.messages_ready, queue.consumers)
+            discarded = 0
+            if name in counted:
                 with suppress(QueueError):
-                    ready = (await self.call(queue.vhost, TargetConnection.depth, queue.name)).ready
-            found[queue.qualified_name] = TargetQueue(queue.consumers, ready + queue.messages_unacknowledged)
+                    depth = await self.call(queue.vhost, TargetConnection.depth, queue.name)
+                    discarded = 0 if depth.consumers else max(0, self.expected.get(name, 0) - depth.ready)
+            found[name] = TargetQueue(depth.consumers, depth.ready + queue.messages_unacknowledged, discarded)
         return found
 
     async def exchanges(self) -> set[str]:
@@ -56,7 +59,7 @@ class RabbitMqTarget:
             queue.arguments = {
                 key: each for key, each in queue.arguments.items() if not key.startswith(STORE_ARGUMENTS)
             }
-        await self.call(declarations.queues[0].vhost, TargetConnection.declare, declarations)
+        await self.call(declarations.virtual_host, TargetConnection.declare, declarations)
 
     def writer(self, queue: SourceQueue) -> Writer:
         """See `Target`."""
@@ -85,8 +88,10 @@ class RabbitMqWriter(Writer):
         super().__init__()
         self._target = target
         self._queue = queue
-        self._exchange = _exchange_name(queue.name)
+        self._exchange = return_exchange(queue.name)
         self._has_exchange = False
+        self._replaceable = {"", self._exchange}
+        """The exchanges whose publishers are known to be allowed to use the queue's own."""
         self._sent: set[int] = set()
         """The numbers of the messages that RabbitMQ may have from an attempt without an outcome."""
         self._was_full = False
@@ -97,7 +102,11 @@ class RabbitMqWriter(Writer):
         """See `Writer`."""
         self._has_exchange = False
         with suppress(UnreachableError):
-            await self._target.call(self._queue.vhost, TargetConnection.depth, self._queue.name)
+            depth = await self._target.call(self._queue.vhost, TargetConnection.depth, self._queue.name)
+            if depth.consumers:
+                self._target.expected.pop(self._queue.qualified_name, None)
+            else:
+                self._target.expected.setdefault(self._queue.qualified_name, depth.ready)
 
     async def send(self, contents: dict[int, bytes], on_wait: Callable[[str], None]) -> Outcome:
         """See `Writer`."""
@@ -109,7 +118,11 @@ class RabbitMqWriter(Writer):
             # A blocked connection keeps its messages for later, so each attempt would add duplicates.
             if outcome.repeated and await self._target.api.has_alarm():
                 return Outcome(problem=ALARM, is_target_down=True)
-            for part in self._parts({number: self._prepare(content) for number, content in contents.items()}):
+            messages = {number: pb.Message.FromString(content) for number, content in contents.items()}
+            await self._check_retries(set(map(exchange_of, messages.values())))
+            for message in messages.values():
+                self._choose_exchange(message)
+            for part in self._parts(messages):
                 await self._send_part(part, outcome)
                 if outcome.problem:
                     break
@@ -118,12 +131,16 @@ class RabbitMqWriter(Writer):
             outcome.is_target_down = True
         return outcome
 
-    def _prepare(self, content: bytes) -> pb.Message:
-        message = pb.Message.FromString(content)
+    async def _check_retries(self, exchanges: set[str]) -> None:
+        if new := exchanges - self._replaceable:
+            if problem := refused_retries(self._queue, new, await self._target.api.permissions()):
+                raise FailedPreconditionError(problem)
+            self._replaceable |= new
+
+    def _choose_exchange(self, message: pb.Message) -> None:
         is_addressed = (exchange_of(message), message.address) == ("", self._queue.name)
         has_copies = b"CC" in message.amqp_properties and "CC" in Properties.of(message).headers()
         message.exchange = "" if is_addressed and not has_copies else self._exchange
-        return message
 
     def _parts(self, messages: dict[int, pb.Message]) -> Iterator[dict[int, pb.Message]]:
         """Send alone each message that RabbitMQ may refuse, because a refusal also costs the confirms of others."""
@@ -141,7 +158,7 @@ class RabbitMqWriter(Writer):
     async def _send_part(self, part: dict[int, pb.Message], outcome: Outcome) -> None:
         host = self._queue.vhost
         if not self._has_exchange and any(each.exchange for each in part.values()):
-            await self._target.call(host, TargetConnection.declare, self._own_exchange())
+            await self._target.call(host, TargetConnection.declare, return_route(self._queue))
             self._has_exchange = True
         self._sent.update(part)
         try:
@@ -151,6 +168,8 @@ class RabbitMqWriter(Writer):
                 raise FailedPreconditionError(error.message) from None
             outcome.rejected |= dict.fromkeys(part, error.message)
             return
+        if self._queue.qualified_name in self._target.expected:
+            self._target.expected[self._queue.qualified_name] += sum(answers)
         for (number, message), is_accepted in zip(part.items(), answers, strict=True):
             if is_accepted:
                 outcome.stored.append(number)
@@ -161,16 +180,29 @@ class RabbitMqWriter(Writer):
                 self._was_full = True
                 outcome.problem = FULL
 
-    def _own_exchange(self) -> Declarations:
-        host, name = self._queue.vhost, self._queue.name
-        exchange = Declaration(vhost=host, name=self._exchange, type="fanout", auto_delete=True, arguments={})
-        binding = Binding(vhost=host, source=self._exchange, destination=name, destination_type="queue", arguments={})
-        return Declarations(exchanges=[exchange], bindings=[binding])
+
+def refused_retries(queue: SourceQueue, exchanges: Collection[str], permissions: Iterable[Permission]) -> str:
+    """Name the consumers that may publish a retry to one of these exchanges, but not to the one that replaces them."""
+    own = return_exchange(queue.name)
+    users = sorted(
+        each.user
+        for each in permissions
+        if each.vhost == queue.vhost
+        and _allows(each.read, queue.name)
+        and any(_allows(each.write, exchange) for exchange in exchanges)
+        and not _allows(each.write, own)
+    )
+    if not users:
+        return ""
+    problem = f"consumers will see the exchange {own!r}, and RabbitMQ would refuse the retries that they publish to it"
+    return f"{problem}: add it to the write permission of {', '.join(map(repr, users))}"
 
 
-def _exchange_name(queue: str) -> str:
-    name = EXCHANGE_PREFIX + queue
-    return name if len(name.encode()) <= MAX_NAME_BYTES else EXCHANGE_PREFIX + sha256(queue.encode()).hexdigest()
+def _allows(pattern: str, name: str) -> bool:
+    try:
+        return bool(pattern and re.search(pattern, name))
+    except re.error:  # RabbitMQ's syntax has more features, so this user cannot be judged.
+        return False
 
 
 def _user(message: pb.Message) -> bytes | None:
