@@ -1,7 +1,7 @@
 """Entry point of the Spark jobs, for both `python -m forebay_spark JOB` and spark-submit.
 
 Each job is a module in `forebay_spark.jobs` that is listed in `JOBS`. The module's docstring is the job's help text,
-`forebay.api.spark_options` declares its options, and `run(options, spark)` runs it. It may also have
+`forebay.util.spark_options` declares its options, and `run(options, spark)` runs it. It may also have
 `arguments(parser)` to add further options, `check(options)` to refuse mistakes before Spark is started, and
 `needs_spark(options)` to do without it.
 """
@@ -14,9 +14,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Protocol
 
-from forebay.api.spark_options import COMMON_OPTIONS, JOB_OPTIONS
 from forebay.runtime import ForebayError
 from forebay.util.extras import install_hint
+from forebay.util.spark_options import COMMON_OPTIONS, JOB_OPTIONS
 from forebay_spark.errors import OptionError
 from forebay_spark.job_parser import add_options
 from forebay_spark.runtime.locations import Location

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable
 from pkgutil import resolve_name
 from typing import Any
 
-from forebay.api.spark_options import Kind, Option
+from forebay.util.spark_options import Kind, Option
 from forebay_spark.runtime import arguments
 
 _PARSERS: dict[Kind, Callable[[str], object] | str] = {

@@ -5,9 +5,9 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from forebay.api.quantities import format_duration, format_size
-from forebay.api.spark_options import INLINE_PREFIX, JOB_OPTIONS, Kind
 from forebay.api.v1alpha1.compaction import CompactionSpec, ProtobufBodies, TableFormat
 from forebay.api.v1alpha1.status import ArchiveProgress
+from forebay.util.spark_options import INLINE_PREFIX, JOB_OPTIONS, Kind
 
 if TYPE_CHECKING:
     from prometheus_client.core import Metric

@@ -4,8 +4,8 @@ from argparse import ArgumentTypeError, Namespace
 from zoneinfo import ZoneInfo
 
 from forebay.api.message_type import MAX_DESCRIPTOR_SET_BYTES, load_message_type
-from forebay.api.spark_options import INLINE_PREFIX
 from forebay.api.table_schema import Column, parse_schema
+from forebay.util.spark_options import INLINE_PREFIX
 from forebay_spark.archive.schema_history import BodySchema
 from forebay_spark.connector.options import parse_count
 from forebay_spark.errors import OptionError
