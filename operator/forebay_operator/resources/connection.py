@@ -13,12 +13,16 @@ from forebay_operator.resources.names import ServiceNames
 from forebay_operator.resources.secrets import secret
 
 PASSWORD = "FOREBAY_PASSWORD"  # noqa: S105 the name of a key
+DEFAULT_VIRTUAL_HOST = "FOREBAY_DEFAULT_VIRTUAL_HOST"
+"""Every Secret of a Store has it, so that with `envFrom` the last one decides, as it does for the address."""
 MAX_LABEL_LENGTH = 63
 
 
 def client_secret(service: Service, client: str, certificates: Certificates) -> Body:
     """Build the Secret of a name in `spec.clients`."""
     names, data = ServiceNames.of(service), _endpoint(service, certificates.authorities) | _identity(certificates)
+    if isinstance(service, Store):
+        data |= _encoded({DEFAULT_VIRTUAL_HOST: DEFAULT_HOST})
     return secret(service, names.role, names.client(client), "kubernetes.io/tls", data)
 
 
@@ -35,9 +39,8 @@ def user_secret(
         {PASSWORD: password} | _uris(store, user, password) if password else {}
     )
     hosts = {each.virtual_host for each in user.spec.permissions}
-    # Only then is it certain what a plain name means.
-    if len(hosts) == 1 and DEFAULT_HOST not in hosts:
-        texts["FOREBAY_VIRTUAL_HOST"] = hosts.pop()
+    # With several, it is not certain what a plain name means.
+    texts[DEFAULT_VIRTUAL_HOST] = hosts.pop() if len(hosts) == 1 else DEFAULT_HOST
     data = _endpoint(store, trusted) | _encoded(texts) | (_identity(certificates) if certificates else {})
     body = secret(user, "storeuser", user_secret_name(user.metadata.name), "Opaque", data)
     body["metadata"]["labels"][INSTANCE] = user.metadata.name[:MAX_LABEL_LENGTH].rstrip(".-")

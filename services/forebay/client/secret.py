@@ -17,8 +17,11 @@ from forebay.runtime.errors import AddressError, CertificateError
 from forebay.runtime.grpc.login_metadata import ImpliedHost
 from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, expiry_of
 from forebay.util.library_log import LibraryLogger
+from forebay.util.qualified_names import DEFAULT_HOST
 
-ADDRESS, URI, VIRTUAL_HOST = "FOREBAY_ADDRESS", "FOREBAY_URI", "FOREBAY_VIRTUAL_HOST"
+ADDRESS, URI = "FOREBAY_ADDRESS", "FOREBAY_URI"
+VIRTUAL_HOST = "FOREBAY_DEFAULT_VIRTUAL_HOST"
+"""Not FOREBAY_VIRTUAL_HOST, which is an option of `forebay store` and changes its output."""
 PEM_VARIABLES = {CHAIN: "FOREBAY_TLS_CRT", KEY: "FOREBAY_TLS_KEY", AUTHORITIES: "FOREBAY_CA_CRT"}
 SHARED_MEMORY = Path("/dev/shm")  # noqa: S108 only a private directory in it is used
 """Writable even in a container with a read-only root file system, and not on a disk."""
@@ -67,7 +70,8 @@ def read_secret(directory: Directory | None = None) -> Endpoint:
     mount = None if directory is None else Path(directory).expanduser().absolute()
     values = _read_mount(mount) if mount else os.environ
     endpoint = _read_endpoint(values, mount)
-    if not (host := values.get(VIRTUAL_HOST, "").rstrip("\n")):
+    host = values.get(VIRTUAL_HOST, "").rstrip("\n")
+    if host in ("", DEFAULT_HOST):
         return endpoint
     of_team = _TeamEndpoint(*endpoint)
     of_team.virtual_host = host

@@ -65,8 +65,8 @@ async def test_plain_names_are_in_the_virtual_host_of_the_secret_and_responses_s
 
     async with run_store({}, tmp_path, virtualHosts=[{"name": "billing"}]) as server:
         address = server.address.encode()
-        keys = {"FOREBAY_ADDRESS": address, "FOREBAY_URI": b"grpc://" + address, "FOREBAY_VIRTUAL_HOST": b"billing"}
-        directory = provide(keys)
+        keys = {"FOREBAY_ADDRESS": address, "FOREBAY_URI": b"grpc://" + address}
+        directory = provide(keys | {"FOREBAY_DEFAULT_VIRTUAL_HOST": b"billing", "FOREBAY_VIRTUAL_HOST": b"other"})
         assert read_secret(directory) == (server.address, None)
         async with Store.from_secret(directory) as store, Store.from_secret(directory, virtual_host="/") as other:
             await store.declare_queue("jobs")

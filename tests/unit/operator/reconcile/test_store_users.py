@@ -174,13 +174,17 @@ async def test_user_secret_has_an_encoded_uri_for_each_listener(deployed):
     }
 
 
-@pytest.mark.parametrize(("hosts", "named"), [(["a/b"], "a/b"), (["/"], None), (["a/b", "/"], None)])
+@pytest.mark.parametrize(("hosts", "named"), [(["a/b"], "a/b"), (["/"], "/"), (["a/b", "/"], "/")])
 async def test_user_secret_names_the_only_virtual_host_of_its_user(deployed, hosts, named):
     app = user("app")
     app["spec"]["permissions"] = [{"virtualHost": host} for host in hosts]
     deployed.apply(store(), app, password("app", "secret"))
     await poll(deployed)
-    assert connection(deployed, "app-storeuser").get("FOREBAY_VIRTUAL_HOST") == named
+    variables = connection(deployed, "app-storeuser")
+    assert variables["FOREBAY_DEFAULT_VIRTUAL_HOST"] == named
+    assert "FOREBAY_VIRTUAL_HOST" not in variables, "it would change the output of `forebay store`"
+    variables |= connection(deployed, "shop-store-client-kubectl")  # a later entry of envFrom
+    assert variables["FOREBAY_DEFAULT_VIRTUAL_HOST"] == "/"
 
 
 async def test_client_secret_has_the_address_and_the_certificate_as_variables(deployed):
