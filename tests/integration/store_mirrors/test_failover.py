@@ -1,11 +1,13 @@
 """Failover preserves confirmed messages and settlements."""
 
 import asyncio
+import random
 
 import pytest
 
 from forebay.client.store.client import make_message
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from support.common.commands import run_command
 from support.common.direct import insecure_channel
 from support.common.eventually import eventually
@@ -37,6 +39,26 @@ async def test_confirmed_messages_survive_failover_after_the_primary_is_killed(p
     server = await pods.wait_for_failover(first)
     assert await bodies(server) == [*numbered(200, 100), *big]
     assert await bodies(server, "ranked") == [b"high", b"low"]
+
+
+async def test_latest_numbers_of_send_are_remembered_after_a_failover(pods):
+    async def send(numbers):
+        requests = [pb.SendRequest(publisher="shop", first=each, messages=[{"address": "orders"}]) for each in numbers]
+        outcomes = set()
+        async with insecure_channel(pods.primary.address) as channel:
+            stub = StoreServiceStub(channel)
+            for start in range(0, len(requests), 50):
+                responses = await asyncio.gather(*map(stub.Send, requests[start : start + 50]))
+                outcomes.update(response.results[0].outcome for response in responses)
+        return outcomes
+
+    # A queue begins to forget at 2,560 numbers, which only the next primary reaches.
+    first, hashes = pods.holder, random.Random(0).sample(range(1, 1 << 60), 2600)
+    assert await send(hashes[:2500]) == {pb.OUTCOME_CONFIRMED}
+    await pods.primary.kill()
+    await pods.wait_for_failover(first)
+    assert await send(hashes[2500:]) == {pb.OUTCOME_CONFIRMED}
+    assert await send(hashes[-2000::10]) == {pb.OUTCOME_DUPLICATE}
 
 
 async def test_a_claim_with_its_incarnation_and_positions_survives_a_failover(pods):

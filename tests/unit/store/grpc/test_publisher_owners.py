@@ -177,6 +177,19 @@ def test_each_of_many_publishers_keeps_its_latest_checksums(monkeypatch):
         assert checksums.compare(name, [(1, 7), (200, 7)], 200) == [fingerprints.Verdict.SAME] * 2
 
 
+@pytest.mark.parametrize("turns", [b"a", b"aaab", b"aaaabc"])
+def test_publishers_with_scattered_numbers_keep_an_equal_share_of_the_latest(monkeypatch, turns):
+    monkeypatch.setattr(fingerprints, "MAX_BLOCKS", 48)
+    checksums = fingerprints.Fingerprints(lambda _name, _value: None)
+    sent = {name: [] for name in turns}
+    for turn in range(200):
+        name, message = turns[turn % len(turns)], (1000 * turn, 7)
+        checksums.add(b"%c" % name, [message], None)
+        sent[name].append(message)
+        latest = sent[name][-24 // len(sent) :]
+        assert set(checksums.compare(b"%c" % name, latest, message[0])) == {fingerprints.Verdict.SAME}
+
+
 async def test_number_that_went_to_another_queue_is_no_duplicate(store):
     store.add("StoreQueue", "refunds")
     await store.apply()

@@ -114,11 +114,12 @@ class Fingerprints:
             self._mark(key, self._version)
             self._replace(name, index, key)
         if self._spare_blocks > MAX_BLOCKS:
-            self._trim(lambda: self._spare_blocks <= MAX_BLOCKS // 2)
+            share = KEPT_BLOCKS + MAX_BLOCKS // 2 // len(self._blocks)
+            self._trim(lambda: self._spare_blocks <= MAX_BLOCKS // 2, share)
 
     def shrink(self, max_bytes: int) -> None:
         """Drop older blocks until `memory_bytes` is within a limit, or only `KEPT_BLOCKS` are left of each name."""
-        self._trim(lambda: self.memory_bytes <= max_bytes)
+        self._trim(lambda: self.memory_bytes <= max_bytes, KEPT_BLOCKS)
 
     @property
     def _spare_blocks(self) -> int:
@@ -148,11 +149,11 @@ class Fingerprints:
         self._count -= 1
         self.memory_bytes -= BLOCK_OVERHEAD + len(key)
 
-    def _trim(self, is_enough: Callable[[], bool]) -> None:
+    def _trim(self, is_enough: Callable[[], bool], at_least: int) -> None:
         """Halve the number of blocks that a publisher may have, as often as necessary."""
         keep = max(map(len, self._blocks.values()), default=0)
-        while keep > KEPT_BLOCKS and not is_enough():
-            keep = max(keep // 2, KEPT_BLOCKS)
+        while keep > at_least and not is_enough():
+            keep = max(keep // 2, at_least)
             for name, blocks in self._blocks.items():
                 if len(blocks) > keep:
                     self._drop_older(name, len(blocks) - keep)
