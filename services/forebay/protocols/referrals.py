@@ -13,7 +13,11 @@ NOT_PRIMARY = "NOT_PRIMARY"
 ADDRESS = "address"
 """Key of the primary's address in that error's facts."""
 POD = "pod"
-"""Key of its identity, which no pod of another Store has. Only a referral has it."""
+"""Key of its identity. Only a referral has it.
+
+No pod of another Store has that identity. It also depends on the caller, so the primary does not confirm it to a
+client that has another address, login or virtual host without the proxy through which it reached the mirror.
+"""
 WATCH = "/grpc.health.v1.Health/Watch"
 """Every client may call it, whatever its access rules."""
 ABOUT_POD = "forebay-pod"

@@ -10,6 +10,7 @@ from forebay.client import Store
 from forebay.client.store import primary_discovery
 from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
+from support.peers.reverse_proxies import run_proxy
 from support.store.pods import StorePods
 from support.store.server import POD_NAME
 
@@ -66,6 +67,7 @@ async def test_primary_has_to_prove_the_name_that_the_client_was_given(tmp_path)
     authority, pods = CertificateAuthority(), StorePods(tmp_path, mirrors=1)
     client = authority.write(tmp_path / "client", "operator")
     pods.queue("orders")
+    pods.user("limited", "secret", limits={"maxConnections": 1})
     for name, pod in pods.pods.items():
         names = DNSName(POD_NAME), DNSName(f"{name}.example"), IPAddress(ip_address("127.0.0.1"))
         pod.server_tls, pod.operator_tls = authority.write(pod.directory / "tls", "store", *names), client
@@ -75,8 +77,27 @@ async def test_primary_has_to_prove_the_name_that_the_client_was_given(tmp_path)
         [mirror] = pods.mirrors()
         for prefix, forwarded in ("", 0), (f"{POD_NAME}@", 0), (f"{mirror.directory.name}.example@", 2):
             await check_forwarded_streams(Store.connect(prefix + mirror.address, client), mirror, forwarded)
+        limited = Store.connect(mirror.address, client, username="limited", password="secret")
+        async with limited, limited.consume("orders") as orders:
+            await exchange_message(limited, orders, b"order")
+            assert await limited.queue("orders"), "a unary call needs no second connection"
     finally:
         await pods.close()
+
+
+@pytest.mark.external
+async def test_streams_stay_with_nginx_through_a_failover(pods, tmp_path):
+    old, entry = pods.holder, pods.mirrors()[1]
+    async with (
+        run_proxy("nginx", tmp_path, entry.address) as proxy,
+        Store.connect(proxy.address, proxy.tls) as store,
+        store.consume("orders") as orders,
+    ):
+        await exchange_message(store, orders, b"before")
+        await wait_for_streams(entry, 2)
+        await pods.primary.kill()
+        await pods.wait_for_failover(old)
+        await exchange_message(store, orders, b"after")
 
 
 async def test_direct_streams_leave_a_frozen_primary_when_the_mirror_does(short_leased):

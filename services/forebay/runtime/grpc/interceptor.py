@@ -292,6 +292,11 @@ def _certificate(auth: AuthContext) -> PeerCertificate | None:
     return parse_peer_certificate(b"".join([*auth.get("x509_pem_cert", ()), *auth.get("x509_pem_cert_chain", ())]))
 
 
+def current_call() -> OpenCall:
+    """Return the call that the current task serves."""
+    return _call.get()
+
+
 def current_client() -> tuple[str, str]:
     """Return the name in the current caller's certificate, which may be empty, and its address."""
     call = _call.get(None)

@@ -69,6 +69,8 @@ class OpenCall:
     """The group of callers that pays for it. All callers without one form a group too."""
     is_administrator: bool = False
     """Whether it may make administrative calls although it has a tenant."""
+    has_connection_limit: bool = False
+    """Whether the connections of its user are limited."""
     kind: CallKind | None = None
     """The limit against which it counts, while it does."""
     deadline: asyncio.Timeout | None = None

@@ -109,6 +109,7 @@ class GrpcConnections(Logins):
         if connection.user:
             call.tenant = connection.virtual_host
             call.is_administrator = connection.user.may_administer(call.tenant)
+            call.has_connection_limit = connection.user.login.limits.max_connections is not None
         self._by_call[call] = connection
         connection.calls.add(call)
         self._connections.idle.pop(connection, None)

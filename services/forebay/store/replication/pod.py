@@ -64,7 +64,7 @@ class Pod:
         self.volume.configure(spec)
         self._window_bytes = min(MAX_WINDOW_BYTES, int(spec.memory.limit * WINDOW_FRACTION))
         self.forwarder.publishers.shares = MemoryShares.of(spec)
-        self.forwarder.referrals.login_port = spec.listeners.grpcs.port if spec.listeners.grpcs else 0
+        self.forwarder.referrals.configure(spec)
         self._candidate.peers = self._cluster.peers(spec.mirrors)
         self._relaxed = spec.fsync.mode is not FsyncMode.ALWAYS
         await self._configure_primary()

@@ -8,6 +8,7 @@ import pytest
 
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.memory import PROCESS, Pressure
+from forebay.store.replication.mirror import forwarding
 from forebay.store.replication.mirror.forwarding import CONSUME, Forwarder
 from forebay.store.replication.mirror.referrals import Referrals
 
@@ -33,6 +34,7 @@ async def deliver(monkeypatch):
     """Forward a call's response to a client that does not read it. Returns the stream."""
     monkeypatch.setattr(PROCESS, "limit", 128 << 20)
     monkeypatch.setattr(PROCESS, "expect", int)
+    monkeypatch.setattr(forwarding, "current_call", lambda: SimpleNamespace(metadata={}))
     # The fake channel returns the request as the call.
     channel = SimpleNamespace(stream_stream=lambda *_, **__: lambda call, **_: call)
     forwarder = Forwarder("mirror", lambda _: SimpleNamespace(get=lambda: channel), Referrals("mirror", str, str))

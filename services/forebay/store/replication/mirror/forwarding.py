@@ -14,7 +14,7 @@ from forebay.runtime.errors import UnavailableError
 from forebay.runtime.grpc.cancellation import raise_if_interrupted
 from forebay.runtime.grpc.channel import ClientChannel
 from forebay.runtime.grpc.handlers import LOCAL, Context, Handler, shape_of
-from forebay.runtime.grpc.interceptor import REQUEST_ID, forwarded_caller
+from forebay.runtime.grpc.interceptor import REQUEST_ID, current_call, forwarded_caller
 from forebay.runtime.grpc.login_metadata import AUTHORIZATION, QUALIFIED_RESPONSES, VIRTUAL_HOST
 from forebay.runtime.grpc.status import DETAILS_KEY
 from forebay.store.replication.mirror.delivery_relay import DeliveryRelay
@@ -108,7 +108,7 @@ class Forwarder:
     async def route(self, call: grpc.HandlerCallDetails, handler: Handler) -> Handler:
         """Return the handler for a call: the local one, or one that forwards it."""
         if call.method == WATCH and (pod := dict(call.invocation_metadata or ()).get(ABOUT_POD)):
-            return grpc.unary_stream_rpc_method_handler(partial(self.referrals.watch, str(pod)))
+            return grpc.unary_stream_rpc_method_handler(partial(self._watch, str(pod)))
         if self._local or call.method.split("/")[1] not in SERVICES:
             return handler
         local = any(key == LOCAL for key, _ in call.invocation_metadata or ())
@@ -123,6 +123,9 @@ class Forwarder:
         create = getattr(grpc, f"{shape}_rpc_method_handler")
         forwarding: Handler = create(partial(forward, call.method, shape), request_deserializer=_box)
         return forwarding
+
+    def _watch(self, pod: str, _: object, context: Context) -> AsyncIterator[bytes]:
+        return self.referrals.watch(pod, current_call(), context)
 
     async def _forward_unary(self, method: str, shape: str, request: Any, context: Context) -> bytes:
         interruption = _primary_changed
@@ -152,7 +155,7 @@ class Forwarder:
             interruption = _out_of_memory
             call.cancel()
 
-        if method in (PUBLISH, CONSUME) and (referral := self.referrals.offer(context)):
+        if method in (PUBLISH, CONSUME) and (referral := self.referrals.offer(current_call())):
             # gRPC hides a status that arrives while the client is writing its first request.
             await anext(request, None)
             raise referral
