@@ -24,20 +24,36 @@ MAX_REASON_LENGTH = 1000
 MESSAGE_FAULTS = InvalidArgumentError, NotFoundError, PermissionDeniedError
 
 
-class BatchChecks:
-    """The checks of one call's batches."""
+class CheckedBatches:
+    """The batches of one call, as they may be published. Unlike a generator, it keeps none in memory."""
 
-    def __init__(self, session: Session, refused: Callable[[str], None], *, isolates_faults: bool | None) -> None:
+    def __init__(
+        self,
+        batches: AsyncIterator[PublishBatch],
+        session: Session,
+        refused: Callable[[str], None] = lambda _: None,
+        *,
+        isolates_faults: bool | None = None,
+    ) -> None:
         """`refused` is given the reason for each isolated fault. With None, the first batch chooses that mode."""
         self.may_have_waited = False
         """Whether a check has prepared the Store for a message, so that time may have passed."""
+        self._batches = batches
         self._session = session
         self._refused = refused
         self._isolates_faults = isolates_faults
         self._is_forwarding: bool | None = None
 
-    async def check(self, batch: PublishBatch) -> PublishBatch:
-        """Return a batch as it may be published. Raises `ServiceError` for a fault that is not isolated."""
+    def __aiter__(self) -> "CheckedBatches":
+        return self
+
+    async def check(self, batch: PublishBatch | None = None) -> PublishBatch:
+        """Return a batch, or else the call's next one, as it may be published.
+
+        Raises `ServiceError` for a fault that is not isolated.
+        """
+        if batch is None:
+            batch = await anext(self._batches)
         if self._isolates_faults is None:
             self._isolates_faults = batch.isolate_faults
         if self._is_forwarding is None:
@@ -58,6 +74,8 @@ class BatchChecks:
         if origin := batch.messages.origin:
             origin.publisher = self._session.publisher_name(origin.publisher)
         return batch._replace(publisher=self._session.publisher_name(batch.publisher)) if batch.publisher else batch
+
+    __anext__ = check
 
     def _migrated(self, migration: MigrationOctets, others: Messages) -> Messages:
         if others.contents:
@@ -168,20 +186,3 @@ class BatchChecks:
             raise invalid("messages.amqp_properties", start, f"those of a delivered message ({error})") from None
         self._session.check_user_id(properties.text("user_id"))
         return is_changed
-
-
-class CheckedBatches:
-    """Passes on the batches of a stream that may be published. Unlike a generator, it keeps none in memory."""
-
-    def __init__(
-        self, batches: AsyncIterator[PublishBatch], session: Session, refused: Callable[[str], None] = lambda _: None
-    ) -> None:
-        """`refused` is as for `BatchChecks`."""
-        self._batches = batches
-        self._checks = BatchChecks(session, refused, isolates_faults=None)
-
-    def __aiter__(self) -> "CheckedBatches":
-        return self
-
-    async def __anext__(self) -> PublishBatch:
-        return await self._checks.check(await anext(self._batches))

@@ -12,7 +12,7 @@ from forebay.store.broker.session import Session
 from forebay.store.broker.shared_publisher import SharedPublisher
 from forebay.store.broker.stream_publisher import MAX_PUBLISHER_LENGTH, MAX_SEQUENCE_NUMBER, to_confirm
 from forebay.store.budgets.intake import Intake
-from forebay.store.grpc.publish_checks import BatchChecks
+from forebay.store.grpc.publish_checks import CheckedBatches
 from forebay.store.grpc.publish_stream import SIZE_OF, out_of_memory, shutting_down
 from forebay.store.queueing.publishing.messages import PublishBatch
 from forebay.store.queueing.publishing.pending_confirm import PendingConfirm
@@ -57,10 +57,10 @@ class SendCall:
     ) -> pb.SendResponse:
         """Read the request within the memory budget, publish it, and wait for its outcomes.
 
-        `authorize` raises if the caller has lost its access in the meantime. `refused` is as for `BatchChecks`.
+        `authorize` raises if the caller has lost its access in the meantime. `refused` is as for `CheckedBatches`.
         """
         request = await self._read(requests)
-        checks = BatchChecks(authorize(), refused, isolates_faults=True)
+        checks = CheckedBatches(requests, authorize(), refused, isolates_faults=True)
         request = await checks.check(request)
         if checks.may_have_waited:
             authorize()

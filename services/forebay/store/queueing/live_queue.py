@@ -428,7 +428,10 @@ class LiveQueue:
 
     def _mark_sequences(self) -> None:
         self._has_marks = False
-        for name, number in (self.sequences.take_marks() | self.message_ids.take_marks()).items():
+        marks = self.sequences.take_marks()
+        if self.message_ids.unwritten:
+            marks |= self.message_ids.take_marks()
+        for name, number in marks.items():
             self.core.backing.mark(name, number)
 
     def write(self, batch: Batch, *, sync: bool) -> None:

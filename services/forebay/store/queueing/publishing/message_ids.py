@@ -51,7 +51,8 @@ class MessageIds:
 
     def __init__(self) -> None:
         self.window_ms = 0
-        self._unwritten: dict[bytes, int] = {}
+        self.unwritten: dict[bytes, int] = {}
+        """The marks that `take_marks` will return."""
         self._times: dict[bytes, int] = {}
         """The latest arrival of each ID, by its digest."""
         self._blocks: deque[_Block] = deque()
@@ -125,14 +126,14 @@ class MessageIds:
 
     def _store(self, block: _Block) -> _Block:
         if block.is_stored:
-            self._unwritten[block.name] = block.time_ms
+            self.unwritten[block.name] = block.time_ms
         return block
 
     def _erase(self, block: _Block) -> None:
-        if block.size and block.name in self._unwritten:
-            del self._unwritten[block.name]
+        if block.size and block.name in self.unwritten:
+            del self.unwritten[block.name]
         elif block.is_stored:
-            self._unwritten[block.name] = REMOVED
+            self.unwritten[block.name] = REMOVED
 
     def take_marks(self) -> dict[bytes, int]:
         """Return the marks to write after the messages, once. Removals come last.
@@ -140,7 +141,7 @@ class MessageIds:
         Call it only as a commit takes those messages. A mirror that reconnects gets all marks at once, so it could
         otherwise be elected with an ID whose message it lacks.
         """
-        marks, self._unwritten = self._unwritten, {}
+        marks, self.unwritten = self.unwritten, {}
         return dict(sorted(marks.items(), key=itemgetter(1))) if marks else marks
 
     # Forgetting

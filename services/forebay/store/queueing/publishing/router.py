@@ -4,6 +4,7 @@ import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import repeat
+from operator import attrgetter
 from struct import Struct
 from typing import Protocol
 
@@ -28,6 +29,7 @@ from forebay.store.queueing.spec import QueueSpec
 
 _ID = Struct(">8sQ")
 """Message ID: a random prefix chosen at startup, and a counter."""
+_IS_ACTIVE = attrgetter("active")
 
 Shares = list[tuple[QueueProcess, Sequence[int]]]
 Admitted = Sequence[tuple[QueueProcess, Admission]]
@@ -68,14 +70,15 @@ class MessageRouter:
             shares = _without_refused(shares, incoming.oversized, TOO_LARGE, confirm)
             shares = _without_refused(shares, incoming.messages.faults, REFUSED, confirm)
         admitted = [(queue, queue.admit(incoming, positions)) for queue, positions in shares]
-        for rule in self.rules:
-            if rule.active:
-                rule.review(incoming, admitted)
+        for rule in filter(_IS_ACTIVE, self.rules):
+            rule.review(incoming, admitted)
         passing: list[int] = []
         has_refusals = False
-        for _, admission in admitted:
+        are_all_durable = True
+        for queue, admission in admitted:
             passing += admission.passing
             has_refusals |= bool(admission.refused)
+            are_all_durable &= queue.spec.durable
         if has_refusals:
             _extend_refusals(incoming, admitted, confirm)
         targets = fanouts(shares, len(incoming.contents))
@@ -90,7 +93,8 @@ class MessageRouter:
             confirm.note_unrouted((at for at in passing if targets[at] == 1), forwarded)
         if incoming.messages.publisher.learns_if_unstored:
             explain_unrouted(incoming.messages, confirm)
-            note_transient(incoming, admitted, confirm)
+            if 1 in incoming.transients or not are_all_durable:
+                note_transient(incoming, admitted, confirm)
         confirm.close()
 
     def _record_numbers(self, incoming: IncomingBatch, admitted: Admitted, takers: Sequence[int]) -> None:

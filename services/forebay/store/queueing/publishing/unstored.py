@@ -17,8 +17,6 @@ def note_transient(
 ) -> None:
     """Mark the confirmed messages that no queue stores durably."""
     transients = incoming.transients
-    if 1 not in transients and all(queue.spec.durable for queue, _ in admitted):
-        return
     durable: set[int] = set()
     for queue, admission in admitted:
         stores_all = queue.spec.always_persistent or bool(queue.live and queue.live.claim.owner)
