@@ -27,6 +27,7 @@ async def load(core, monkeypatch):
     (await connect(core)).send(DISCONNECT)
     [key] = core.mqtt.sessions.by_key
     monkeypatch.setattr(Logins, "key_of", lambda *names: ClientKey(*key[:3], names[-1]))
+    monkeypatch.setattr(Logins, "may_receive", lambda *_: True)
 
     async def load(*payloads, packet_id=0, names=("device",)):
         recipients = [pb.MqttRecipient(client_id=each, qos=1, packet_id=packet_id) for each in names]
