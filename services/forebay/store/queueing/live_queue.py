@@ -159,7 +159,13 @@ class LiveQueue:
         self._unclaimed_spec = spec
         self.claim = QueueClaim(self.core, on_change=self._claim_changed)
         self.dead_letters = DeadLetterPublisher(
-            self.core, links.forward, self._moves, links.topology, self._guarded, on_expired=self.claim.note_expired
+            self.core,
+            links.forward,
+            self._moves,
+            links.topology,
+            self._guarded,
+            on_expired=self.claim.note_expired,
+            on_waiting=lambda span: self.dispatcher.end_turns(span),
         )
         self._limiter = LengthLimiter(
             self.core, self.dead_letters, lambda *ready: self.dispatcher.demand(*ready), on_overflow=self._overflowed

@@ -5,6 +5,7 @@ import pytest
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError
 from forebay.store.queueing.accounting.memory_usage import QueueMemory
+from forebay.store.queueing.dead_letters import stored_rejections
 from forebay.store.queueing.delivery import ordering_keys, parked_messages, stall
 from support.common.fake_clock import FakeClock
 from support.common.power_loss import PowerLossDisk
@@ -41,6 +42,13 @@ class Queues(HubHarness):
     @property
     def jobs(self):
         return self.hub.queue("jobs")
+
+    async def repair_target(self, count):
+        """Let the queue `failed` take the waiting letters, and return their bodies and reasons."""
+        await self.apply(jobs(dead_letter_address="failed"), queue("failed"))
+        await self.pass_time(60)
+        await self.until(lambda: self.status("failed").ready == count)
+        return [(each.message.body, each.message.deaths[0].reason) for each in await self.browse("failed")]
 
     def blocked(self):
         return [(each.key, each.waiting, each.cause) for each in self.jobs.describe().blocked_keys]
@@ -174,18 +182,41 @@ async def test_restart_continues_each_key_with_its_first_message(queues, clean):
     await queues.worker().expect("a2 b1")
 
 
-async def test_key_goes_on_when_its_dead_letter_has_left(queues):
-    source = jobs(dead_letter_address="failed")
-    await queues.open(source)
+@pytest.mark.parametrize("targets", [[], [queue("failed", **FULL)]], ids=["no target", "full target"])
+@pytest.mark.parametrize(
+    ("disposition", "reason"), [(REJECT, pb.DEATH_REASON_REJECTED), (REQUEUE, pb.DEATH_REASON_DELIVERY_LIMIT)]
+)
+async def test_key_goes_on_while_its_dead_letter_waits(queues, targets, disposition, reason):
+    await queues.open(jobs(dead_letter_address="failed", delivery_limit=1), *targets)
     worker = queues.worker()
-    await queues.send("a1 a2")
-    await worker.expect("a1")
-    worker.finish("a1", REJECT)
-    await queues.until(lambda: queues.status("jobs").dead_letter_problem)
-    assert queues.blocked() == [("key.a", 1, pb.BLOCKED_CAUSE_DEAD_LETTER)]
-    await queues.apply(source, queue("failed"))
-    await worker.expect("a2")
-    assert await queues.contents("failed") == [b"a1"]
+    await queues.send("a1 a2 a3 a4")
+    for name in ("a1", "a2"):
+        await worker.expect(name)
+        worker.finish(name, disposition)
+    await worker.expect("a3")
+    worker.finish("a3")
+    await worker.expect("a4")
+    await queues.apply(jobs(dead_letter_address="failed"), *targets)
+    await queues.send("b1")
+    await queues.restart(clean=False)
+    await queues.worker().expect("a4 b1")
+    assert await queues.repair_target(2) == [(b"a1", reason), (b"a2", reason)]
+
+
+@pytest.mark.parametrize("disposition", [REJECT, REQUEUE], ids=["mark lost", "behind a long line"])
+async def test_waiting_dead_letter_is_not_delivered_after_a_restart(queues, monkeypatch, disposition):
+    monkeypatch.setattr(stored_rejections, "MAX_PASSED", 1)
+    monkeypatch.setattr(stored_rejections, "REMOVE_MESSAGES", 1)
+    await queues.open(jobs(dead_letter_address="failed", delivery_limit=1))
+    worker = queues.worker()
+    await queues.send("a1 a2 a3 b1 b2")
+    await worker.expect("a1 b1")
+    worker.finish("b1", disposition)
+    await worker.expect("b2")
+    await queues.apply(jobs(dead_letter_address="failed"))
+    monkeypatch.setitem(stored_rejections.MARKS, pb.DEATH_REASON_REJECTED, b"lost")
+    await queues.restart(clean=True)
+    await queues.worker().expect("a1 b2")
 
 
 async def test_key_goes_on_at_the_delivery_limit(queues):
@@ -248,6 +279,7 @@ async def test_dropped_message_whose_dead_letter_waits_is_not_delivered_after_la
     await worker.settle_safely(worker.number("a3"))
     await queues.restart(clean=False)
     await queues.worker().expect("a4")
+    assert await queues.repair_target(1) == [(b"a2", pb.DEATH_REASON_MAXLEN)]
 
 
 async def test_idle_consumer_does_not_let_waiting_messages_pass_the_length_limit(queues):

@@ -44,8 +44,9 @@ class DeadLetterPublisher:
         guarded: Callable[[Callable[[], None]], None],
         *,
         on_expired: Callable[[Sequence[Span]], None],
+        on_waiting: Callable[[Span], None],
     ) -> None:
-        """`on_expired` receives expired messages just before they are removed."""
+        """`on_expired` receives expired messages just before they are removed, and `on_waiting` letters that wait."""
         self.problem = ""
         """Reason why dead letters are blocked; empty if they are not."""
         self._core = core
@@ -54,7 +55,7 @@ class DeadLetterPublisher:
         self._on_expired = on_expired
         self._guarded = guarded
         self._rejections = StoredRejections(core)
-        self._waiting = WaitingLetters(core, topology, self._rejections)
+        self._waiting = WaitingLetters(core, topology, self._rejections, on_waiting)
         self.unrouted = self._waiting.unrouted
         """Letters without a target, which count towards the queue's length limits."""
         self._had_own_target = core.spec.has_own_dead_letter_target

@@ -8,7 +8,7 @@ from random import Random
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.backoff import Backoff, BackoffSettings
-from forebay.store.queueing.dead_letters import deaths
+from forebay.store.backing.run import Span
 from forebay.store.queueing.dead_letters.parked import LetterBatch, ParkedLetters
 from forebay.store.queueing.dead_letters.route_watch import RouteWatch
 from forebay.store.queueing.dead_letters.stored_rejections import StoredRejections
@@ -31,7 +31,10 @@ class WaitingLetters:
     The line begins with `head`, in memory, and continues on disk. The other letters are only on disk.
     """
 
-    def __init__(self, core: QueueCore, topology: Topology, rejections: StoredRejections) -> None:
+    def __init__(
+        self, core: QueueCore, topology: Topology, rejections: StoredRejections, on_recorded: Callable[[Span], None]
+    ) -> None:
+        """`on_recorded` receives letters that have to wait, once a restart would no longer deliver them."""
         self.head: deque[LetterBatch] = deque()
         self.unrouted = ParkedLetters(core)
         """They count towards the queue's length limits."""
@@ -40,6 +43,7 @@ class WaitingLetters:
         self._core = core
         self._topology = topology
         self._rejections = rejections
+        self._on_recorded = on_recorded
         self._is_loading = False
         self._paused_until = self._refused_until = 0.0
         self._watch: RouteWatch | None = None
@@ -123,10 +127,8 @@ class WaitingLetters:
     def _record(self, batches: Iterable[LetterBatch]) -> None:
         for batch in batches:
             self._rejections.add_waiting(batch.span)
-            # A dropped message might otherwise be delivered after a restart, behind later ones of its ordering key.
-            is_overtaken = batch.cause.reason == deaths.MAXLEN and self._core.spec.ordering_key
-            if batch.cause.reason == deaths.REJECTED or is_overtaken:
-                self._rejections.add(batch.span)
+            self._rejections.add(batch.span, batch.cause.reason)
+            self._on_recorded(batch.span)
 
     # Moving the line
     async def load(self) -> None:

@@ -171,6 +171,11 @@ class DeliveryDispatcher:
         if self.order is not None and self._core.spec.ordering_key:
             raise ordering_keys.refusal(self._core.spec, problem)
 
+    def end_turns(self, span: Span) -> None:
+        """Let the keys of held messages go on, because they will never be delivered again."""
+        if self.order is not None:
+            self.order.end_turns([span])
+
     def _serve_soon(self) -> None:
         """Dispatch after the present call. Turns also end where no dispatch follows, such as with a dead letter."""
         if not self._serves_soon:

@@ -1,9 +1,9 @@
 """Delivers the messages of one ordering key one after another, and different keys in parallel.
 
-The rule: the first message of a key has the key's turn, and keeps it until it leaves the queue. A later message that
-reaches the head meanwhile is parked in the key's line. When the turn ends, the first message of the line returns to
-the head and has the next turn. None of this is stored: a restart finds the messages in their order, and applies the
-rule again.
+The rule: the first message of a key has the key's turn, and keeps it until it leaves the queue or waits as a dead
+letter. A later message that reaches the head meanwhile is parked in the key's line. When the turn ends, the first
+message of the line returns to the head and has the next turn. None of this is stored: a restart finds the messages in
+their order, and applies the rule again.
 """
 
 import asyncio
@@ -218,6 +218,10 @@ class KeyOrderedQueue(QueueProxy):
     def ack(self, spans: Sequence[Span]) -> None:
         """See `BackingQueue`."""
         self._inner.ack(spans)
+        self.end_turns(spans)
+
+    def end_turns(self, spans: Sequence[Span]) -> None:
+        """Let the keys of these messages go on. Those that stay held must never be requeued."""
         for level, seq, count in spans:
             first = number_of(level, seq)
             for number in range(first, first + count):

@@ -207,6 +207,8 @@ class Redelivery:
         if self.stored and self.stored.due:
             runs = list(self._without_postponed(runs, self.stored.due))
         spec = self._core.spec
+        if spec.ordering_key and any(run.deliveries for run in runs):
+            runs = list(self._without_rejected(runs))
         limit = spec.delivery_limit
         if not limit:
             self._loosest_limit = inf
@@ -219,6 +221,14 @@ class Redelivery:
             else:
                 self._dead_letter(run)
         return allowed
+
+    def _without_rejected(self, runs: Sequence[Run]) -> Iterator[Run]:
+        """Dead-letter the rejected messages that a start has missed, because a full disk had postponed their mark."""
+        for run, before in _by_count(runs):
+            if before > MAX_COUNTED:
+                self._dead_letters.discard([run], deaths.REJECTED)
+            else:
+                yield run
 
     def due_in(self) -> float | None:
         """Return the seconds until the next delay ends, or None if no message is delayed."""
