@@ -88,3 +88,13 @@ async def test_imported_broker_serves_its_application_and_the_console_shows_it(t
         await visitor.sees(url, name, "Defined by client")
         assert "confirmed" in (await visitor.submit(f"{url}/publish", body="hook"))[1]
         assert "Purged: 1" in (await visitor.submit(f"{url}/purge", confirm=name))[1]
+
+        key = '<b>"é" & [red]</b>'
+        with pika.BlockingConnection(pika.URLParameters(f"amqp://guest:guest@{address}?heartbeat=0")) as connection:
+            channel = connection.channel()
+            channel.queue_declare("keyed", arguments={"x-ordering-key": "header:account"})
+            for _ in range(3):
+                channel.basic_publish("", "keyed", b"", pika.BasicProperties(headers={"account": key}))
+            channel.basic_consume("keyed", print, consumer_tag="billing")
+            url = item_url(Ref("Store", "default", "main").part("StoreQueue", "keyed"))
+            await visitor.sees(url, f"{key} 2", "a message that billing has not acknowledged")
