@@ -52,10 +52,9 @@ def peerfeed_status(
     """Return the complete new status of a Peerfeed. `views` are the pods of its Outfeed."""
     before, peers = conditions_of(peerfeed), find_peers(peerfeed, views)
     parent = f"Outfeed {peerfeed['spec']['outfeedRef']['name']}"
+    name = peerfeed["metadata"]["name"]
     misconfigured = any(
-        (each.reason, each.name) == ("PeerMisconfigured", peerfeed["metadata"]["name"])
-        for view in views
-        for each in view.degradations
+        (each.reason, each.name) == ("PeerMisconfigured", name) for view in views for each in view.degradations
     )
     states = {
         "Ready": child_ready(peerfeed, parent, views, is_held=bool(peers) and not misconfigured, issue=issue),
@@ -64,6 +63,9 @@ def peerfeed_status(
         "Backlogged": backlogged(find_condition(before, "Backlogged"), peers),
         "AuthFailed": authfailed(find_condition(before, "AuthFailed"), peers),
     }
+    reported = (each for view in reachable_pods(views) for each in view.degradations_of("Peerfeed", name))
+    if detached := dict.fromkeys(each.message for each in reported if each.reason == "DetachedData"):
+        states["Degraded"] = ConditionState(TRUE, "DetachedData", "; ".join(detached))
     summary = {"connections": sum(len(peer.connections) for peer in peers)}
     if peers:
         summary["backlog"] = backlog(peers)

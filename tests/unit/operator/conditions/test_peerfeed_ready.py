@@ -1,5 +1,6 @@
 import pytest
 
+from forebay.runtime import Degradation
 from forebay_operator.conditions import ResourceIssue, peerfeed_status
 from forebay_operator.conditions.common import find_condition
 from support.common.manifests import peerfeed
@@ -69,3 +70,9 @@ def test_resolved_parent_missing_reason_is_cleared_while_the_service_is_unreacha
         FEED, peerfeed_status(FEED, [], NOW, ResourceIssue("ParentMissing", "Outfeed main not found"))
     )
     assert ready(UNREACHABLE, resource=previous)[:2] == ("Unknown", "ServiceNotReady")
+
+
+@pytest.mark.parametrize(("name", "expected"), [("one", ("True", "DetachedData", "is retained")), ("two", None)])
+def test_peerfeed_is_degraded_while_the_backlog_of_its_predecessor_is_detached(name, expected):
+    pod = view(result(FEED), degradations=[Degradation("DetachedData", "is retained", "Peerfeed", name)])
+    assert find_condition(peerfeed_status(FEED, [pod], NOW)["conditions"], "Degraded") == expected
