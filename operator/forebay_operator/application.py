@@ -29,6 +29,7 @@ from forebay_operator.metrics import (
     QueueCollector,
     ReadinessCollector,
     RunCollector,
+    SecretWatchCollector,
 )
 from forebay_operator.pods import PodClients
 from forebay_operator.queue import WorkQueue
@@ -64,6 +65,7 @@ class Application:
         self.registry.register(BackupCollector(self._reconciler.backups.health))
         self.registry.register(ArchiveCollector(self._reconciler.compactions.archives))
         self.registry.register(NamespaceCollector(self._reconciler.namespaces))
+        self.registry.register(SecretWatchCollector(context.secret_watch))
         self._readiness = ReadinessCollector(context.known)
         self.registry.register(self._readiness)
 

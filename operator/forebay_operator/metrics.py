@@ -15,6 +15,7 @@ from forebay_operator.compactions.run import parse_time
 from forebay_operator.conditions import is_paused
 from forebay_operator.kube import KubeClient
 from forebay_operator.kube.kinds import ANNOUNCER, CONDUIT_NODE, OUTFEED, ROUTER, SHOVEL, SPILL, STORE
+from forebay_operator.kube.secret_watch import SecretWatch
 from forebay_operator.namespaces import NamespaceAccess
 from forebay_operator.queue import Key, WorkQueue
 
@@ -89,6 +90,24 @@ class NamespaceCollector(Collector):
         for namespace in self._access.denied:
             denied.add_metric((namespace,), 1)
         yield denied
+
+
+class SecretWatchCollector(Collector):
+    """Collects the state of the watches of Secrets."""
+
+    def __init__(self, watch: SecretWatch) -> None:
+        self._watch = watch
+
+    def collect(self) -> Iterator[Metric]:
+        """Yield the current value for each watch."""
+        family = GaugeMetricFamily(
+            "forebay_operator_secrets_polled",
+            "1 while the Secrets of a namespace are polled, because their watch is refused or interrupted.",
+            labels=("watched_namespace",),
+        )
+        for namespace, is_polled in self._watch.polled.items():
+            family.add_metric((namespace or "*",), is_polled)
+        yield family
 
 
 class ReadinessCollector(Collector):

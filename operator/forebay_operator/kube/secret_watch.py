@@ -31,6 +31,12 @@ class SecretWatch:
         self._versions: dict[str, dict[str, str]] = {}
         """By the namespace of the watch, then by `namespace/name`."""
         self._refused: set[str] = set()
+        self._scope: list[str] = []
+
+    @property
+    def polled(self) -> dict[str, bool]:
+        """For each namespace that should be watched, whether its watch is not running."""
+        return {namespace: namespace not in self._versions for namespace in self._scope}
 
     def version(self, name: str) -> str | None:
         """Return the resourceVersion of `namespace/name`: empty if it does not exist, and None if it is not watched."""
@@ -39,8 +45,9 @@ class SecretWatch:
 
     async def run(self, namespaces: Iterable[str], is_accessible: Callable[[str], Awaitable[bool]]) -> None:
         """Watch until cancelled. `is_accessible` tells a missing permission from a namespace that was deleted."""
+        self._scope = list(namespaces)
         async with asyncio.TaskGroup() as tasks:
-            for namespace in namespaces:
+            for namespace in self._scope:
                 tasks.create_task(self._keep_watching(namespace, is_accessible), name=f"watch Secrets {namespace}")
             await asyncio.Event().wait()  # There may be no namespace.
 

@@ -62,6 +62,7 @@ from forebay_operator.metrics import (
     QueueCollector,
     ReadinessCollector,
     RunCollector,
+    SecretWatchCollector,
 )
 from forebay_operator.queue import Key, WorkQueue
 from support.common import manifests
@@ -171,6 +172,7 @@ def operator_labels() -> Labels:
     counts = RunCounts(last_success=datetime.now(UTC))
     registry.register(RunCollector({Key("Compaction", "news", "nightly"): counts}))
     registry.register(NamespaceCollector(SimpleNamespace(accessible=["news"], denied=[])))
+    registry.register(SecretWatchCollector(SimpleNamespace(polled={"news": False})))
     backup = BackupHealth(False, LastBackup(time="2026-11-28T00:00:00Z"))
     registry.register(BackupCollector(lambda: {Key("ScheduledBackup", "news", "nightly"): backup}))
     queue_progress = ArchiveQueueProgress(store="shop", queue="orders", lag=1, last_commit="2026-11-28T00:00:00Z")

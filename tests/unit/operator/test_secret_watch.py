@@ -8,6 +8,7 @@ from structlog.testing import capture_logs
 from forebay_operator.errors import ForbiddenError, KubeError
 from forebay_operator.kube import secret_watch
 from forebay_operator.kube.secret_watch import SecretWatch
+from forebay_operator.metrics import SecretWatchCollector
 
 
 def metadata(name, version):
@@ -79,3 +80,9 @@ async def test_missing_permission_is_logged_once(play, is_accessible, warnings):
         watch = await play(ScriptedKube(refusal, refusal), is_accessible=is_accessible)
     assert watch.version("news/old") is None
     assert sum("list and watch" in each.get("remedy", "") for each in entries) == warnings
+
+
+@pytest.mark.parametrize(("answer", "value"), [([], 0), (ForbiddenError("list", 403, "forbidden"), 1)])
+async def test_metric_shows_that_secrets_are_polled(play, answer, value):
+    [family] = SecretWatchCollector(await play(ScriptedKube(answer))).collect()
+    assert [(each.labels, each.value) for each in family.samples] == [({"watched_namespace": "news"}, value)]
