@@ -25,45 +25,46 @@ variables:
 - name: applied
   expression: '(has(dyn(object.metadata).annotations) && "kubectl.kubernetes.io/last-applied-configuration" in dyn(object.metadata).annotations
     ? string(dyn(object.metadata).annotations["kubectl.kubernetes.io/last-applied-configuration"]) : '''')'
+- name: owned
+  expression: 'has(dyn(object.metadata).managedFields) ? dyn(object.metadata).managedFields.filter(entry, entry.operation
+    == ''Apply'' && has(entry.fieldsV1) && ''f:spec'' in entry.fieldsV1).map(entry, entry.fieldsV1[''f:spec'']) : []'
 - name: ignored
   expression: '(has(dyn(object.metadata).annotations) && "forebay.dev/ignore-warnings" in dyn(object.metadata).annotations
     ? string(dyn(object.metadata).annotations["forebay.dev/ignore-warnings"]) : '''').split('','').map(field, field.trim())'
 validations:
 - expression: request.kind.kind != "Store" || "spec.minInSyncReplicas" in variables.ignored || !(has(variables.spec.mirrors)
     && variables.spec.mirrors == 1 && (!(has(variables.spec.minInSyncReplicas)) || has(variables.spec.minInSyncReplicas) &&
-    variables.spec.minInSyncReplicas == 1) && !variables.applied.contains("\"minInSyncReplicas\":"))
+    variables.spec.minInSyncReplicas == 1) && (variables.applied != '' || size(variables.owned) > 0) && !(variables.applied.contains("\"minInSyncReplicas\":")
+    || variables.owned.exists(fields, "f:minInSyncReplicas" in fields)))
   messageExpression: '"Store/" + string(object.metadata.name) + ": spec.minInSyncReplicas: is not set, so a primary that has
-    lost its mirrors confirms alone; set it and spec.mirrors to 2, or set it to 1 to keep publishing on one volume" + (variables.applied
-    == '''' ? ". If you have stated the default without client-side kubectl apply, add the annotation `forebay.dev/ignore-warnings:
-    spec.minInSyncReplicas`" : '''')'
+    lost its mirrors confirms alone; set it and spec.mirrors to 2, or set it to 1 to keep publishing on one volume"'
 - expression: request.kind.kind != "Store" || "spec.minInSyncReplicas" in variables.ignored || !(has(variables.spec.mirrors)
     && !(has(variables.spec.mirrors) && variables.spec.mirrors == 0 || has(variables.spec.mirrors) && variables.spec.mirrors
     == 1) && (!(has(variables.spec.minInSyncReplicas)) || has(variables.spec.minInSyncReplicas) && variables.spec.minInSyncReplicas
-    == 1) && !variables.applied.contains("\"minInSyncReplicas\":"))
+    == 1) && (variables.applied != '' || size(variables.owned) > 0) && !(variables.applied.contains("\"minInSyncReplicas\":")
+    || variables.owned.exists(fields, "f:minInSyncReplicas" in fields)))
   messageExpression: '"Store/" + string(object.metadata.name) + ": spec.minInSyncReplicas: is not set, so a primary that has
-    lost its mirrors confirms alone; set it to 2, or set it to 1 to keep publishing on one volume" + (variables.applied ==
-    '''' ? ". If you have stated the default without client-side kubectl apply, add the annotation `forebay.dev/ignore-warnings:
-    spec.minInSyncReplicas`" : '''')'
+    lost its mirrors confirms alone; set it to 2, or set it to 1 to keep publishing on one volume"'
 - expression: request.kind.kind != "Store" || "spec.mqtt.backlogOverflow" in variables.ignored || !((has(variables.spec.listeners)
     && has(variables.spec.listeners.mqtt) || has(variables.spec.listeners) && has(variables.spec.listeners.mqtts) || has(variables.spec.listeners)
     && has(variables.spec.listeners.ws) || has(variables.spec.listeners) && has(variables.spec.listeners.wss)) && (!(has(variables.spec.mqtt)
     && has(variables.spec.mqtt.backlogOverflow)) || has(variables.spec.mqtt) && has(variables.spec.mqtt.backlogOverflow) &&
-    variables.spec.mqtt.backlogOverflow == "BlockPublishers") && !variables.applied.contains("\"backlogOverflow\":"))
+    variables.spec.mqtt.backlogOverflow == "BlockPublishers") && (variables.applied != '' || size(variables.owned) > 0) &&
+    !(variables.applied.contains("\"backlogOverflow\":") || variables.owned.exists(fields, "f:mqtt" in fields && "f:backlogOverflow"
+    in fields["f:mqtt"])))
   messageExpression: '"Store/" + string(object.metadata.name) + ": spec.mqtt.backlogOverflow: is not set, so abandoned sessions
-    can hold up publishers; set it to TrimOffline, or to BlockPublishers to drop nothing" + (variables.applied == '''' ? ".
-    If you have stated the default without client-side kubectl apply, add the annotation `forebay.dev/ignore-warnings: spec.mqtt.backlogOverflow`"
-    : '''')'
+    can hold up publishers; set it to TrimOffline, or to BlockPublishers to drop nothing"'
 - expression: request.kind.kind != "Store" || "spec.mqtt.keepRefusedMessages" in variables.ignored || !((has(variables.spec.listeners)
     && has(variables.spec.listeners.mqtt) || has(variables.spec.listeners) && has(variables.spec.listeners.mqtts) || has(variables.spec.listeners)
     && has(variables.spec.listeners.ws) || has(variables.spec.listeners) && has(variables.spec.listeners.wss)) && (!(has(variables.spec.mqtt)
     && has(variables.spec.mqtt.keepRefusedMessages)) || has(variables.spec.mqtt) && has(variables.spec.mqtt.keepRefusedMessages)
-    && variables.spec.mqtt.keepRefusedMessages == false) && !variables.applied.contains("\"keepRefusedMessages\":") && (!(has(variables.spec.mqtt)
+    && variables.spec.mqtt.keepRefusedMessages == false) && (variables.applied != '' || size(variables.owned) > 0) && !(variables.applied.contains("\"keepRefusedMessages\":")
+    || variables.owned.exists(fields, "f:mqtt" in fields && "f:keepRefusedMessages" in fields["f:mqtt"])) && (!(has(variables.spec.mqtt)
     && has(variables.spec.mqtt.dropRefusedMessages)) || has(variables.spec.mqtt) && has(variables.spec.mqtt.dropRefusedMessages)
-    && variables.spec.mqtt.dropRefusedMessages == false) && !variables.applied.contains("\"dropRefusedMessages\":"))
+    && variables.spec.mqtt.dropRefusedMessages == false) && (variables.applied != '' || size(variables.owned) > 0) && !(variables.applied.contains("\"dropRefusedMessages\":")
+    || variables.owned.exists(fields, "f:mqtt" in fields && "f:dropRefusedMessages" in fields["f:mqtt"])))
   messageExpression: '"Store/" + string(object.metadata.name) + ": spec.mqtt.keepRefusedMessages: is not set, so one forbidden
-    message can silence an MQTT 3 device; set it to true, or to false to disconnect such a device" + (variables.applied ==
-    '''' ? ". If you have stated the default without client-side kubectl apply, add the annotation `forebay.dev/ignore-warnings:
-    spec.mqtt.keepRefusedMessages`" : '''')'
+    message can silence an MQTT 3 device; set it to true, or to false to disconnect such a device"'
 - expression: request.kind.kind != "Store" || "spec.restoreFrom.allowEmpty" in variables.ignored || !(has(variables.spec.restoreFrom)
     && has(variables.spec.restoreFrom.allowEmpty) && variables.spec.restoreFrom.allowEmpty == true && !(has(variables.spec.restoreFrom)
     && has(variables.spec.restoreFrom.backup)))
@@ -78,22 +79,15 @@ validations:
     spec.restoreFrom.allowEmpty`"'
 - expression: request.kind.kind != "StoreQueue" || "spec.overflow" in variables.ignored || !((has(variables.spec.maxLength)
     || has(variables.spec.maxLengthBytes)) && !(has(variables.spec.deadLetter)) && (!(has(variables.spec.overflow)) || has(variables.spec.overflow)
-    && variables.spec.overflow == "DropHead") && !variables.applied.contains("\"overflow\":"))
+    && variables.spec.overflow == "DropHead") && (variables.applied != '' || size(variables.owned) > 0) && !(variables.applied.contains("\"overflow\":")
+    || variables.owned.exists(fields, "f:overflow" in fields)))
   messageExpression: '"StoreQueue/" + string(object.metadata.name) + ": spec.overflow: is not set, so a full queue drops confirmed
-    messages; set it to RejectPublish, or to DropHead to drop the oldest" + (variables.applied == '''' ? ". If you have stated
-    the default without client-side kubectl apply, add the annotation `forebay.dev/ignore-warnings: spec.overflow`" : '''')'
+    messages; set it to RejectPublish, or to DropHead to drop the oldest"'
 - expression: request.kind.kind != "StorePolicy" || "spec.overflow" in variables.ignored || !((has(variables.spec.maxLength)
     || has(variables.spec.maxLengthBytes)) && !(has(variables.spec.deadLetter)) && !(has(variables.spec.overflow)))
   messageExpression: '"StorePolicy/" + string(object.metadata.name) + ": spec.overflow: is not set, so a full queue drops
     confirmed messages; set it to RejectPublish, or add the annotation `forebay.dev/ignore-warnings: spec.overflow` to drop
     the oldest"'
-- expression: request.kind.kind != "StoreQueue" || "spec.alwaysPersistent" in variables.ignored || !(has(variables.spec.durable)
-    && variables.spec.durable == true && (!(has(variables.spec.alwaysPersistent)) || has(variables.spec.alwaysPersistent)
-    && variables.spec.alwaysPersistent == false) && !variables.applied.contains("\"alwaysPersistent\":"))
-  messageExpression: '"StoreQueue/" + string(object.metadata.name) + ": spec.alwaysPersistent: is not set, so a restart loses
-    AMQP messages without delivery mode 2, which is what pika sends; set it to true, or to false to let publishers decide"
-    + (variables.applied == '''' ? ". If you have stated the default without client-side kubectl apply, add the annotation
-    `forebay.dev/ignore-warnings: spec.alwaysPersistent`" : '''')'
 - expression: request.kind.kind != "Shovel" || "spec.destination.store.exchange" in variables.ignored || !(has(variables.spec.source)
     && has(variables.spec.source.store) && has(variables.spec.source.store.queue) && variables.spec.source.store.queue.matches("::")
     && has(variables.spec.destination) && has(variables.spec.destination.store) && !(has(variables.spec.destination) && has(variables.spec.destination.store)
@@ -116,12 +110,11 @@ validations:
     is plain Parquet, whose queries can fail or see rows twice during a run; set it to delta, or to parquet for an existing
     Parquet archive"'
 - expression: request.kind.kind != "ScheduledBackup" || "spec.exclusive" in variables.ignored || !((!(has(variables.spec.exclusive))
-    || has(variables.spec.exclusive) && variables.spec.exclusive == false) && !variables.applied.contains("\"exclusive\":")
-    && !(has(variables.spec.takeOverFrom)))
+    || has(variables.spec.exclusive) && variables.spec.exclusive == false) && (variables.applied != '' || size(variables.owned)
+    > 0) && !(variables.applied.contains("\"exclusive\":") || variables.owned.exists(fields, "f:exclusive" in fields)) &&
+    !(has(variables.spec.takeOverFrom)))
   messageExpression: '"ScheduledBackup/" + string(object.metadata.name) + ": spec.exclusive: is not set, so a copy in a recovery
-    drill can add to these backups and delete them; set it to true, or to false to accept every copy of the service" + (variables.applied
-    == '''' ? ". If you have stated the default without client-side kubectl apply, add the annotation `forebay.dev/ignore-warnings:
-    spec.exclusive`" : '''')'
+    drill can add to these backups and delete them; set it to true, or to false to accept every copy of the service"'
 - expression: request.kind.kind != "ConduitNode" || "spec.externalService" in variables.ignored || !(!(has(variables.spec.authentication)
     || has(variables.spec.hostNetwork) && variables.spec.hostNetwork == true) && !(has(variables.spec.externalService) &&
     has(variables.spec.externalService.type) && variables.spec.externalService.type == "ClusterIP" || has(variables.spec.externalService)

@@ -16,7 +16,8 @@ from forebay.api.v1alpha1 import Resource
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 SPEC = "variables.spec"
 APPLIED = "variables.applied"
-"""The variables of the policy that hold the spec, and the text of `LAST_APPLIED`."""
+OWNED = "variables.owned"
+"""The variables of the policy: the spec, the text of `LAST_APPLIED`, and the fields of each server-side apply."""
 
 
 class Condition(Protocol):
@@ -104,7 +105,8 @@ class Lists:
 class Unchosen:
     """A field has its default, and the author has not stated that.
 
-    The API server fills in defaults, after which only the record of `kubectl apply` tells which fields were stated.
+    The API server fills in defaults, after which only the record of an apply tells which fields were stated. Helm 3
+    and `kubectl create` leave no record. The policy is then silent, because stating the field could not end a warning.
     """
 
     field: str
@@ -124,7 +126,11 @@ class Unchosen:
     def cel(self) -> str:
         """See `Condition`."""
         is_default = AnyOf(Not(Has(self.field)), Equals(self.field, self.default))
-        return f"{is_default.cel} && !{APPLIED}.contains({json.dumps(self._key)})"
+        keys = [json.dumps(f"f:{part}") for part in self.field.split(".")]
+        steps = (f"{key} in fields{''.join(f'[{outer}]' for outer in keys[:depth])}" for depth, key in enumerate(keys))
+        is_recorded = f"({APPLIED} != '' || size({OWNED}) > 0)"
+        is_stated = f"{APPLIED}.contains({json.dumps(self._key)}) || {OWNED}.exists(fields, {' && '.join(steps)})"
+        return f"{is_default.cel} && {is_recorded} && !({is_stated})"
 
     @property
     def _key(self) -> str:
@@ -177,6 +183,18 @@ class Not:
     def cel(self) -> str:
         """See `Condition`."""
         return f"!{self._any.cel}"
+
+
+def with_server_side_record(body: dict[str, Any]) -> dict[str, Any]:
+    """Return an object of a cluster with the fields of its server-side applies in `LAST_APPLIED`, for `Unchosen`."""
+    metadata = body["metadata"]
+    applies = (each.get("fieldsV1", {}) for each in metadata.get("managedFields", ()) if each["operation"] == "Apply")
+    owned = [fields["f:spec"] for fields in applies if "f:spec" in fields]
+    if not owned:
+        return body
+    annotations = metadata.get("annotations", {})
+    record = annotations.get(LAST_APPLIED, "") + json.dumps(owned).replace('"f:', '"')
+    return body | {"metadata": metadata | {"annotations": annotations | {LAST_APPLIED: record}}}
 
 
 def _spec(resource: Resource) -> Any:

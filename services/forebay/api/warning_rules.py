@@ -7,7 +7,19 @@ field, or by listing it in the annotation `IGNORE_WARNINGS`.
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from forebay.api.conditions import AllOf, AnyOf, Condition, Equals, Has, Lists, Matches, Not, Unchosen
+from forebay.api.conditions import (
+    APPLIED,
+    LAST_APPLIED,
+    AllOf,
+    AnyOf,
+    Condition,
+    Equals,
+    Has,
+    Lists,
+    Matches,
+    Not,
+    Unchosen,
+)
 from forebay.api.v1alpha1 import Resource
 from forebay.api.v1alpha1.store import MQTT_LISTENERS
 from forebay.api.violations import Violation
@@ -24,6 +36,8 @@ class WarningRule(NamedTuple):
     condition: Condition
     problem: str
     remedy: str
+    needs_store: bool = False
+    """Whether it is false for many Stores, so that the policy, which sees one resource, omits it."""
 
     @property
     def violation(self) -> Violation:
@@ -34,8 +48,15 @@ class WarningRule(NamedTuple):
 def warnings_of(resource: Resource, rules: Iterable[WarningRule]) -> Iterator[Violation]:
     """Yield the warnings that apply to a resource, except those that its annotation silences."""
     ignored = [field.strip() for field in resource.metadata.annotations.get(IGNORE_WARNINGS, "").split(",")]
+    lacks_record = resource.metadata.generation and not resource.metadata.annotations.get(LAST_APPLIED)
     for rule in rules:
-        if rule.kind == resource.kind and f"spec.{rule.field}" not in ignored and rule.condition.holds(resource):
+        if rule.kind != resource.kind or f"spec.{rule.field}" in ignored or not rule.condition.holds(resource):
+            continue
+        if lacks_record and APPLIED in rule.condition.cel:
+            problem = rule.problem.replace("is not set", "has its default")
+            hint = f"The cluster does not show whether you chose the default; if you did, {how_to_ignore(rule.field)}"
+            yield rule._replace(problem=problem, remedy=f"{rule.remedy}. {hint}").violation
+        else:
             yield rule.violation
 
 
@@ -153,6 +174,7 @@ DEFAULTS = (
         AllOf(Equals("durable", True), Unchosen("alwaysPersistent", False)),
         "is not set, so a restart loses AMQP messages without delivery mode 2, which is what pika sends",
         "set it to true, or to false to let publishers decide",
+        needs_store=True,
     ),
     _other_virtual_host("destination.store"),
     _other_virtual_host("deadLetter"),

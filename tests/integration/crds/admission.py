@@ -23,10 +23,13 @@ class Admission:
         """Return the rejection message, or an empty string if the resource would be accepted."""
         return self._send("POST", f"{self._collection(manifest)}?dryRun=All", manifest, "application/json")
 
-    def dry_run(self, manifest: dict[str, Any]) -> tuple[dict[str, Any], list[str]]:
+    def dry_run(self, manifest: dict[str, Any], *, server_side: bool = False) -> tuple[dict[str, Any], list[str]]:
         """Return a valid resource as it would be stored, and the sorted messages of admission policies about it."""
-        headers = {"Authorization": f"Bearer {self._token}", "Content-Type": "application/json"}
-        self._connection.request("POST", f"{self._collection(manifest)}?dryRun=All", json.dumps(manifest), headers)
+        method, path, content_type = "POST", self._collection(manifest), "application/json"
+        if server_side:
+            method, path, content_type = "PATCH", f"{path}/{manifest['metadata']['name']}", APPLY
+        headers = {"Authorization": f"Bearer {self._token}", "Content-Type": content_type}
+        self._connection.request(method, f"{path}?dryRun=All&fieldManager=test", json.dumps(manifest), headers)
         response = self._connection.getresponse()
         answer = json.loads(response.read())
         assert response.status == 201, answer

@@ -1,11 +1,12 @@
 """The chart's admission policy gives the same warnings as `forebay validate` does for each resource alone."""
 
 import json
+from contextlib import asynccontextmanager
 
 import pytest
 
 from forebay.api import Manifests
-from forebay.api.conditions import LAST_APPLIED
+from forebay.api.conditions import LAST_APPLIED, with_server_side_record
 from forebay.api.manifests import read_object
 from forebay.api.warning_rules import DEFAULTS, EXPOSURES, IGNORE_WARNINGS
 from forebay.hosting.defaults import cluster_risks
@@ -18,13 +19,15 @@ pytestmark = pytest.mark.slow
 MANIFESTS = [manifest for manifests, _ in CASES for manifest in manifests]
 
 
-@pytest.fixture
-async def warning_server(apiserver, server):
+@asynccontextmanager
+async def policy_installed(apiserver, server):
     bodies = [each for each in render({"applyWarnings": True}) if each["kind"].startswith("ValidatingAdmission")]
     apiserver.admin.apply(*bodies)
-    await eventually(lambda: server.dry_run(queue())[1], within=120, every=0.2)
-    yield server
-    apiserver.admin.kubectl("delete", *(f"{each['kind']}/{each['metadata']['name']}" for each in bodies))
+    try:
+        await eventually(lambda: server.dry_run(queue(maxLength=5), server_side=True)[1], within=120, every=0.2)
+        yield
+    finally:
+        apiserver.admin.kubectl("delete", *(f"{each['kind']}/{each['metadata']['name']}" for each in bodies))
 
 
 def annotated(manifest, annotations):
@@ -32,19 +35,28 @@ def annotated(manifest, annotations):
 
 
 def validated(manifest):
-    return sorted(map(str, cluster_risks(Manifests((read_object(manifest, lenient=True).resource,)))))
+    """Return the warnings of `forebay validate`, except the one that depends on the Store's listeners."""
+    risks = cluster_risks(Manifests((read_object(manifest, lenient=True).resource,)))
+    return sorted(str(each) for each in risks if each.violation.field != "spec.alwaysPersistent")
 
 
-async def test_policy_warns_like_validate_about_files_and_their_exports(warning_server):
+async def check_policy(apiserver, server):
     seen = []
-    for manifest in MANIFESTS:
-        applied = annotated(manifest, {LAST_APPLIED: json.dumps(manifest)})
-        stored, warnings = warning_server.dry_run(applied)
-        assert warnings == validated(manifest) == validated(stored), manifest
-        seen += warnings
-        stored, warnings = warning_server.dry_run(manifest)
-        assert [each.partition(". If you have stated")[0] for each in warnings] == validated(stored), manifest
-    for rule in (*DEFAULTS, *EXPOSURES):
+    async with policy_installed(apiserver, server):
+        for manifest in MANIFESTS:
+            expected = validated(manifest)
+            stored, warnings = server.dry_run(annotated(manifest, {LAST_APPLIED: json.dumps(manifest)}))
+            assert warnings == expected == validated(stored), manifest
+            stored, warnings = server.dry_run(manifest, server_side=True)
+            assert warnings == expected == validated(with_server_side_record(stored)), manifest
+            stored, warnings = server.dry_run(manifest)
+            assert warnings == [each for each in validated(stored) if "has its default" not in each], manifest
+            seen += expected
+        silenced = annotated(queue(maxLength=5), {IGNORE_WARNINGS: "spec.ttl, spec.overflow"})
+        assert server.dry_run(silenced, server_side=True)[1] == []
+    for rule in (each for each in (*DEFAULTS, *EXPOSURES) if not each.needs_store):
         assert any(each.startswith(rule.kind) and each.endswith(str(rule.violation)) for each in seen), rule.violation
-    silenced = annotated(queue(maxLength=5), {IGNORE_WARNINGS: "spec.alwaysPersistent, spec.overflow"})
-    assert warning_server.dry_run(silenced)[1] == []
+
+
+async def test_policy_warns_like_validate_about_files_and_their_exports(apiserver, server):
+    await check_policy(apiserver, server)

@@ -5,6 +5,8 @@ import pytest
 from forebay_operator.resources import spark_job, spark_policy
 from forebay_operator.resources.backup import backup_job
 from forebay_operator.resources.spark_account import driver_rbac
+from integration.crds.admission import admission
+from integration.crds.test_admission_policy import check_policy
 from integration.operator.conftest import running_operator
 from integration.operator.test_resources import RESTRICTED, apply, differences
 from support.common.eventually import eventually
@@ -54,6 +56,11 @@ async def test_the_operator_creates_the_pods_of_every_service_and_of_a_job(oldes
 
         await eventually(created, within=180, every=0.5)
         assert not cluster.operator.logged_errors()
+
+
+async def test_admission_policy_gives_the_same_warnings(oldest):
+    with admission(oldest.admin, oldest.namespace("admission")) as server:
+        await check_policy(oldest, server)
 
 
 def objects_with_every_option():

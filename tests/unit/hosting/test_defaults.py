@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from forebay.api import Manifests
-from forebay.api.conditions import LAST_APPLIED
+from forebay.api.conditions import LAST_APPLIED, with_server_side_record
 from forebay.api.manifests import read_object
 from forebay.api.v1alpha1 import API_VERSION, KINDS
 from forebay.api.warning_rules import IGNORE_WARNINGS
@@ -154,6 +154,23 @@ def test_default_that_the_api_server_has_filled_in_is_not_a_choice(applied, fiel
     assert [risk.violation.field for risk in risks([value])] == fields
 
 
+@pytest.mark.parametrize(
+    ("operation", "owned", "problems"),
+    [
+        ("Apply", "f:overflow", []),
+        ("Apply", "f:maxLength", ["is not set"]),
+        ("Update", "f:overflow", ["has its default"]),
+    ],
+    ids=["stated", "default", "no record"],
+)
+def test_server_side_apply_records_a_stated_default(operation, owned, problems):
+    value = queue(maxLength=5, overflow="DropHead", alwaysPersistent=True)
+    entry = {"operation": operation, "fieldsV1": {"f:spec": {owned: {}}}}
+    value["metadata"] |= {"generation": 1, "managedFields": [entry]}
+    found = risks([with_server_side_record(value)])
+    assert [str(risk.violation).removeprefix("spec.overflow: ").partition(",")[0] for risk in found] == problems
+
+
 def test_summary_counts_the_warnings_that_it_omits():
     lines = summarize(risks([queue(f"jobs-{number}") for number in range(MAX_SHOWN + 2)]))
     assert lines[0].startswith("StoreQueue/jobs-0: spec.alwaysPersistent: is not set")
@@ -163,11 +180,6 @@ def test_summary_counts_the_warnings_that_it_omits():
 def test_examples_cause_no_warning():
     for directory in (CHECKOUT / "examples").iterdir():
         assert warnings_in(path.read_text() for path in directory.glob("*.yaml")) == [], directory
-
-
-def test_queues_of_the_examples_cause_no_warning_in_kubectl_apply_which_sees_no_store():
-    for path in (CHECKOUT / "examples").glob("*/*.yaml"):
-        assert warnings_in(each for each in path.read_text().split("\n---\n") if "kind: StoreQueue" in each) == [], path
 
 
 def test_default_broker_causes_no_warning(tmp_path):

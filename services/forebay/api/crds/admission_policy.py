@@ -2,15 +2,15 @@
 
 from typing import Any
 
-from forebay.api.conditions import APPLIED, LAST_APPLIED
+from forebay.api.conditions import LAST_APPLIED
 from forebay.api.crds.cel import literal
 from forebay.api.kinds import GROUP, RESOURCE_KINDS, VERSION
-from forebay.api.warning_rules import DEFAULTS, EXPOSURES, IGNORE_WARNINGS, WarningRule, how_to_ignore
+from forebay.api.warning_rules import DEFAULTS, EXPOSURES, IGNORE_WARNINGS, WarningRule
 
 
 def admission_policy() -> dict[str, Any]:
     """Return the policy's spec. It refuses nothing, even if an expression fails."""
-    rules = (*DEFAULTS, *EXPOSURES)
+    rules = [rule for rule in (*DEFAULTS, *EXPOSURES) if not rule.needs_store]
     resources = {
         "apiGroups": [GROUP],
         "apiVersions": [VERSION],
@@ -21,6 +21,7 @@ def admission_policy() -> dict[str, Any]:
         # One policy serves several kinds, so the fields of a spec cannot be type-checked.
         "spec": "has(object.spec) ? dyn(object.spec) : dyn({})",
         "applied": _annotation(LAST_APPLIED),
+        "owned": _server_side_fields(),
         "ignored": f"{_annotation(IGNORE_WARNINGS)}.split(',').map(field, field.trim())",
     }
     return {
@@ -36,11 +37,14 @@ def _annotation(name: str) -> str:
     return f"(has({annotations}) && {literal(name)} in {annotations} ? string({annotations}[{literal(name)}]) : '')"
 
 
+def _server_side_fields() -> str:
+    entries = "dyn(object.metadata).managedFields"
+    is_apply = "entry.operation == 'Apply' && has(entry.fieldsV1) && 'f:spec' in entry.fieldsV1"
+    return f"has({entries}) ? {entries}.filter(entry, {is_apply}).map(entry, entry.fieldsV1['f:spec']) : []"
+
+
 def _validation(rule: WarningRule) -> dict[str, str]:
     is_exempt = f"request.kind.kind != {literal(rule.kind)} || {literal(rule.violation.field)} in variables.ignored"
     text = literal(f": {rule.violation}")
     message = f"{literal(f'{rule.kind}/')} + string(object.metadata.name) + {text}"
-    if APPLIED in rule.condition.cel:
-        hint = f". If you have stated the default without client-side kubectl apply, {how_to_ignore(rule.field)}"
-        message += f" + ({APPLIED} == '' ? {literal(hint)} : '')"
     return {"expression": f"{is_exempt} || !({rule.condition.cel})", "messageExpression": message}

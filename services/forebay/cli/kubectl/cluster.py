@@ -46,11 +46,13 @@ class Inventory:
 
 def inventory(kubectl: Kubectl) -> Inventory:
     """List all resources and pods. Raises `KubectlError`."""
+    with_owners = "--show-managed-fields"  # They tell a stated default from one that the API server has filled in.
     try:
-        bodies = kubectl.items(",".join(PLURALS.values()))
+        bodies = kubectl.items(",".join(PLURALS.values()), with_owners)
     except ForbiddenError:
         # The role `view` omits them.
-        bodies = kubectl.items(",".join(plural for kind, plural in PLURALS.items() if kind != "Forwarder"))
+        visible = (plural for kind, plural in PLURALS.items() if kind != "Forwarder")
+        bodies = kubectl.items(",".join(visible), with_owners)
         echo("Warning: Forwarders are not shown, because you may not list them", err=True)
     resources = [Resource(body) for body in bodies]
     pods = [Pod(body) for body in kubectl.items("pods", f"--selector={MANAGED}")]

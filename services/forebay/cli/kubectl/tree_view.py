@@ -6,6 +6,7 @@ from itertools import groupby
 from typing import Any
 
 from forebay.api import Manifests, read_objects
+from forebay.api.conditions import with_server_side_record
 from forebay.cli.kubectl.cluster import Inventory, inventory
 from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import Condition, Pod, Resource, format_age
@@ -44,7 +45,7 @@ def show_status(kubectl: Kubectl, resource: str, output: Output) -> None:
 
 def audit(found: Inventory, branches: Sequence[Branch]) -> list[Risk]:
     """Return the warnings of `forebay validate` about the resources in the trees."""
-    parsed = read_objects([each.body for each in found.resources])
+    parsed = read_objects([with_server_side_record(each.body) for each in found.resources])
     manifests = Manifests(tuple(each.resource for each in parsed if each.resource))
     resources = (each.resource for root in branches for each in root.walk())
     shown = {(each.kind, each.namespace, each.name) for each in resources}
