@@ -3,6 +3,7 @@
 import json
 
 import pyarrow as pa
+import pytest
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto, FileDescriptorSet
 
 from forebay.api.message_type import MessageType
@@ -33,6 +34,14 @@ def test_table_of_the_last_release_keeps_its_json_values_when_a_field_is_added()
     given = BodySchema(message=MessageType(message.name, files.SerializeToString()))
     assert first_span(history.revised(given, ["orders"], ["orders"], may_revert=False)) == before | {"added": 0}
     assert json.loads(before["attributes"][2]["value"])["int_value"] == 200
+
+
+@pytest.mark.parametrize("queue", ["orders", "another"])
+def test_job_with_the_same_message_keeps_the_columns_of_the_last_release(queue):
+    history = SchemaHistory.from_properties(RECORDED["spans of 0.5.0"])
+    schema = history.current("orders")
+    revised = history.revised(BodySchema(message=schema.message), [queue], ["orders"], may_revert=False)
+    assert {version.schema for version in revised.versions} == {schema}
 
 
 def test_deep_types_and_the_paths_of_changed_fields_are_read():

@@ -122,13 +122,15 @@ class SchemaHistory:
         named = tuple(each if each.queues else each._replace(queues=frozenset(known)) for each in self.versions)
         history = replace(self, versions=named)._with_queues(given, queues, may_revert=may_revert)
         changes = defaultdict(set)
+        shared = [column for version in self.versions for column in version.schema.columns]
         for queue in queues:
             own = [history.versions[index] for index in history._indexes(queue)]
             current = own[-1].schema if own else BodySchema()
             # Without versions, a shared table has kept the schema of whichever job started last.
             is_foreign = own and not own[-1].created and not own[-1].queues <= {*queues}
             base = replace(current, columns=()) if is_foreign and given.columns and not may_revert else current
-            if (schema := _revise(base, given, [] if may_revert else [each.schema for each in own[:-1]])) != current:
+            former = [] if may_revert else [each.schema for each in own[:-1]]
+            if (schema := _revise(base, given, former, shared)) != current:
                 changes[schema].add(queue)
         now = datetime.now(UTC).isoformat(timespec="seconds")
         added = (Version(schema, frozenset(names), now) for schema, names in changes.items())
@@ -184,7 +186,9 @@ def _without_reverts(column: Column, current: Column, replaced: Collection[Colum
     return current if retyped in replaced else retyped
 
 
-def _revise(current: BodySchema, given: BodySchema, former: Sequence[BodySchema]) -> BodySchema:
+def _revise(
+    current: BodySchema, given: BodySchema, former: Sequence[BodySchema], shared: Sequence[Column]
+) -> BodySchema:
     time_zone = _newer(current.time_zone, given.time_zone, [each.time_zone for each in former])
     message = _newer(current.message, given.message, [each.message for each in former])
     defined = {column.name.lower(): column for column in current.columns}
@@ -192,7 +196,7 @@ def _revise(current: BodySchema, given: BodySchema, former: Sequence[BodySchema]
     try:
         wanted = [_without_reverts(each, defined.get(each.name.lower(), each), replaced) for each in given.columns]
         if message:
-            wanted = _with_message(current, wanted, message)
+            wanted = _with_message(current, wanted, message, shared)
         columns = merge_schemas(current.columns, wanted)
     except ValueError as error:
         raise OptionError(str(error)) from None
@@ -201,7 +205,9 @@ def _revise(current: BodySchema, given: BodySchema, former: Sequence[BodySchema]
     return BodySchema(current.columns if set(columns) == set(current.columns) else columns, time_zone, message)
 
 
-def _with_message(current: BodySchema, wanted: Sequence[Column], message: MessageType) -> list[Column]:
+def _with_message(
+    current: BodySchema, wanted: Sequence[Column], message: MessageType, shared: Sequence[Column]
+) -> list[Column]:
     """Check the wanted columns, and let the others follow their fields to a new message. Raises `ValueError`."""
     before = current.message
     check_columns([each for each in wanted if each not in current.columns], message)
@@ -213,7 +219,7 @@ def _with_message(current: BodySchema, wanted: Sequence[Column], message: Messag
         changes = [moved.get(each, each) for each in wanted]
         changes += (new for old, new in moved.items() if new != old and old.name.lower() not in names)
     else:
-        changes = follow_message(current.columns, before, message)
+        changes = follow_message(current.columns, before, message, shared)
     if not (before and is_new_version(before, message)):
         check_columns(merge_schemas(current.columns, changes), message)
     return changes

@@ -33,11 +33,14 @@ class JsonConverter:
         self._zone = zone
         self.steps: dict[JsonPath, set[str | int]] = defaultdict(set)
         """The steps that the columns take from each path."""
+        self.ends: set[JsonPath] = set()
+        """The paths of the values that the columns read."""
         self._note_steps(columns, ())
 
     def _note_steps(self, columns: Sequence[Column], parent: JsonPath) -> None:
         for column in columns:
             path = parent + column.path
+            self.ends.add(path)
             for depth, step in enumerate(path):
                 self.steps[path[:depth]].add(step)
             if column.type.name == "STRUCT":

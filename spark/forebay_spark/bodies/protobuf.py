@@ -23,6 +23,7 @@ from google.protobuf.message_factory import GetMessageClass
 from numpy.typing import NDArray
 
 from forebay.api.message_type import MessageType, is_repeated
+from forebay.api.table_schema import Column
 from forebay_spark.bodies.documents import expand
 from forebay_spark.bodies.nodes import Problems
 
@@ -80,6 +81,12 @@ def map_entries(container: Any) -> list[tuple[Any, Any]]:
 def map_key(key: object) -> str:
     """Return a key as a column has it."""
     return str(key).lower() if isinstance(key, bool) else str(key)
+
+
+def has_encoded_elements(column: Column, message: Descriptor | None) -> bool:
+    """Return whether the rest of a path, which begins at `message` if at any, applies to each element instead."""
+    is_encoding = column.path in ((UTF8,), (BASE64,)) and not (message and column.path[0] in message.fields_by_name)
+    return is_encoding and column.type.name in ("ARRAY", "MAP")
 
 
 def enum_names(field: FieldDescriptor) -> dict[int, str]:

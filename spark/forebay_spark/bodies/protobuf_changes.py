@@ -6,6 +6,7 @@ at which the new version has the same field.
 
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from typing import NamedTuple
 
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
@@ -22,7 +23,7 @@ from forebay.api.table_schema import (
 from forebay_spark.archive.columns import arrow_type
 from forebay_spark.archive.widening import common_type
 from forebay_spark.bodies.proposal import MAX_COLUMNS, name_columns
-from forebay_spark.bodies.protobuf import BASE64, UTF8, entry_fields, has_fields, wire_type
+from forebay_spark.bodies.protobuf import BASE64, UTF8, entry_fields, has_encoded_elements, has_fields, wire_type
 from forebay_spark.bodies.protobuf_columns import LEVELS, PREFIX, field_columns
 
 _REMOVED = "#removed"
@@ -44,16 +45,19 @@ def move_column(column: Column, before: MessageType | None, after: MessageType) 
     return _move(column, _Place(before.descriptor), _Place(after.descriptor))
 
 
-def follow_message(columns: Sequence[Column], before: MessageType | None, after: MessageType) -> list[Column]:
+def follow_message(
+    columns: Sequence[Column], before: MessageType | None, after: MessageType, shared: Sequence[Column] = ()
+) -> list[Column]:
     """Return the columns that a message moves, widens or adds. Raises `ValueError` if they are too many.
 
     It adds none if the user has chosen some of the fields, since the others may be left out for privacy.
+    A queue's first columns go as deep as the `shared` ones of the table's other queues.
     """
     moved = [move_column(column, before, after) for column in columns]
     if columns and before is None:
         return []
     is_complete = not columns
-    for levels in LEVELS:
+    for levels in LEVELS if columns else sorted(LEVELS, key=partial(_differences, after, shared)):
         former = [move_column(each, before, after) for each in field_columns(before, levels)] if before else []
         if columns and not _reads_all(moved, former):
             continue
@@ -68,6 +72,14 @@ def follow_message(columns: Sequence[Column], before: MessageType | None, after:
             raise ValueError(f"{after.name} has too many fields for a column each: choose some with --schema")
         result = _follow(moved, former, field_columns(after, levels), MESSAGE_COLUMNS, may_add=False)
     return [column for column in result if column not in columns]
+
+
+def _differences(message: MessageType, shared: Sequence[Column], levels: int) -> tuple[int, int]:
+    """Count the columns that cannot continue the `shared` ones with their names, and those that would change them."""
+    types = {column.name: arrow_type(column.type) for column in shared}
+    columns = name_columns(field_columns(message, levels), MESSAGE_COLUMNS, PREFIX) if shared else ()
+    pairs = [(types[each.name], arrow_type(each.type)) for each in columns if each.name in types]
+    return sum(common_type(*pair) is None for pair in pairs), sum(stored != wanted for stored, wanted in pairs)
 
 
 def _follow(
@@ -149,6 +161,8 @@ class _Place(NamedTuple):
 def _move(column: Column, old: _Place, new: _Place) -> Column:
     """Move a column whose path begins at the same place in both versions."""
     path, kind = column.path, column.type
+    if has_encoded_elements(column, old.message):
+        return _move_value(column, old, new)
     if old.field and not old.is_container and new.is_container and (path or not kind.members or kind.name == "STRUCT"):
         return _below((0,), _move(column, old, new.element(in_map=False)))
     if not path:
@@ -176,8 +190,9 @@ def _move_value(column: Column, old: _Place, new: _Place) -> Column:
         return replace(column, type=replace(kind, members=members))
     if kind.members:
         in_map = kind.name == "MAP"
-        element = _move(kind.members[0], old.element(in_map=in_map), new.element(in_map=in_map))
-        return replace(column, type=ColumnType.collection(kind.name, element.type))
+        element = replace(kind.members[0], path=column.path)
+        element = _move(element, old.element(in_map=in_map), new.element(in_map=in_map))
+        return replace(column, type=ColumnType.collection(kind.name, element.type), path=element.path)
     if old.field and new.field and not old.is_container:
         if (old.field.type, new.field.type) == (old.field.TYPE_STRING, old.field.TYPE_BYTES):
             return replace(column, path=(UTF8,))

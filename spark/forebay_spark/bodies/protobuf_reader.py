@@ -32,6 +32,7 @@ from forebay_spark.bodies.protobuf import (
     choices,
     entry_fields,
     enum_names,
+    has_encoded_elements,
     has_fields,
     map_entries,
     map_key,
@@ -118,13 +119,26 @@ class ProtobufReader:
         if not column.path:
             converted = self._convert(values.unwrapped, column.type, base, prefix + column.name)
             return converted or self._by_json(values, column, base, prefix)
+        if has_encoded_elements(column, values.message):
+            converted = self._collection(values, column.type, prefix + column.name, column.path)
+            return converted or self._by_json(values, column, base, prefix)
         step = column.path[0]
+        field = values.field
+        if field and field.type == field.TYPE_BYTES and not values.are_containers and step != UTF8:
+            return self._former_message(values, column, base, prefix)
         if step not in values.children:
             values.children[step] = self._child(values, step, self._json.steps[base])
         if (child := values.children[step]) is None:
             return self._by_json(values, column, base, prefix)
         inner = self._column(child.values, replace(column, path=column.path[1:]), (*base, step), prefix)
         return inner if child.rows is None else spread(inner, child.rows, len(values.items))
+
+    def _former_message(self, values: _Values, column: Column, base: JsonPath, prefix: str) -> Converted:
+        """Read a field of a message that is `bytes` now. Unless a column has those, the misfit keeps the body."""
+        rows = [] if base in self._json.ends else [row for row, each in enumerate(values.items) if each]
+        problem = "its message has become bytes: add a STRING column for them"
+        nulls = _nulls(column.type, len(values.items))
+        return nulls._replace(problems=[(prefix + column.name, dict.fromkeys(rows, problem))])
 
     def _by_json(self, values: _Values, column: Column, base: JsonPath, prefix: str) -> Converted:
         if values.json is None:
@@ -150,8 +164,7 @@ class ProtobufReader:
                 return _field(values, message, spellings[0])
             if not spellings and step != BASE64:  # a later descriptor set has removed it
                 return _Child(_Values([]), np.empty(0, np.intp))
-        is_opaque = field and field.type == field.TYPE_BYTES and step != UTF8  # it was a message once
-        return _Child(_Values([]), np.empty(0, np.intp)) if is_opaque else _as_text(values, step)
+        return _as_text(values, step)
 
     def _convert(self, values: _Values, kind: ColumnType, path: JsonPath, name: str) -> Converted | None:
         if kind.name == "STRUCT":
@@ -166,7 +179,7 @@ class ProtobufReader:
                 return Converted(array, np.ones(len(array), np.bool_), [])
         return None
 
-    def _collection(self, values: _Values, kind: ColumnType, name: str) -> Converted | None:
+    def _collection(self, values: _Values, kind: ColumnType, name: str, encoding: JsonPath = ()) -> Converted | None:
         field, containers = values.field, values.items
         if field is None or (
             values.message and not has_fields(values.message) and values.message.full_name != TIMESTAMP
@@ -195,7 +208,7 @@ class ProtobufReader:
                 ]
                 sizes = list(map(len, containers))
             elements = _Values(list(chain.from_iterable(map(_as_list, compress(containers, sizes)))), field)
-        element = Column(f"{name}[]", kind.members[0].type)
+        element = Column(f"{name}[]", kind.members[0].type, encoding)
         converted = ProtobufReader([element], self._zone, self._writer)._column(elements, element, (), "")
         counts = np.array(sizes, np.int32)
         return collection_of(kind, converted, counts, keys, None, name, {})

@@ -51,6 +51,15 @@ CHANGES = {
     "from-enum": ("E a = 1;", "int32 a = 1;", {"a": 1}, {"a": "1", "message_a": 1}),
     "to-bytes": ("string a = 1;", "bytes a = 1;", {"a": "é"}, {"message_a": "w6k="}),
     "to-text": ("bytes a = 1;", "string a = 1;", {"a": b"a"}, {"message_a": "a"}),
+    "all-to-bytes": ("repeated string a = 1;", "repeated bytes a = 1;", {"a": ["é"]}, {"message_a": ["w6k="]}),
+    "all-to-text": ("repeated bytes a = 1;", "repeated string a = 1;", {"a": [b"a"]}, {"message_a": ["a"]}),
+    "all-to-one": ("repeated string a = 1;", "bytes a = 1;", {"a": ["é"]}, {"message_a": "w6k="}),
+    "map-to-bytes": (
+        "map<string, string> a = 1;",
+        "map<string, bytes> a = 1;",
+        {"a": {"k": "é"}},
+        {"message_a": [("k", "w6k=")]},
+    ),
     "to-message": ("bytes a = 1;", "P a = 1;", {"a": b"\n\1y"}, {"a_x": "y"}),
     "from-message": ("P a = 1;", "bytes a = 1;", {"a": {"x": "y"}}, {"a_x": None, "a": "CgF5"}),
     "to-repeated": ("string a = 1;", "repeated string a = 1;", {"a": "y"}, {"message_a": ["y"]}),
@@ -92,6 +101,22 @@ def test_text_that_has_become_bytes_can_become_text_again():
     for fields in ("string a = 1;", "bytes b = 1;", "string c = 1; int32 n = 2;"):
         history = run(history, order_type(source(fields)))
     assert format_schema(history.current("orders").columns) == "a STRING FROM c, b STRING FROM c.base64, n INT"
+
+
+def test_texts_that_have_become_bytes_can_become_texts_again():
+    history = SchemaHistory()
+    for fields in ("repeated string a = 1;", "repeated bytes b = 1;", "repeated string c = 1;"):
+        history = run(history, order_type(source(fields)))
+    assert read(history, encoded(source(fields), c=["a"])) == {"a": ["a"], "b": ["YQ=="]}
+
+
+def test_chosen_field_of_a_message_that_has_become_bytes_is_a_misfit_until_a_column_has_them():
+    old, new = (source(f"{kind} a = 1; int32 n = 2; string omitted = 3;") for kind in ("P", "bytes"))
+    history = run(run(SchemaHistory(), order_type(old), "x STRING FROM a.x, n INT"), order_type(new))
+    schema, body = history.current("orders"), encoded(old, a={"x": "y"})
+    (part,) = parse_bodies(pa.array([body, encoded(old, n=1)]), schema.columns, message=schema.message)
+    assert part.errors.to_pylist() == ["column x: its message has become bytes: add a STRING column for them", None]
+    assert read(run(history, order_type(new), "a STRING"), body) == {"x": None, "n": 0, "a": "CgF5"}
 
 
 def test_chosen_columns_follow_their_fields_also_after_a_restart_and_get_no_others():
