@@ -172,7 +172,7 @@ def _gaps(figures: Mapping[str, int], queues: Sequence[ArchiveQueueProgress] = (
     """Return Degraded if the archive has gaps that are not cleared."""
     if not (count := figures.get("gaps") or sum(each.gaps or 0 for each in queues)):
         return None
-    problem = f"messages left their queues before they were archived (gaps: {count})"
+    problem = f"messages or changes are missing from the archive (gaps: {count})"
     until = max((each.last_gap for each in queues if each.last_gap), default="the present time")
     remedy = f"list them with `forebay spark gaps`, and clear them by setting spec.archive.clearGapsUntil to {until}"
     return ConditionState(TRUE, "ArchiveGaps", f"{problem}; {remedy}")

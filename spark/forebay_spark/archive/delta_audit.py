@@ -12,13 +12,14 @@ from deltalake import DeltaTable, Transaction
 from forebay_spark.archive.cleared_gaps import ClearedGaps
 from forebay_spark.archive.commit_copies import CommitCopy
 from forebay_spark.archive.delta_actions import append_entries
+from forebay_spark.archive.delta_deletion import TableDeletion
 from forebay_spark.archive.delta_log import Change, DeltaLog, Revision
 from forebay_spark.archive.delta_records import Records
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.gaps import Cause, Gap, append_gap
 from forebay_spark.archive.lost_rows import LostRows, removed_rows
 from forebay_spark.archive.overwritten_commit import OverwrittenCommit
-from forebay_spark.archive.progress import QueueLayout
+from forebay_spark.archive.progress import WORK, QueueLayout
 from forebay_spark.archive.table import commit_file, read_entries
 
 log = logging.getLogger(__name__)
@@ -85,10 +86,16 @@ class Audit:
             records = Records(self._storage, self._root, table)
             entries, lost = commit.repeat(table, records)
             gaps[:] = self._add_gaps(records, lost, Cause.COMMIT_OVERWRITTEN, copy.version)
+            if commit.is_change_lost:
+                queues = self._storage.directories(self._root / WORK)
+                subject = [LostRows(queue, "", "", 0, ()) for queue in sorted(queues) if records[queue]][:1]
+                gaps.extend(self._add_gaps(records, subject, Cause.CHANGE_LOST, copy.version))
             entries += append_entries((), records.write())
             return Revision(entries, commit.condition) if entries else None
 
         self._log.commit(prepare)
+        for condition in commit.deletions:
+            TableDeletion(self._destination, self._log, condition).run()
         self._log.copies.delete(copy)
         log.warning(
             "another engine has overwritten version %d of the table, and %s: make it write conditionally",

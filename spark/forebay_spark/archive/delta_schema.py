@@ -35,7 +35,7 @@ DRIVER_BYTES = 8 << 20
 def apply_options(destination: Destination, delta_log: DeltaLog, options: TableOptions, queues: Sequence[str]) -> None:
     """Store a run's options in one commit. Raises `ForebayError` or `OSError`, and then has changed nothing."""
     known = destination.storage.directories(destination.root / WORK)
-    widening = _Widening(destination)
+    widening = Widening(destination)
 
     def prepare(table: DeltaTable) -> Revision | None:
         settings = options.settings(table, queues, known)
@@ -43,8 +43,7 @@ def apply_options(destination: Destination, delta_log: DeltaLog, options: TableO
         changed = [field for field in settings.schema if field.type != stored.get(field.name)]
         if not changed and settings.properties == table.metadata().configuration:
             return None
-        wider = [field.name for field in changed if field.name in stored and needs_copy(stored[field.name], field.type)]
-        rewrites = widening.entries(table, settings.schema, wider) if wider else []
+        rewrites = widening.entries(table, settings.schema)
         return Revision([_metadata_entry(table, changed, settings.properties), *rewrites])
 
     delta_log.commit(prepare)
@@ -61,7 +60,7 @@ def add_optional_columns(table: DeltaTable, names: set[str], written: pa.Schema)
     return Revision([_metadata_entry(table, missing, table.metadata().configuration)]) if missing else None
 
 
-class _Widening:
+class Widening:
     """Copies every file with the new types, since many readers refuse Delta's own feature for widening.
 
     The copies are kept between attempts to commit, so each attempt copies only what other writers have added.
@@ -72,7 +71,11 @@ class _Widening:
         self._copies: dict[Location, list[DataFile]] = {}
         self._began = time.time()
 
-    def entries(self, table: DeltaTable, schema: pa.Schema, names: Sequence[str]) -> list[Entry]:
+    def entries(self, table: DeltaTable, schema: pa.Schema) -> list[Entry]:
+        """Return the entries that replace the files, if the schema needs that. Raises `ForebayError` or `OSError`."""
+        names = [each.name for each in table_schema(table) if needs_copy(each.type, schema.field(each.name).type)]
+        if not names:
+            return []
         root = self._destination.root
         files = table_files(table, root)
         subject = f"cannot widen {', '.join(names)}"

@@ -38,7 +38,9 @@ def delete_rows(table: str | Location, condition: str, *, spark: "SparkSession |
         raise OptionError("the condition is empty: specify one such as customer_id = 42")
     destination = Destination.open(Location.parse(table) if isinstance(table, str) else table, spark)
     log = DeltaLog(destination)
-    Audit(destination, log).repeat_lost_commits(thorough=True)
+    audit = Audit(destination, log)
+    audit.repeat_lost_commits(thorough=True)
     deleted = TableDeletion(destination, log, condition).run()
+    audit.repeat_lost_commits(thorough=True)  # no job may be running that would notice it
     with log.latest() as latest:
         return deleted + RejectedRows(destination.storage, destination.root).delete(latest, Deletion(condition))

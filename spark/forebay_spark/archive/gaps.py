@@ -11,10 +11,11 @@ MAX_GAPS = 100
 
 
 class Cause(StrEnum):
-    """How messages that were archived have left the table."""
+    """How another engine has undone a commit."""
 
     TABLE_RESTORED = "tableRestored"
     COMMIT_OVERWRITTEN = "commitOverwritten"
+    CHANGE_LOST = "changeLost"
 
 
 @dataclass(frozen=True)
@@ -50,6 +51,12 @@ class Gap:
                 f"another engine has overwritten version {self.version}, and {self.messages} of its messages cannot be "
                 "added again, because their files are gone or a later DELETE may apply to them: "
                 "insert the wanted rows from the files that the job's log names, or from a backup"
+            )
+        if self.cause == Cause.CHANGE_LOST:
+            return (
+                f"a job and another engine have both written version {self.version}, and one of their changes to the "
+                "table's rows or schema is lost, but no message: repeat the statement, the backfill or the change of "
+                "the schema that was made at that time"
             )
         return ""
 

@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
+from datetime import datetime
 from typing import NamedTuple
 
 import numpy as np
@@ -63,6 +64,19 @@ def removed_rows(destination: Destination, entries: Iterable[Entry]) -> list[Los
     lost = [rows for rows in found if rows.messages]
     uncounted = unreadable - {"", *(rows.queue for rows in lost)}
     return [*lost, *(LostRows(queue, "", "", 0, ()) for queue in sorted(uncounted))]
+
+
+def last_receipt(destination: Destination, files: Iterable[Location]) -> datetime | None:
+    """Return the latest time of receipt in some files, or None if that is unknown. Raises `OSError`."""
+    access, schema = destination.arrow_files(), pa.schema([TABLE_SCHEMA.field("timestamp")])
+    times: list[datetime | None] = []
+    try:
+        for file in files:
+            with open_parquet(access, access.open(), file) as parquet:
+                times += (pc.max(conform(rows, schema)[0]).as_py() for rows in read_batches(parquet, schema.names))
+    except (FileNotFoundError, ArchiveError):
+        return None
+    return max(filter(None, times), default=None)
 
 
 def _positions(destination: Destination, file: Location) -> Iterator[tuple[str, str, Positions]]:

@@ -2,25 +2,37 @@
 
 import json
 import logging
+import time
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from datetime import date
+from contextlib import suppress
+from datetime import UTC, date, datetime
 from typing import Any
 
-from deltalake import DeltaTable
+from deltalake import DeltaTable, Schema
 
 from forebay_spark.archive.conditions import ConditionError, logged_deletion
 from forebay_spark.archive.delta_actions import Entry, add_entry, logged_path
 from forebay_spark.archive.delta_records import Records, read_record, recorded_queue
+from forebay_spark.archive.delta_schema import Widening
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import verify_files
-from forebay_spark.archive.lost_rows import LostRows
+from forebay_spark.archive.lost_rows import LostRows, last_receipt
 from forebay_spark.archive.progress import ArchiveError, Progress, QueueLayout
 from forebay_spark.archive.row_filter import FilterTask, StoredFile, kept_rows
-from forebay_spark.archive.table import commit_file, live_paths, logged_location, read_entries, table_schema
+from forebay_spark.archive.table import (
+    arrow_schema,
+    commit_file,
+    live_paths,
+    logged_location,
+    read_entries,
+    table_schema,
+)
 from forebay_spark.runtime.locations import Location
 
 log = logging.getLogger(__name__)
+
+_REPEATABLE = {"add", "remove", "cdc", "metaData", "protocol", "txn", "domainMetadata"}
 
 
 class OverwrittenCommit:
@@ -36,6 +48,11 @@ class OverwrittenCommit:
         """That of a deletion."""
         self.outcome = ""
         """What `repeat` has decided, for the log."""
+        self.deletions: set[str] = set()
+        """The conditions of the rows to delete after its commit, wherever they are now."""
+        self.is_change_lost = False
+        """Whether a change other than a batch cannot be repeated."""
+        self._widening = Widening(destination)
 
     def repeat(self, table: DeltaTable, records: Records) -> tuple[list[Entry], list[LostRows]]:
         """Update the records, and return the entries to commit and the messages that cannot be added again."""
@@ -44,20 +61,28 @@ class OverwrittenCommit:
             read_entries(storage, commit_file(self._root, version), b"{")
             for version in range(self._version, table.version() + 1)
         ]
+        self.outcome = "the job has repeated its commit"
+        self.is_change_lost = False
+        entries, lost = self._repeat_own(table, records, commits)
+        if self.condition:
+            self._delete_again(self._entries)
+        if self._entries and commits:
+            entries += self._repeat_hidden(table, commits[0], commits[1:])
+        if self.is_change_lost:
+            self.outcome = "one of the two changes is lost"
+        return entries, lost
+
+    def _repeat_own(
+        self, table: DeltaTable, records: Records, commits: Sequence[Sequence[Entry]]
+    ) -> tuple[list[Entry], list[LostRows]]:
         later = [entry for commit in commits for entry in commit]
         added, removed = _actions(self._entries, "add"), _actions(self._entries, "remove")
         live = live_paths(table, self._root, [each["path"] for each in (*added, *removed)])
         # A job that had not noticed the loss may have merged these files, or deleted rows from them.
         gone = {logged_location(self._root, each["path"]) for each in _actions(later, "remove")}
         missing = [each for each in added if each["path"] not in live and self._location(each) not in gone]
-        self.outcome = "the job has repeated its commit"
-        if added and not missing:
-            self.outcome = "a checkpoint may have kept the job's commit, so check that the engine's own has its effect"
         if metadata := _actions(self._entries, "metaData"):
-            if removed or _actions(later, "metaData"):
-                self.outcome = "that change of the schema is lost, so run the job that made it again"
-                return [], []
-            return [{"metaData": metadata[0]}], []
+            return self._change_schema(table, metadata[0], _actions(later, "metaData")), []
         if removed:
             return self._rewrite(missing, [each for each in removed if each["path"] in live]), []
         superseded = self._restore_progress(records, later)
@@ -67,6 +92,56 @@ class OverwrittenCommit:
         deletions = [each for each in summaries if each.get("operation") == "DELETE"]
         return self._append(table, new_rows, deletions, is_retyped=bool(_actions(later, "metaData")))
 
+    def _repeat_hidden(
+        self, table: DeltaTable, entries: Sequence[Entry], commits: Sequence[Sequence[Entry]]
+    ) -> list[Entry]:
+        """Repeat the other engine's commit if a checkpoint or a merge was written before it arrived, and ignores it."""
+        changes = [entry for entry in entries if entry.keys() & _REPEATABLE]
+        if any(all(entry in commit for entry in changes) for commit in commits):  # by an earlier attempt
+            return []
+        later = [entry for commit in commits for entry in commit]
+        added, removed = _paths(entries, "add"), _paths(entries, "remove") - _paths(entries, "add")
+        live = live_paths(table, self._root, added | removed)
+        known = live | _paths(later, "remove")
+        metadata = _actions(entries, "metaData")
+        is_altered = bool(_actions(later, "metaData"))
+        lacks_metadata = metadata and not is_altered and not _has_metadata(table, metadata[0])
+        if added <= known and not (removed & known) - _paths(later, "add") and not lacks_metadata:
+            return []
+        self.outcome = "the job has repeated that engine's commit, which arrived late"
+        if removed <= live and not is_altered and not _actions(self._entries, "metaData"):
+            return changes
+        if metadata or any(
+            each.get("dataChange") for each in (*_actions(entries, "add"), *_actions(entries, "remove"))
+        ):
+            self.is_change_lost |= not self._delete_again(entries)
+        # If both its files and those of the later merge count, their rows are doubled.
+        return _undo(entries, _paths(later, "remove")) if removed and added and added <= live else []
+
+    def _delete_again(self, entries: Sequence[Entry]) -> bool:
+        """Note a commit's deletion, without the messages that came later. Return False unless it states one exactly."""
+        summary = next(iter(_actions(entries, "commitInfo")), {})
+        if summary.get("operation") == "DELETE":
+            with suppress(ConditionError):
+                condition, until_ms = logged_deletion(summary, time.time())
+                until = last_receipt(self._destination, map(self._location, _actions(entries, "remove")))
+                until = until or datetime.fromtimestamp((until_ms or 0) / 1000, UTC)
+                self.deletions.add(f"({condition}\n) AND (timestamp IS NULL OR timestamp <= '{until.isoformat()}')")
+                return True
+        return False
+
+    def _change_schema(self, table: DeltaTable, metadata: dict[str, Any], later: list[dict[str, Any]]) -> list[Entry]:
+        """Repeat a change of the schema, and widen the files that the table has now, unless another has followed."""
+        if later:
+            self.is_change_lost = metadata not in later
+            return []
+        schema = arrow_schema(Schema.from_json(metadata["schemaString"]))
+        try:
+            return [{"metaData": metadata}, *self._widening.entries(table, schema)]
+        except ArchiveError:  # a new value does not fit
+            self.is_change_lost = True
+            return []
+
     def _rewrite(self, missing: list[dict[str, Any]], remaining: list[dict[str, Any]]) -> list[Entry]:
         """Repeat a merge, a backfill or a deletion if its inputs are unchanged, or if its results were used."""
         is_used = len(missing) < len(_actions(self._entries, "add"))
@@ -74,9 +149,8 @@ class OverwrittenCommit:
         if (is_used or has_inputs) and all(self._destination.storage.exists(self._location(each)) for each in missing):
             changes = [] if is_used else [{"cdc": each} for each in _actions(self._entries, "cdc")]
             return [*({"add": each} for each in missing), *({"remove": each} for each in remaining), *changes]
-        if any(each["dataChange"] for each in _actions(self._entries, "remove")):
-            self.outcome = f"that {'call of delete_rows' if self.condition else 'backfill'} is undone, so run it again"
-        else:
+        if not self.condition:
+            self.is_change_lost = any(each["dataChange"] for each in _actions(self._entries, "remove"))
             self.outcome = "that merge is left to the next one"
         return []
 
@@ -129,8 +203,7 @@ class OverwrittenCommit:
             add_entry(logged_path(self._root, each), file.queue, each, schema, data_change=True) for each in copies
         ]
         # This tells a second attempt that the file was dealt with.
-        marker = {key: action[key] for key in ("path", "partitionValues", "size")}
-        return [*entries, {"remove": {**marker, "dataChange": False, "deletionTimestamp": action["modificationTime"]}}]
+        return [*entries, {"remove": _file_fields(action) | {"deletionTimestamp": action["modificationTime"]}}]
 
     def _record(self, queue: str, transaction: dict[str, Any]) -> dict[str, Progress]:
         try:
@@ -144,6 +217,29 @@ class OverwrittenCommit:
 
 def _actions(entries: Iterable[Entry], kind: str) -> list[dict[str, Any]]:
     return [entry[kind] for entry in entries if entry.get(kind)]
+
+
+def _paths(entries: Iterable[Entry], kind: str) -> set[str]:
+    return {action["path"] for action in _actions(entries, kind)}
+
+
+def _undo(entries: Sequence[Entry], replaced: set[str]) -> list[Entry]:
+    """Exchange the files of a commit for its inputs again, except for those that were replaced since."""
+    now = int(time.time() * 1000)
+    inputs = [each for each in _actions(entries, "remove") if each["path"] not in replaced]
+    return [
+        *({"add": _file_fields(each) | {"modificationTime": now}} for each in inputs),
+        *({"remove": _file_fields(each) | {"deletionTimestamp": now}} for each in _actions(entries, "add")),
+    ]
+
+
+def _file_fields(action: dict[str, Any]) -> dict[str, Any]:
+    return {**{key: action[key] for key in ("path", "partitionValues", "size")}, "dataChange": False}
+
+
+def _has_metadata(table: DeltaTable, metadata: dict[str, Any]) -> bool:
+    has_schema = table.schema() == Schema.from_json(metadata["schemaString"])
+    return has_schema and table.metadata().configuration == metadata.get("configuration", {})
 
 
 def _source(action: dict[str, Any]) -> tuple[str, str, str]:

@@ -18,7 +18,7 @@ from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import Storage, delta_location
 
 if TYPE_CHECKING:
-    from deltalake import DeltaTable
+    from deltalake import DeltaTable, Schema
     from pyspark.sql import SparkSession
 
 LOG = "_delta_log"
@@ -99,7 +99,12 @@ def delta_errors(action: str) -> Iterator[None]:
 
 def table_schema(table: "DeltaTable") -> pa.Schema:
     """Return all columns, including the partition columns."""
-    return pa.schema([(field.name, nullable(field.type)) for field in pa.schema(table.schema().to_arrow())])
+    return arrow_schema(table.schema())
+
+
+def arrow_schema(schema: "Schema") -> pa.Schema:
+    """Convert a Delta schema to the form in which files are written."""
+    return pa.schema([(field.name, nullable(field.type)) for field in pa.schema(schema.to_arrow())])
 
 
 def event_time(table: "DeltaTable") -> str:

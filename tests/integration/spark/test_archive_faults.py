@@ -11,7 +11,11 @@ import pytest
 
 from forebay.client import make_message
 from forebay.runtime import ServiceError
+from forebay_spark.archive import delete_rows
+from forebay_spark.archive.delta_log import DeltaLog
+from forebay_spark.archive.destination import Destination
 from forebay_spark.errors import StorageError
+from forebay_spark.runtime.locations import Location
 from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 from support.common.processes import Running
@@ -19,6 +23,7 @@ from support.spark.archives import committed_bodies, run_archive, table_rows
 from support.spark.cluster import LocalCluster, executors_of, kill_tree
 from support.spark.delaying_proxy import delaying_proxy
 from support.spark.jobs import run_job
+from support.spark.ledgers import overwriting
 from support.spark.queues import numbered
 
 pytestmark = pytest.mark.slow
@@ -79,6 +84,27 @@ def test_the_delayed_commit_of_a_killed_run_is_refused(store, s3_server, bucket,
     assert (committed_bodies(lake), store.bodies(queue)) == (numbered(4), [])
     assert run_job(None, "convert-archive", "--output", lake).values["rows"] == 4
     assert table_rows(lake, "body") == [(body,) for body in numbered(4)]
+
+
+def test_batch_and_deletion_that_an_optimize_overwrites_are_repeated(store, bucket, monkeypatch):
+    def archive(bodies):
+        store.publish(queue, bodies)
+        assert not run_archive(*job, "--format", "delta", "--file-size", "1KiB", "--max-rows-per-batch", 1).failures
+
+    queue, lake = store.new_queue(), f"{bucket}/lake"
+    job = "--store", store.server.address, "--queue", queue, "--output", lake
+    table = Destination.open(Location.parse(lake), None)
+    monkeypatch.setattr(DeltaLog, "checkpoint", lambda _: None)  # it would keep the job's commits
+    archive([b"a", b"b"])
+    with overwriting(table, lambda other: other.optimize.compact()):
+        archive([b"c"])
+    assert (committed_bodies(lake), store.bodies(queue)) == ([b"a", b"b"], [])
+    archive([b"d"])
+    with overwriting(table, lambda other: other.optimize.compact()):
+        assert delete_rows(lake, "body = 'a'") == 1
+    assert committed_bodies(lake) == [b"a", b"b", b"c", b"d"]
+    archive([b"e"])
+    assert committed_bodies(lake) == [b"b", b"c", b"d", b"e"]
 
 
 @pytest.mark.timeout(900)

@@ -1,6 +1,7 @@
 """Commits batches to a table as the job does, without a Store, and commits as other engines do."""
 
 import json
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
@@ -8,6 +9,7 @@ from forebay_spark.archive.delta_ledger import DeltaLedger, TableCommits
 from forebay_spark.archive.delta_log import DeltaLog
 from forebay_spark.archive.delta_settings import TableOptions
 from forebay_spark.archive.sources import Source
+from forebay_spark.archive.table import commit_file
 from support.spark.archive_files import row, write_rows
 from support.spark.archives import delta_table
 
@@ -32,10 +34,22 @@ def advance(ledger, *files):
 
 def commit_rows(destination, ledger, positions, **columns):
     """Commit a batch, and return its version."""
-    advance(
-        ledger, write_rows(destination, [row(each, store="main", incarnation="a", **columns) for each in positions])
-    )
-    return delta_table(destination.root.path).version()
+    columns = {"store": "main", "incarnation": "a", **columns}
+    advance(ledger, write_rows(destination, [row(each, **columns) for each in positions]))
+    return delta_table(destination.root).version()
+
+
+@contextmanager
+def overwriting(destination, operation):
+    """Let deltalake prepare the next version before a block, and write it without a condition afterwards."""
+    table = delta_table(destination.root)
+    version = table.version() + 1
+    file = commit_file(destination.root, version)
+    operation(table)
+    data = destination.storage.read(file)
+    destination.storage.delete(file)
+    yield version
+    destination.storage.write(file, data)
 
 
 def write_version(destination, version, **summary):

@@ -29,7 +29,7 @@ def derive(resource: Resource, items: Mapping[Ref, Item]) -> Item:
         if error := next(filter(None, errors), None):
             item.report(Health.WARNING, "ArchiveFailing", error, "See the log of `forebay up`.")
         if archive.get("figures", {}).get("gaps"):
-            problem = "Messages left their queues before they were archived."
+            problem = "Messages or changes are missing from the archive."
             item.report(Health.WARNING, "ArchiveGaps", problem, "List and clear them with `forebay spark gaps`.")
     return item
 

@@ -8,6 +8,7 @@ import pytest
 
 from forebay.api.table_schema import parse_schema
 from forebay_spark.archive import commit_copies, delete_rows
+from forebay_spark.archive.backfill import Backfill
 from forebay_spark.archive.delta_maintenance import Maintenance
 from forebay_spark.archive.delta_schema import apply_options
 from forebay_spark.archive.delta_settings import TableOptions
@@ -15,8 +16,8 @@ from forebay_spark.archive.destination import Destination, RulesChangedError
 from forebay_spark.archive.schema_history import BodySchema
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import create_with_rows, row, write_rows
-from support.spark.archives import committed_bodies, delta_table
-from support.spark.ledgers import commit_rows, open_ledger, start_job, write_version
+from support.spark.archives import committed_bodies, committed_files, delta_table, read_file, table_rows
+from support.spark.ledgers import commit_rows, open_ledger, overwriting, start_job, write_version
 
 pytestmark = pytest.mark.usefixtures("without_syncs")
 
@@ -85,12 +86,69 @@ def test_repair_that_is_interrupted_doubles_no_row_after_a_merge(table, job, led
     assert positions(table) == [0, 1]
 
 
-def test_commit_that_a_checkpoint_has_kept_is_not_added_twice(table, job, ledger, caplog):
+def test_commit_that_a_checkpoint_has_kept_is_not_added_twice(table, job, ledger):
     version = commit_rows(table, ledger, [1])
     job.log.checkpoint()
     write_version(table, version)
     start_job(table)
-    assert (positions(table), "a checkpoint may have kept" in caplog.text) == ([0, 1], True)
+    assert positions(table) == [0, 1]
+
+
+@pytest.mark.parametrize("is_merged", [False, True])
+def test_delete_that_a_checkpoint_hides_is_repeated(table, job, ledger, is_merged):
+    commit_rows(table, ledger, [1, 2])
+    with overwriting(table, lambda other: other.delete("position % 2 = 1")):
+        commit_rows(table, ledger, [5], seconds=1)
+        job.log.checkpoint()
+        if is_merged:
+            merge(table, job)
+    assert (gaps(table), positions(table)) == ([], [0, 2, 5])
+
+
+@pytest.mark.parametrize(
+    ("operation", "remaining"),
+    [
+        (lambda other: other.optimize.compact(), [0, 1, 2, 3, 4]),
+        (lambda other: other.delete("position = 1"), [0, 2, 3, 4]),
+    ],
+    ids=["optimize", "delete"],
+)
+def test_rewrite_that_arrives_after_a_merge_of_its_files_doubles_no_row(table, job, ledger, operation, remaining):
+    commit_rows(table, ledger, [1, 2])
+    commit_rows(table, open_ledger(table, "other"), [3], store="other")
+    with overwriting(table, operation):
+        commit_rows(table, ledger, [4])
+        merge(table, job)
+    assert (gaps(table), positions(table)) == ([], remaining)
+
+
+def test_property_that_a_checkpoint_hides_is_set_again(table, job, ledger, tmp_path):
+    with overwriting(table, lambda other: other.alter.set_table_properties({"delta.appendOnly": "true"})):
+        commit_rows(table, ledger, [1])
+        job.log.checkpoint()
+    assert (gaps(table), delta_table(tmp_path).metadata().configuration["delta.appendOnly"]) == ([], "true")
+
+
+def test_hidden_update_whose_files_are_merged_becomes_a_gap(table, job, ledger):
+    with overwriting(table, lambda other: other.update({"priority": "1"})) as version:
+        commit_rows(table, ledger, [1])
+        job.log.checkpoint()
+        merge(table, job)
+    assert (gaps(table), positions(table)) == ([("changeLost", version, 0, ())], [0, 1])
+
+
+@pytest.mark.parametrize("is_hidden", [False, True])
+def test_repair_that_is_run_twice_repeats_the_other_commit_at_most_once(table, job, ledger, tmp_path, is_hidden):
+    commit_rows(table, ledger, [1, 2])
+    with overwriting(table, lambda other: other.update({"priority": "1"}, predicate="position = 1")):
+        commit_rows(table, ledger, [3])
+        if is_hidden:
+            job.log.checkpoint()
+    copies = {file: file.read_bytes() for file in tmp_path.glob("_forebay_commits/*")}
+    start_job(table)
+    for file, data in copies.items():
+        file.write_bytes(data)
+    assert (gaps(table), table_rows(tmp_path, "position", "priority")) == ([], [(0, 0), (1, 1), (2, 0), (3, 0)])
 
 
 def test_batch_that_another_run_has_written_again_is_not_repeated(table, ledger):
@@ -122,6 +180,39 @@ def test_overwritten_deletion_is_repeated(table, ledger, tmp_path):
     write_version(table, delta_table(tmp_path).version())
     start_job(table)
     assert positions(table) == [0, 2]
+
+
+def test_deletion_that_an_optimize_overwrites_is_repeated_without_later_messages(table, ledger):
+    commit_rows(table, ledger, [1, 2])
+    with overwriting(table, lambda other: other.optimize.compact()):
+        delete_rows(table.root, "position % 2 = 1")
+        commit_rows(table, ledger, [3], seconds=0.000001)
+    assert positions(table) == [0, 1, 2, 3]
+    assert (gaps(table), positions(table)) == ([], [0, 2, 3])
+
+
+def test_backfill_that_an_optimize_overwrites_becomes_a_gap(table, job, ledger):
+    commit_rows(table, ledger, [1])
+    apply_options(table, job.log, TableOptions(BodySchema(parse_schema("id INT FROM $"))), ["orders"])
+    with overwriting(table, lambda other: other.optimize.compact()) as version:
+        Backfill(table, job.log, ledger.rules()).run(lambda _: True)
+    assert (gaps(table), positions(table)) == ([("changeLost", version, 0, ())], [0, 1])
+
+
+def test_widening_that_an_optimize_overwrites_is_repeated(table, job, ledger, tmp_path):
+    commit_rows(table, ledger, [1])
+    apply_options(table, job.log, TableOptions(BodySchema(parse_schema("id INT"))), ["orders"])
+    with overwriting(table, lambda other: other.optimize.compact()):
+        apply_options(table, job.log, TableOptions(BodySchema(parse_schema("id BIGINT"))), ["orders"])
+    assert (gaps(table), positions(table)) == ([], [0, 1])
+    assert delta_table(tmp_path).schema().fields[-1].type.type == "long"
+    assert {str(read_file(file)["id"].type) for file in committed_files(tmp_path)} == {"int64"}
+
+
+def test_change_of_the_schema_that_another_one_overwrites_becomes_a_gap(table, job, ledger):
+    with overwriting(table, lambda other: other.alter.set_table_properties({"delta.appendOnly": "true"})) as version:
+        apply_options(table, job.log, TableOptions(BodySchema(parse_schema("id INT"))), ["orders"])
+    assert gaps(table) == [("changeLost", version, 0, ())]
 
 
 def test_overwritten_change_of_the_schema_is_repeated(table, job, tmp_path):
