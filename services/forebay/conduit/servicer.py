@@ -209,7 +209,8 @@ class ConduitServicer(GeneratedServicer):
     async def Query(self, request: pb.QueryRequest, context: Context) -> AsyncIterator[pb.QueryResponse]:
         """Query all peers."""
         node = self._node()
-        send_heartbeats(context, pb.QueryResponse)
+        if request.heartbeats:
+            send_heartbeats(context, pb.QueryResponse)
         with self._running(QueryStream(node.runtime)) as stream, translate_errors("uri"):
             async for response in stream.run(request):
                 yield response

@@ -129,7 +129,7 @@ class ConduitClient(ServiceClient):
         """
         length = Duration()
         length.FromTimedelta(timedelta(seconds=as_seconds("deadline", deadline, high=MAX_QUERY_SECONDS)))
-        call = self._stub().Query(pb.QueryRequest(uri=uri, payload=payload, deadline=length))
+        call = self._stub().Query(pb.QueryRequest(uri=uri, payload=payload, deadline=length, heartbeats=True))
         try:
             with service_errors(self._channel):
                 async for response in call:

@@ -420,14 +420,16 @@ class PullResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class QueryRequest(_message.Message):
-    __slots__ = ("uri", "payload", "deadline")
+    __slots__ = ("uri", "payload", "deadline", "heartbeats")
     URI_FIELD_NUMBER: _ClassVar[int]
     PAYLOAD_FIELD_NUMBER: _ClassVar[int]
     DEADLINE_FIELD_NUMBER: _ClassVar[int]
+    HEARTBEATS_FIELD_NUMBER: _ClassVar[int]
     uri: str
     payload: bytes
     deadline: _duration_pb2.Duration
-    def __init__(self, uri: _Optional[str] = ..., payload: _Optional[bytes] = ..., deadline: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    heartbeats: bool
+    def __init__(self, uri: _Optional[str] = ..., payload: _Optional[bytes] = ..., deadline: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., heartbeats: _Optional[bool] = ...) -> None: ...
 
 class QueryResponse(_message.Message):
     __slots__ = ("replies", "end", "unanswered")
