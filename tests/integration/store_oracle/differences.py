@@ -40,7 +40,7 @@ class Difference(StrEnum):
         "advanced by a message that goes to the back."
     )
     QUORUM_BACK = (
-        "A message at the [back](#requeued-messages) counts as delayed until its turn, so `drop-head` passes it over."
+        "A message at the [back](#requeued-messages) counts as delayed until its turn, and `drop-head` drops it first."
     )
     QUORUM_LETTERS = "A dead letter of a quorum queue is a new message to its target: its delivery count starts again."
     DURABLE_LETTERS = (

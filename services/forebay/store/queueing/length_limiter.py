@@ -7,6 +7,7 @@ from forebay.store.backing.run import Run, total
 from forebay.store.queueing import limits
 from forebay.store.queueing.dead_letters import deaths
 from forebay.store.queueing.dead_letters.publisher import DeadLetterPublisher
+from forebay.store.queueing.delivery.redelivery import Redelivery
 from forebay.store.queueing.queue_core import QueueCore
 
 MAX_TRIM_PASSES = 500
@@ -24,12 +25,14 @@ class LengthLimiter:
         core: QueueCore,
         dead_letters: DeadLetterPublisher,
         demand: Callable[[int, int], int],
+        redelivery: Callable[[], Redelivery],
         *,
         on_overflow: Callable[[Sequence[Run]], None],
     ) -> None:
         """`demand` is that of `DeliveryDispatcher`. `on_overflow` receives the messages that are dropped."""
         self._on_overflow = on_overflow
         self._demand = demand
+        self._redelivery = redelivery
         self._core = core
         self._dead_letters = dead_letters
         self.largest = 0
@@ -42,6 +45,9 @@ class LengthLimiter:
             return
         if max(self._excess_letters()) > 0 or self._needs_sample:
             core.wake()
+        redelivery = self._redelivery()
+        if redelivery.back.count and self._excess_with(redelivery.back.count, redelivery.back.size_bytes):
+            redelivery.advance_back(entirely=True)  # They are the oldest, so they are dropped first.
         for _ in range(MAX_TRIM_PASSES):
             if not (count := self.excess):
                 return
@@ -112,10 +118,16 @@ class LengthLimiter:
     @property
     def excess(self) -> int:
         """Lower bound on the number of ready messages to drop."""
+        return self._excess_with(0, 0)
+
+    def _excess_with(self, requeued: int, requeued_bytes: int) -> int:
+        """Return `excess` as it would be if this many held messages were ready."""
         core = self._core
         if core.spec.overflow != "drop-head" or not limits.has_limit(core.spec) or self._needs_sample:
             return 0
         ready = self.depth._replace(ready=len(core.backing), ready_bytes=core.backing.octets, letters=0, letter_bytes=0)
+        if requeued:
+            ready = limits.with_requeued(ready, requeued, requeued_bytes)
         excess = limits.excess(core.spec, ready, self.largest)
         if excess and not core.spec.count_unacked:
             demand = self._demand(ready.ready, ready.ready_bytes)

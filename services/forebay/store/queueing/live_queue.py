@@ -168,7 +168,11 @@ class LiveQueue:
             on_waiting=lambda span: self.dispatcher.end_turns(span),
         )
         self._limiter = LengthLimiter(
-            self.core, self.dead_letters, lambda *ready: self.dispatcher.demand(*ready), on_overflow=self._overflowed
+            self.core,
+            self.dead_letters,
+            lambda *ready: self.dispatcher.demand(*ready),
+            lambda: self.dispatcher.redelivery,
+            on_overflow=self._overflowed,
         )
         self.dispatcher: DeliveryDispatcher = DeliveryDispatcher(
             self.core,

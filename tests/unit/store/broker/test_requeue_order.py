@@ -88,6 +88,23 @@ async def test_message_at_the_back_keeps_its_place_in_a_queue_that_refuses_publi
     assert await peer.bodies("jobs") == [b"d", b"e", b"f"]
 
 
+@pytest.mark.parametrize("limit", [{"x-max-length": 3}, {"x-max-length-bytes": 3}])
+@pytest.mark.parametrize("is_requeued_first", [True, False])
+async def test_message_at_the_back_is_dropped_first_at_the_length_limit(core, limit, is_requeued_first):
+    peer = await start(core, UNLIMITED | limit)
+    delivery = await peer.call(Basic.Get(0, "jobs"))
+    if not is_requeued_first:
+        await core.publish("jobs", b"c", exchange="")
+    peer.send(Basic.Reject(delivery.delivery_tag, requeue=True))
+    await peer.call(Queue.Declare(0, "jobs", passive=True))
+    if is_requeued_first:
+        assert core.hub.queue("jobs").status().delayed == 1
+        await core.publish("jobs", b"c", exchange="")
+    await core.hub.flush()
+    assert core.hub.queue("jobs").ready_messages == 3
+    assert await peer.bodies("jobs") == [b"a", b"b", b"c"]
+
+
 async def test_deletion_counts_a_message_at_the_back(core):
     peer = await start(core, UNLIMITED)
     await requeue_first(peer)
