@@ -66,10 +66,11 @@ class BacklogSpace:
 
     def measure(self, log: MessageLog, recovering: Container[str] = ()) -> dict[str, list[Shortage]]:
         """Return the virtual hosts without space. Those that are `full` or `recovering` need a tenth to spare."""
+        stopped = {host for host, shortages in self._shortages.items() if not shortages[0].may_trim}
         self._shortages = {}
         uncounted = log.index_bytes - self._memory.total_cost
         if self.full or abs(uncounted) > self._memory.margin or not self._memory.is_ample(abs(uncounted)):
-            self._measure_memory(log, recovering)
+            self._measure_memory(log, recovering, stopped)
         if self.full or log.size_bytes >= self._disk.budget() * (1 - 2 * RESERVED_SHARE):
             self._measure_disk(log, recovering)
         return self._shortages
@@ -84,7 +85,8 @@ class BacklogSpace:
     def _spare(self, host: str, used: int, recovering: Container[str]) -> float:
         return used * HYSTERESIS if host in self.full or host in recovering else 0
 
-    def _measure_memory(self, log: MessageLog, recovering: Container[str]) -> None:
+    def _measure_memory(self, log: MessageLog, recovering: Container[str], stopped: Container[str]) -> None:
+        """`stopped` has the virtual hosts whose backlogs were small, and had only ceased to grow."""
         self.count_memory(log)
         budget = self._context.quotas.memory
         reserves = self._memory.reserves()
@@ -100,9 +102,10 @@ class BacklogSpace:
             if not log.feed_bytes[host] or room >= min(used, margin) + spare:
                 continue
             messages = pending * log.feed_bytes[host] / log.feed_bytes.total()
-            total = self._memory.total_cost + spare
+            to_trim = 0 if host in stopped else spare
+            total = self._memory.total_cost + to_trim
             # Small backlogs lose nothing for what other kinds of state hold.
-            is_small = total <= safe_bytes or for_mqtt.get(host, 0) / weight >= 2 * min(used, margin) + spare
+            is_small = total <= safe_bytes or for_mqtt.get(host, 0) / weight >= 2 * min(used, margin) + to_trim
             if not is_small:
                 self._shortages[host] = [Shortage(True, messages, room / MESSAGE_BYTES)]
             elif total > margin and budget.below_ceiling < spare:

@@ -151,7 +151,7 @@ async def test_offline_backlog_above_the_average_does_not_pay_for_a_larger_conne
 
 
 @pytest.mark.parametrize("overflow", [TRIM, BLOCK])
-@pytest.mark.parametrize(("mqtt_share", "other_share"), [(0.18, 0.88), (0.18, 2), (0.47, 0.5), (0.9, 0.1)])
+@pytest.mark.parametrize(("mqtt_share", "other_share"), [(0.18, 0.88), (0.195, 2), (0.47, 0.5), (0.9, 0.1)])
 async def test_backlog_keeps_its_room_beside_uses_other_than_mqtt(core, overflow, mqtt_share, other_share):
     configure(core, backlog_overflow=overflow)
     (await subscriber(core, name="oven", pattern="commands")).send(DISCONNECT)
@@ -163,7 +163,7 @@ async def test_backlog_keeps_its_room_beside_uses_other_than_mqtt(core, overflow
     memory.shares = lambda: shares
     memory.kinds = [kind for kind in memory.kinds if kind.is_mqtt]
     memory.other_uses = [lambda: int(size * other_share)]
-    assert await trim(core) == 0
+    assert [await trim(core), await trim(core)] == [0, 0]
     assert bool(core.mqtt.space.full) == (other_share > 1)
 
 
