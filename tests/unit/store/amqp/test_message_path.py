@@ -116,6 +116,17 @@ async def test_replies_precede_the_deliveries_that_their_methods_cause(core, pee
         assert (await peer.receive()).body == body
 
 
+async def test_channel_can_raise_its_prefetch_on_a_quorum_queue(core, peer):
+    """The upgrade page recommends this to Celery workers that hold scheduled tasks."""
+    await core.declare("tasks", {"x-queue-type": "quorum"})
+    await core.publish("tasks", b"scheduled", b"next", exchange="")
+    await peer.call(Basic.Qos(0, 1, global_qos=True))
+    await peer.call(Basic.Consume(0, "tasks", "worker"))
+    await peer.receive()
+    await peer.call(Basic.Qos(0, 2, global_qos=True))
+    assert (await peer.receive()).body == b"next"
+
+
 async def test_transient_message_of_a_transaction_waits_for_the_persistent_one(core, peer):
     await core.declare("notices")
     await peer.call(Basic.Consume(0, "notices", "worker", no_ack=True))
