@@ -118,6 +118,7 @@ class SharedStore:
         cluster = self._cluster
         logins = f"{name}-user", f"{name}-device"
         assert all([await self._logs_in(each) for each in logins]), "they could not log in before"
+        cpu = self._cpu()
         started = time.perf_counter()
         await cluster.client.delete("StoreUser", cluster.namespace, logins[0])
         await cluster.apply(secret(f"{name}-devices", passwords=password_file([f"{name}-kept"])))
@@ -125,6 +126,7 @@ class SharedStore:
             await eventually(partial(self._is_refused, login), within=PATIENCE, every=0.2)
             print(f"  {login} was refused after {time.perf_counter() - started:.1f} s", flush=True)
         seconds = time.perf_counter() - started
+        print(f"  meanwhile the operator used {self._cpu() - cpu:.1f} s of CPU time", flush=True)
         assert await self._logs_in(f"{name}-kept"), "another device lost its access"
         return seconds
 
