@@ -20,8 +20,8 @@ allNamespaces: false
 # `crds.enabled`.
 userRoles: null
 # Create a ValidatingAdmissionPolicy that makes `kubectl apply` print the warnings of `forebay validate`. It refuses
-# nothing, and serves the whole cluster. You must be allowed to create admission policies.
-applyWarnings: false
+# nothing. Null: only if the user roles are created.
+applyWarnings: null
 
 # Image of the operator and the services.
 image:

@@ -1,6 +1,6 @@
-{{/* Makes `kubectl apply` show the warnings of `forebay validate`, in the whole cluster. It is off by default, because a
-chart cannot find out whether its user may create admission policies: a forbidden `lookup` fails the release too. */}}
-{{- if .Values.applyWarnings }}
+{{/* Makes `kubectl apply` show the warnings of `forebay validate`. Like the user roles, it serves the whole cluster. */}}
+{{- $default := ternary .Values.userRoles .Values.crds.enabled (kindIs "bool" .Values.userRoles) }}
+{{- if ternary .Values.applyWarnings $default (kindIs "bool" .Values.applyWarnings) }}
 {{- $name := include "forebay.globalName" . | replace ":" "." }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

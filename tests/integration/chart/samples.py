@@ -29,7 +29,6 @@ SAMPLES = {
         }
     },
     "everything": {
-        "applyWarnings": True,
         "commonLabels": {"team": "news"},
         "image": {"digest": f"sha256:{'0' * 64}", "pullPolicy": "Always", "pullSecrets": ["registry"]},
         "operator": {**PODS, "podAnnotations": {"example.com/note": "yes"}},

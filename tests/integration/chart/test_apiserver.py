@@ -238,11 +238,11 @@ async def test_release_owns_and_upgrades_its_crds_and_leaves_only_them_with_thei
     assert admin.get("spill", "kept", "-n", namespace)["metadata"]["uid"] == uid
 
 
-def test_installation_creates_all_crds_and_leaves_room_in_helms_record(apiserver, namespace, release):
+def test_default_installation_creates_all_crds_and_leaves_room_in_helms_record(apiserver, namespace, release):
     names = [path.stem for path in CRDS.glob("*.yaml")]
     apiserver.admin.kubectl("delete", "crd", *names)
     with apiserver.prioritized():
-        release("install", CHART, "--set=applyWarnings=true")
+        release("install", CHART)
     apiserver.admin.kubectl("wait", "--for=condition=Established", "crd", *names)
     assert all(has_current_schema(apiserver, name) for name in names)
     record = apiserver.admin.get("secret", "sh.helm.release.v1.it.v1", "-n", namespace)

@@ -74,11 +74,6 @@ def test_namespaced_release_without_crds_has_no_cluster_role(sample):
     assert not [body["kind"] for body in rendered(sample) if body["kind"].startswith("ClusterRole")]
 
 
-def test_release_needs_the_right_to_create_admission_policies_only_if_it_asks_for_warnings():
-    assert not of_kind(render({"userRoles": True}), "ValidatingAdmissionPolicy")
-    assert of_kind(rendered("everything"), "ValidatingAdmissionPolicy")
-
-
 def test_cluster_role_grants_no_access_to_secrets():
     (role,) = of_kind(rendered("cluster-wide"), "ClusterRole")
     assert "secrets" not in {resource for _, resource, _ in permissions(role)}
