@@ -9,25 +9,27 @@ from celery import Celery
 from packaging.version import Version
 from pika.exceptions import ChannelClosedByBroker
 
+from integration.store_amqp.celery_app import QUEUES, declared
 from support.common.environment import TESTS
 from support.common.eventually import eventually
 from support.common.processes import Running
 
 
 @pytest.mark.slow
-async def test_celery_runs_tasks_of_two_queues_behind_more_scheduled_ones_than_its_prefetch(server, tmp_path):
-    queues = "mail", "reports"
+@pytest.mark.parametrize("kind", ["classic", "quorum"])
+async def test_celery_runs_tasks_of_two_queues_behind_more_scheduled_ones_than_its_prefetch(server, tmp_path, kind):
     with Celery(broker=server.amqp_url, set_as_current=False) as producer:
-        for queue in queues:
+        producer.conf.task_queues = declared(kind)
+        for queue in QUEUES:
             for _ in range(10):
                 producer.send_task("touch", [str(tmp_path / "tomorrow")], queue=queue, countdown=86_400)
             producer.send_task("touch", [str(tmp_path / queue)], queue=queue)
     command = ["-m", "celery", "--app", "integration.store_amqp.celery_app", "worker", "--pool=solo", "--concurrency=1"]
-    command += ["--queues", ",".join(queues), "--without-gossip", "--without-mingle"]
-    environment = {"PYTHONPATH": str(TESTS), "BROKER_URL": server.amqp_url}
+    command += ["--without-gossip", "--without-mingle"]
+    environment = {"PYTHONPATH": str(TESTS), "BROKER_URL": server.amqp_url, "QUEUE_TYPE": kind}
     worker = Running([sys.executable, *command], tmp_path / "worker.log", environment)
     try:
-        await eventually(lambda: all((tmp_path / queue).exists() for queue in queues))
+        await eventually(lambda: all((tmp_path / queue).exists() for queue in QUEUES))
     finally:
         worker.kill()
 

@@ -63,6 +63,10 @@ class Difference(StrEnum):
     SIZE_LIMIT = "`x-max-length-bytes` is approximate if the properties of messages vary in size."
     BLIND_COPIES = "`x-death` keeps the routing key of a message with `BCC` that is dead-lettered more than once."
     NO_PRIORITIES = "A queue with `x-max-priority: 0` has no priorities, rather than those of 0 and 1."
+    RAISED_PREFETCH = (
+        "A higher prefetch that no new consumer takes within 5 seconds also applies to the channel's consumers of "
+        "quorum queues, so that scheduled tasks do not block a Celery worker."
+    )
     ONE_METHOD = "A connection handles one synchronous method at a time, on all of its channels."
 
 

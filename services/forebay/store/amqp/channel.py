@@ -187,7 +187,7 @@ class Channel:
         if whole_channel:
             self.consuming.limit_channel(count)
         else:
-            self.consuming.prefetch = count
+            self.consuming.limit_consumers(count)
 
     async def _basic_consume(
         self, name: str, tag: str, no_local: bool, no_ack: bool, exclusive: bool, no_wait: bool, arguments: Table

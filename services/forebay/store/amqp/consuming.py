@@ -7,6 +7,7 @@ from itertools import takewhile
 
 from forebay.runtime.errors import NotFoundError, ServiceError
 from forebay.store.amqp.link import Link
+from forebay.store.amqp.unused_prefetch import UnusedPrefetch
 from forebay.store.amqp_codec import frames
 from forebay.store.amqp_codec.deliveries import DeliveryEncoder
 from forebay.store.amqp_codec.errors import AmqpError, Code
@@ -40,11 +41,13 @@ class Consuming:
         self._subscribe = subscribe
         self._fail = fail
         self._shared = SharedPrefetch()
+        self._unused_prefetch = UnusedPrefetch()
         self._has_priorities = False
         self._holders: dict[Subscription, None] = {}
         """Those of `basic.get` and of cancelled consumers, while they have unsettled deliveries."""
         self._getters: dict[Queue, Subscription] = {}
         self._encoders: dict[Subscription, DeliveryEncoder] = {}
+        self._first_prefetches: dict[Subscription, int] = {}
         self._next_tag = 1
         self._counted = 0
         """The number of consumers for which the connection is charged."""
@@ -60,6 +63,7 @@ class Consuming:
     def consume(self, queue: Queue, tag: str, *, no_ack: bool, exclusive: bool, priority: int) -> None:
         """Start a consumer. Its deliveries begin in the next iteration of the event loop."""
         self._count(len(self.consumers) + 1)
+        self._unused_prefetch.reset()
         peer = self._link.client.peer
         prefetch = (not no_ack and self.prefetch) or UNLIMITED
         consumer = partial(
@@ -80,6 +84,7 @@ class Consuming:
                 raise AmqpError.in_exclusive_use(queue.spec.name, error) from None
             raise
         self.consumers[tag] = subscription
+        self._first_prefetches[subscription] = prefetch
         self._has_priorities |= priority != 0
         self._encoders[subscription] = DeliveryEncoder(self._channel, self._link.frame_max, tag)
 
@@ -121,6 +126,19 @@ class Consuming:
         elif consuming and "consumer_cancel_notify" in self._link.capabilities:
             self._link.notify(frames.method_frame(self._channel, Method.BASIC_CANCEL, tag, True))
 
+    def limit_consumers(self, prefetch: int) -> None:
+        """Limit the unacknowledged deliveries of each new consumer."""
+        self.prefetch = prefetch
+        if self.consumers:
+            self._unused_prefetch.note(self._raise_prefetches)
+
+    def _raise_prefetches(self) -> None:
+        """Give the channel's prefetch to its consumers of quorum queues, but no less than each has started with."""
+        for subscription, first in self._first_prefetches.items():
+            if subscription.started and subscription.queue.spec.always_persistent:
+                subscription.consumer.prefetch = max(first, self.prefetch)
+                subscription.wake()
+
     def limit_channel(self, prefetch: int) -> None:
         """Limit the unacknowledged deliveries of all consumers together."""
         self._shared.limit = prefetch
@@ -151,6 +169,7 @@ class Consuming:
     def close(self) -> None:
         """Stop all consumers, and requeue the unacknowledged deliveries."""
         self.stop()
+        self._unused_prefetch.reset()
         for subscription in (*self.consumers.values(), *self._holders):
             self._close(subscription)
         self.consumers.clear()
@@ -171,6 +190,7 @@ class Consuming:
     def _close(self, subscription: Subscription) -> None:
         subscription.close()
         self._encoders.pop(subscription, None)
+        self._first_prefetches.pop(subscription, None)
         self._holders.pop(subscription, None)
         if self._getters.get(subscription.queue) is subscription:
             del self._getters[subscription.queue]

@@ -9,6 +9,7 @@ from pika.spec import Basic, Confirm, Queue, Tx
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.python_gc import collection_paused
 from forebay.store.access.principal import UNRESTRICTED
+from forebay.store.amqp import unused_prefetch
 from support.store.amqp_peer import AmqpPeer, encode_method, publish_frames
 
 
@@ -116,14 +117,22 @@ async def test_replies_precede_the_deliveries_that_their_methods_cause(core, pee
         assert (await peer.receive()).body == body
 
 
-async def test_channel_can_raise_its_prefetch_on_a_quorum_queue(core, peer):
-    """The upgrade page recommends this to Celery workers that hold scheduled tasks."""
-    await core.declare("tasks", {"x-queue-type": "quorum"})
+@pytest.mark.parametrize("has_new_consumer", [False, True])
+async def test_higher_prefetch_reaches_a_quorum_consumer_unless_a_new_one_takes_it(
+    core, peer, monkeypatch, has_new_consumer
+):
+    monkeypatch.setattr(unused_prefetch, "WAIT_SECONDS", 1000 if has_new_consumer else 0)
+    queue = await core.declare("tasks", {"x-queue-type": "quorum"})
     await core.publish("tasks", b"scheduled", b"next", exchange="")
-    await peer.call(Basic.Qos(0, 1, global_qos=True))
+    await peer.call(Basic.Qos(0, 1))
     await peer.call(Basic.Consume(0, "tasks", "worker"))
     await peer.receive()
-    await peer.call(Basic.Qos(0, 2, global_qos=True))
+    await peer.call(Basic.Qos(0, 2))
+    if has_new_consumer:
+        await peer.call(Basic.Consume(0, "orders", "other"))
+        await peer.call(Basic.Qos(0, 3))
+        assert queue.status().unacked == 1
+        return
     assert (await peer.receive()).body == b"next"
 
 
