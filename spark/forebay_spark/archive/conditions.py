@@ -62,6 +62,11 @@ def _spark_condition(logged: Any) -> str:
     return _DATE.sub(r"'\g<0>'", _SPARK_COLUMN_ID.sub("", condition))
 
 
+def check_condition(schema: pa.Schema, condition: str) -> None:
+    """Raise `ConditionError` unless deltalake can evaluate a condition for these columns."""
+    remaining_rows(pa.Table.from_pylist([{}], schema), condition)
+
+
 def remaining_rows(rows: pa.Table, condition: str) -> NDArray[np.bool_]:
     """Return whether each row stays. Raises `ConditionError` or `StorageError`.
 

@@ -9,7 +9,7 @@ from uuid import uuid4
 import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable
 
-from forebay_spark.archive.conditions import remaining_rows
+from forebay_spark.archive.conditions import check_condition
 from forebay_spark.archive.delta_actions import change_data_entry
 from forebay_spark.archive.delta_log import DeltaLog, Revision
 from forebay_spark.archive.delta_protocol import check_removals
@@ -48,7 +48,7 @@ class TableDeletion:
             check_removals(table, self._root, [{"remove": {"dataChange": True}}])
             schema = table_schema(table)
             has_null_partitions = any(None in each.values() or "" in each.values() for each in table.partitions())
-        remaining_rows(pa.Table.from_pylist([{}], schema), self._condition)  # refuses an invalid one
+        check_condition(schema, self._condition)
         if has_null_partitions:  # only other engines write such files
             condition = f"({self._condition}\n) AND (queue IS NULL OR date IS NULL)"
             self._deleted += self._log.update(lambda latest: latest.delete(condition)).get("num_deleted_rows") or 0

@@ -11,7 +11,7 @@ from typing import Any
 
 from deltalake import DeltaTable, Schema
 
-from forebay_spark.archive.conditions import ConditionError, logged_deletion
+from forebay_spark.archive.conditions import ConditionError, check_condition, logged_deletion
 from forebay_spark.archive.delta_actions import Entry, add_entry, logged_path
 from forebay_spark.archive.delta_records import Records, read_record, recorded_queue
 from forebay_spark.archive.delta_schema import Widening
@@ -65,7 +65,7 @@ class OverwrittenCommit:
         self.is_change_lost = False
         entries, lost = self._repeat_own(table, records, commits)
         if self.condition:
-            self._delete_again(self._entries)
+            self._delete_again(table, self._entries)
         if self._entries and commits:
             entries += self._repeat_hidden(table, commits[0], commits[1:])
         if self.is_change_lost:
@@ -114,16 +114,17 @@ class OverwrittenCommit:
         if metadata or any(
             each.get("dataChange") for each in (*_actions(entries, "add"), *_actions(entries, "remove"))
         ):
-            self.is_change_lost |= not self._delete_again(entries)
+            self.is_change_lost |= not self._delete_again(table, entries)
         # If both its files and those of the later merge count, their rows are doubled.
         return _undo(entries, _paths(later, "remove")) if removed and added and added <= live else []
 
-    def _delete_again(self, entries: Sequence[Entry]) -> bool:
+    def _delete_again(self, table: DeltaTable, entries: Sequence[Entry]) -> bool:
         """Note a commit's deletion, without the messages that came later. Return False unless it states one exactly."""
         summary = next(iter(_actions(entries, "commitInfo")), {})
         if summary.get("operation") == "DELETE":
             with suppress(ConditionError):
                 condition, until_ms = logged_deletion(summary, time.time())
+                check_condition(table_schema(table), condition)
                 until = last_receipt(self._destination, map(self._location, _actions(entries, "remove")))
                 until = until or datetime.fromtimestamp((until_ms or 0) / 1000, UTC)
                 self.deletions.add(f"({condition}\n) AND (timestamp IS NULL OR timestamp <= '{until.isoformat()}')")

@@ -137,6 +137,16 @@ def test_hidden_update_whose_files_are_merged_becomes_a_gap(table, job, ledger):
     assert (gaps(table), positions(table)) == ([("changeLost", version, 0, ())], [0, 1])
 
 
+def test_hidden_delete_whose_condition_cannot_be_evaluated_becomes_a_gap(table, job, ledger, tmp_path):
+    with overwriting(table, lambda other: other.delete("position = 0")) as version:
+        commit_rows(table, ledger, [1])
+        job.log.checkpoint()
+        merge(table, job)
+    file = tmp_path / "_delta_log" / f"{version:020}.json"
+    file.write_text(file.read_text().replace("position = 0", "unknown_function(position) = 0"))
+    assert (gaps(table), positions(table)) == ([("changeLost", version, 0, ())], [0, 1])
+
+
 @pytest.mark.parametrize("is_hidden", [False, True])
 def test_repair_that_is_run_twice_repeats_the_other_commit_at_most_once(table, job, ledger, tmp_path, is_hidden):
     commit_rows(table, ledger, [1, 2])
