@@ -560,10 +560,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Messages left {{ $labels.store }}/{{ $labels.queue }} before Compaction {{ $labels.compaction }} archived them."
+          summary: "The archive of Compaction {{ $labels.compaction }} has a gap for {{ $labels.store }}/{{ $labels.queue }}."
           runbook: >-
-            The other messages are being archived. `forebay spark gaps` lists what is missing. Look for a length limit
-            of the queue, a released claim or a restore. The alert lasts until you set spec.archive.clearGapsUntil.
+            Messages or changes are missing, and the archive continues. `forebay spark gaps` lists them, with the cause
+            if it is a RESTORE of the table or another engine's commit. Otherwise look for a length limit of the queue,
+            a released claim or a restore of the Store. The alert lasts until you set spec.archive.clearGapsUntil.
       - alert: ForebayArchiveBodyErrors
         expr: increase(forebay_operator_archive_body_errors_total[1h]) > 0
         labels:

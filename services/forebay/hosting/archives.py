@@ -168,7 +168,7 @@ def _errors(progress: Mapping[str, Any]) -> Iterator[str]:
     yield from (f"{each['queue']}: {each['error']}" for each in progress.get("queues", ()) if "error" in each)
     for each in progress.get("queues", ()):
         if each.get("gaps"):
-            yield f"{each['queue']}: messages left the queue before they were archived; see `forebay spark gaps`"
+            yield f"{each['queue']}: messages or changes are missing from the archive; see `forebay spark gaps`"
         if each.get("misfitPercent", 0) >= HIGH_MISFIT_PERCENT:
             yield f"{each['queue']}: many of the latest rows do not fit the schema; see the column body_error"
     if progress.get("figures", {}).get("rowsRejected"):

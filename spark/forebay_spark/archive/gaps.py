@@ -1,4 +1,4 @@
-"""The gaps of an archive: messages that left their queue, and are not in the archive. No I/O."""
+"""The gaps of an archive: messages or changes that are missing from it. No I/O."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

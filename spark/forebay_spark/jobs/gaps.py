@@ -1,4 +1,4 @@
-"""List the gaps of an archive, which are the messages that left their queues unarchived, or clear them.
+"""List the gaps of an archive, which are the messages or changes that are missing from it, or clear them.
 
 A cleared gap stays on record, and is no longer reported. The archive job can keep running.
 """

@@ -173,7 +173,7 @@ CASES = {
         "ForebayArchiveGaps",
         {f"forebay_operator_archive_gaps{READINGS}": "1x10"},
         6,
-        "Messages left plant/readings before Compaction news/a archived them.",
+        "The archive of Compaction news/a has a gap for plant/readings.",
         (("compaction", "news/a"), ("store", "plant"), ("queue", "readings")),
     ),
     "few bodies do not fit the schema": Case("ForebayArchiveSchemaMismatch", {MISFITS: "0.05x10"}, 6),

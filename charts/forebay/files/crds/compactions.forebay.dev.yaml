@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:7a690e747b954135649d1901ced2f83d5ec5e0ad88ce33347588c228c55481c5
+    forebay.dev/checksum: sha256:1392d57c30b01b4ad95a2016b26ab5ecfa579326f16964db534bc057ca4a3c0b
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2201,8 +2201,8 @@ spec:
                           minimum: 0
                           maximum: 9007199254740992
                         gaps:
-                          description: Number of gaps that are not cleared. In a gap, messages left the queue before they
-                            were archived.
+                          description: Number of gaps that are not cleared. A gap records messages or changes that are missing
+                            from the archive.
                           type: integer
                           minimum: 0
                           maximum: 9007199254740992

@@ -342,7 +342,7 @@ class ArchiveQueueProgress(Model):
     misfit_percent: Count | None = None
     """Percentage of the latest rows, about a thousand, that do not fit the schema. Absent if it is 0."""
     gaps: Count | None = None
-    """Number of gaps that are not cleared. In a gap, messages left the queue before they were archived."""
+    """Number of gaps that are not cleared. A gap records messages or changes that are missing from the archive."""
     missing_messages: Count | None = None
     """Number of messages in those gaps, as far as they can be counted."""
     last_gap: CommitTime | None = None

@@ -78,7 +78,7 @@ def convert_archive(job: list[str], output: ShortOutputOption = Output.TABLE) ->
 @group.command(epilog="Example: `forebay spark gaps --output lake --clear`")
 @runs_job("gaps", common=(CONF,))
 def gaps(job: list[str], output: ShortOutputOption = Output.TABLE) -> None:
-    """List the messages that left their queues before they were archived. The archive can keep running."""
+    """List the messages or changes that are missing from an archive. The archive can keep running."""
     from forebay.cli.spark.gaps import print_gaps
 
     _run(job, output, print_gaps)
