@@ -4,6 +4,7 @@ import tarfile
 
 from forebay_spark.archive.destination import Destination
 from forebay_spark.runtime.locations import Location
+from support.common.archives import extract_all
 from support.common.environment import CHECKOUT
 from support.spark.archives import committed_bodies
 from support.spark.jobs import run_job
@@ -22,7 +23,7 @@ def test_recorded_gaps_are_read_with_their_state():
 def test_recorded_copy_of_an_overwritten_commit_is_repeated_and_the_cause_of_a_gap_is_read(tmp_path):
     """Never record the table again. A RESTORE has removed rows 2 and 3, and the commit of row 4 was overwritten."""
     with tarfile.open(CHECKOUT / "tests" / "data" / "table-audit-v1.tar.xz") as archive:
-        archive.extractall(tmp_path, filter="data")
+        extract_all(archive, tmp_path)
     table = tmp_path / "lake"
     start_job(Destination.open(Location.of(table), None))
     assert committed_bodies(table) == [b"0", b"1", b"4"]
