@@ -119,7 +119,7 @@ class DeltaLog:
             self._table = table
 
     def reload(self) -> None:
-        """Read the log anew at its next use, since another engine may have overwritten an earlier version."""
+        """Read the log again at its next use, since another engine may have overwritten an earlier version."""
         with self._lock:
             self._table = None
 

@@ -148,7 +148,9 @@ class ProtobufReader:
 
     def _child(self, values: _Values, step: str | int, siblings: Collection[str | int]) -> _Child | None:
         """Take one step of a path, or return None if only JSON can."""
-        items, field, message = values.items, values.field, values.message
+        items = values.items
+        field = values.field
+        message = values.message
         self._writer.spend(len(items))
         if values.are_containers and field:
             if isinstance(step, str) or map_value(field):
@@ -266,7 +268,9 @@ def _as_text(values: _Values, step: str) -> _Child | None:
 
 def _scalars(values: _Values, kind: ColumnType) -> pa.Array | None:
     """Return None unless the column has a usual type of these values. Raises `ArrowInvalid` if one does not fit."""
-    items, field, target = values.items, values.field, arrow_type(kind)
+    items = values.items
+    field = values.field
+    target = arrow_type(kind)
     if values.message:
         if values.message.full_name != TIMESTAMP or kind.name != "TIMESTAMP":
             return None
