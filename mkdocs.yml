@@ -42,7 +42,6 @@ nav:
       - getting-started.md
       - concepts.md
       - guarantees.md
-      - limits.md
       - performance.md
   - Move to Forebay:
       - store/migration.md
@@ -119,7 +118,27 @@ nav:
       - operations/redis.md
   - Reference:
       - reference/cli.md
-      - reference/resources.md
+      - Resources:
+          - reference/resources/index.md
+          - reference/resources/store.md
+          - reference/resources/storequeue.md
+          - reference/resources/storeexchange.md
+          - reference/resources/storeuser.md
+          - reference/resources/storepolicy.md
+          - reference/resources/storeimport.md
+          - reference/resources/outfeed.md
+          - reference/resources/peerfeed.md
+          - reference/resources/announcer.md
+          - reference/resources/forwarder.md
+          - reference/resources/router.md
+          - reference/resources/routerlink.md
+          - reference/resources/conduitnode.md
+          - reference/resources/shovel.md
+          - reference/resources/spill.md
+          - reference/resources/compaction.md
+          - reference/resources/scheduledbackup.md
+          - reference/resources/shared.md
+      - reference/limits.md
       - reference/conditions.md
       - reference/metrics.md
       - reference/alerts.md

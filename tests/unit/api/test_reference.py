@@ -1,4 +1,4 @@
-"""The reference page of the resources is current."""
+"""The reference pages of the resources are current, and their examples are valid."""
 
 import subprocess
 import sys
@@ -6,7 +6,11 @@ from pathlib import Path
 
 import pytest
 
+from forebay.api import read_files
+from forebay.api.kinds import RESOURCE_KINDS
+
 DOCS = Path(__file__).parents[3] / "docs"
+PAGES = DOCS / "reference/resources"
 
 
 @pytest.mark.slow
@@ -16,19 +20,16 @@ def test_generated_resource_reference_is_up_to_date():
     assert (done.returncode, done.stderr) == (0, "")
 
 
-def test_resource_reference_has_a_section_for_every_kind():
-    page = (DOCS / "reference/resources.md").read_text()
-    assert [part.split("\n")[0] for part in page.split("\n## ")[1:]] == [
-        "Conventions", "Common metadata", "Spill", "Outfeed", "Peerfeed", "Store", "StoreQueue", "StoreExchange",
-        "StoreUser", "StorePolicy", "StoreImport",
-        "Announcer", "Forwarder", "Router", "RouterLink", "ConduitNode", "Shovel", "Compaction",
-        "ScheduledBackup", "Pod options",
-    ]  # fmt: skip
+def test_resource_reference_has_a_page_for_every_kind():
+    kinds = {name.lower() for name in RESOURCE_KINDS}
+    assert {page.stem for page in PAGES.iterdir()} == kinds | {"index", "shared"}
+
+
+def test_every_kind_has_a_valid_example():
+    manifests = read_files([DOCS / "_generate/resource_examples.yaml"])
+    assert sorted(resource.kind for resource in manifests.resources) == sorted(RESOURCE_KINDS)
 
 
 def test_reference_row_has_description_unit_default_and_bounds():
     meaning = "Maximum number of unanswered commands per connection."
-    assert (
-        f"| `spec.window` | {meaning} | commands | `400` | 1 to 10,000 |"
-        in (DOCS / "reference/resources.md").read_text()
-    )
+    assert f"| `spec.window` | {meaning} | commands | `400` | 1 to 10,000 |" in (PAGES / "peerfeed.md").read_text()
