@@ -107,9 +107,10 @@ class UdpUpstream:
         try:
             yield pooled.channel
         except (OSError, asyncio.CancelledError):
+            # A connected socket keeps its source address, which this machine may no longer have.
+            pooled.expires = -math.inf
             if pooled.has_alternatives:
                 # The address refused or timed out, so the next request looks for another.
-                pooled.expires = -math.inf
                 demote(pooled.channel.peer)
             raise
         finally:

@@ -96,6 +96,17 @@ async def test_udp_socket_is_reopened_after_the_channel_ttl(fake_clock_udp, cloc
     assert len(udp_tracker.sources) == 2
 
 
+async def test_udp_socket_is_reopened_after_an_unanswered_announce(udp, udp_tracker):
+    """Its source address may be one that the machine no longer has."""
+    udp_tracker.drop_announces = 1
+    unanswered = asyncio.create_task(udp.announce(spec(url=udp_tracker.url()), announce()))
+    await eventually(lambda: udp_tracker.announces)
+    unanswered.cancel()
+    await asyncio.wait([unanswered])
+    assert await udp.announce(spec(url=udp_tracker.url()), announce()) == GOOD
+    assert len(udp_tracker.connects) == 2
+
+
 async def test_replaced_socket_is_closed_when_its_last_request_ends(fake_clock_udp, clock, udp_tracker):
     await fake_clock_udp.announce(spec(url=udp_tracker.url()), announce())
     files = open_files()
