@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:71f855351dbdbe5c1ba40a0ce34724c98318c0347ebcc639cd9c19239dfa633e
+    forebay.dev/checksum: sha256:8f086906913b0c7860e93dc76c3cc4bcc84394922848bdc735afc76b1a699012
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1530,7 +1530,8 @@ spec:
                       message: expected 100ms to 1h, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 3s
                   count:
-                    description: Number of SCOUT messages after which discovery stops. 0 means never.
+                    description: Number of SCOUT messages after which discovery stops. 0 means never. The count starts again
+                      when the network comes up, or when a peer in `peers` has a new address.
                     type: integer
                     minimum: 0
                     maximum: 1000000

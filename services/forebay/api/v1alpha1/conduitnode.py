@@ -62,7 +62,10 @@ class Scouting(Model):
     interval: Annotated[timedelta, Duration("100ms", "1h")] = timedelta(seconds=3)
     """Interval between SCOUT messages."""
     count: Annotated[int, Integer(0, 1_000_000, "")] = 0
-    """Number of SCOUT messages after which discovery stops. 0 means never."""
+    """Number of SCOUT messages after which discovery stops. 0 means never.
+
+    The count starts again when the network comes up, or when a peer in `peers` has a new address.
+    """
     resolve_interval: Annotated[timedelta, Duration("1s", "1h")] = timedelta(seconds=30)
     """Interval between DNS lookups of the host names in `peers`. All addresses of a name are used."""
     timeout: Annotated[timedelta, Duration("0s", "5m")] = timedelta(seconds=5)

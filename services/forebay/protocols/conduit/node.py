@@ -243,6 +243,11 @@ class Node:
         self._housekeeper.seek(addresses)
         self.wake()
 
+    def restart_scouting(self) -> None:
+        """Scout as after a start, because earlier SCOUTs may not have left the machine."""
+        self._housekeeper.restart_scouting()
+        self.wake()
+
     def close_session(self, reason: str, *, peer_id: bytes | None = None, address: Hashable = None) -> None:
         """Close the session with the peer that has this ID or address. Raises `UnknownPeerError`.
 

@@ -66,9 +66,14 @@ class SessionHousekeeper:
 
     def seek(self, addresses: Sequence[Hashable]) -> None:
         """Replace the addresses that are scouted by unicast. New ones are scouted immediately."""
-        if self._next_scout < inf and not set(addresses).issubset(self._static_peers):
-            self._next_scout = -inf
+        if not set(addresses).issubset(self._static_peers):
+            self.restart_scouting()
         self._static_peers = addresses
+
+    def restart_scouting(self) -> None:
+        """Scout at once, and count the SCOUTs from zero, unless scouting is disabled."""
+        if self._sessions.settings.scout_interval < inf:
+            self._scouts, self._next_scout = 0, -inf
 
     def run(self, now: float) -> list[AddressedMessage]:
         """Do the work that is due and return the messages to send."""

@@ -118,7 +118,7 @@ class SessionManager:
         self._number_bits = number_bits
         self._random = random
         self._resets = PlainResets(settings)
-        self._own_addresses: set[Hashable] = set()
+        self._own_addresses: deque[Hashable] = deque(maxlen=MAX_OWN_ADDRESSES)
         self._session = settings.first_session(random)
         self._properties = settings.properties
         if number_bits != DEFAULT_NUMBER_BITS:
@@ -348,12 +348,17 @@ class SessionManager:
 
     def _is_own(self, peer_id: bytes | None, source: Hashable) -> bool:
         """Return whether a message is this node's own, looped back by multicast."""
-        if peer_id == self.settings.peer_id and len(self._own_addresses) < MAX_OWN_ADDRESSES:
-            self._own_addresses.add(source)
+        if peer_id is None:
+            return source in self._own_addresses
+        if source in self._own_addresses:
+            # Another node may have been given this node's former address.
+            self._own_addresses.remove(source)
+        if peer_id == self.settings.peer_id:
+            self._own_addresses.append(source)
             # A session may exist at this address, with the node itself or with the address's previous user.
             if (peer := self.peers.by_address(source)) is not None:
                 peer.expire("the address belongs to this node")
-        return peer_id == self.settings.peer_id or source in self._own_addresses
+        return peer_id == self.settings.peer_id
 
     def _resend_open(self, peer: Peer, now: float) -> list[AddressedMessage]:
         """Resend OPEN to a peer that is evidently reachable, unless one was just sent. It does not count as a try."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
+from contextlib import nullcontext
 from ipaddress import ip_address
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -11,10 +12,15 @@ from forebay.protocols.conduit.errors import SettingError
 from forebay.protocols.conduit.wire.locators import TRANSPORTS, Locator
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable, Sequence
+    from collections.abc import Callable, Hashable, Sequence
 
 
 MAX_PORT = 65535
+FIRST_RETRY_SECONDS = 0.5
+MAX_RETRY_SECONDS = 4.0
+"""A failed lookup is repeated after a delay that doubles up to this limit."""
+CONCURRENT_RETRIES = 2
+"""A lookup occupies one of the event loop's few threads for as long as the name server is silent."""
 
 
 _FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
@@ -54,19 +60,52 @@ class Resolver:
 
     def __init__(self, endpoints: Sequence[Endpoint], version: int) -> None:
         """`version` is the IP version, 4 or 6, of the node's UDP socket."""
-        self._endpoints = endpoints
+        self.found: dict[Endpoint, tuple[Hashable, ...]] = dict.fromkeys(endpoints, ())
+        """The addresses of each endpoint."""
+        self.errors: dict[Endpoint, str] = {}
+        """The endpoints whose latest lookup failed, each with the cause."""
         self._family = _FAMILIES[version]
-        self._found: dict[Endpoint, tuple[Hashable, ...]] = {}
+        self._retries = asyncio.Semaphore(CONCURRENT_RETRIES)
 
     @property
     def has_names(self) -> bool:
-        """Whether any endpoint has a host name, so that its addresses may change."""
-        return any(is_name(endpoint.host) for endpoint in self._endpoints)
+        """Whether any endpoint names a host or an interface, so that its addresses may change."""
+        return any(is_name(endpoint.host) or _has_zone(endpoint) for endpoint in self.found)
+
+    @property
+    def addresses(self) -> tuple[Hashable, ...]:
+        """The distinct addresses of all endpoints."""
+        return tuple(dict.fromkeys(address for found in self.found.values() for address in found))
 
     async def resolve(self, max_seconds: float) -> tuple[Hashable, ...]:
         """Resolve all endpoints and return their distinct addresses. `max_seconds` limits each lookup."""
-        await asyncio.gather(*(self._resolve_once(endpoint, max_seconds) for endpoint in self._endpoints))
-        return tuple(dict.fromkeys(address for found in self._found.values() for address in found))
+        await asyncio.gather(*(self._resolve_once(endpoint, max_seconds) for endpoint in self.found))
+        return self.addresses
+
+    async def follow(self, interval: float, changed: Callable[[Sequence[Hashable]], None]) -> None:
+        """Resolve each endpoint every `interval` seconds until cancelled, and pass all addresses after a change.
+
+        The endpoints are independent, so a lookup that hangs does not keep the node from its other peers.
+        """
+        async with asyncio.TaskGroup() as tasks:
+            for endpoint in self.found:
+                tasks.create_task(self._follow(endpoint, interval, changed), name=f"conduit: resolve {endpoint.host}")
+
+    async def _follow(self, endpoint: Endpoint, interval: float, changed: Callable[[Sequence[Hashable]], None]) -> None:
+        retry = FIRST_RETRY_SECONDS
+        while True:
+            before = self.found[endpoint]
+            async with self._retries if endpoint in self.errors else nullcontext():
+                await self._resolve_once(endpoint, interval)
+            if self.found[endpoint] != before:
+                changed(self.addresses)
+            # A zone resolves without a name server, to an index that changes when the interface is recreated.
+            if endpoint in self.errors or _has_zone(endpoint):
+                await asyncio.sleep(min(retry, interval))
+                retry = min(2 * retry, MAX_RETRY_SECONDS)
+            else:
+                await asyncio.sleep(interval)
+                retry = FIRST_RETRY_SECONDS
 
     async def _resolve_once(self, endpoint: Endpoint, max_seconds: float) -> None:
         stream = endpoint.transport == "tcp"
@@ -78,9 +117,16 @@ class Resolver:
         try:
             async with asyncio.timeout(max_seconds):
                 answers = await loop.getaddrinfo(endpoint.host, endpoint.port, type=kind, family=family, flags=flags)
-        except OSError:
+        except (OSError, UnicodeError) as error:
+            self.errors[endpoint] = getattr(error, "strerror", None) or str(error) or "the lookup timed out"
             return
+        self.errors.pop(endpoint, None)
         ends = [answer[4] for answer in answers]
-        self._found[endpoint] = (
+        self.found[endpoint] = (
             tuple(Locator("tcp", str(end[0]), int(end[1])) for end in ends) if stream else tuple(ends)
         )
+
+
+def _has_zone(endpoint: Endpoint) -> bool:
+    """Return whether the host is an IPv6 address with an interface, such as `fe80::7%eth0`."""
+    return "%" in endpoint.host

@@ -35,6 +35,8 @@ class NodeRuntime:
         self.participant = Participant(self.core)
         """The application-level API. Call `advance` after using it."""
         self.engine = SocketEngine(transport, self.core)
+        self.resolver = Resolver((), 4)
+        """The addresses of the configured peers. `seek` replaces it."""
         self._waiting: set[asyncio.Future[None]] = set()
         self._resolver_task: asyncio.Task[None] | None = None
 
@@ -91,13 +93,14 @@ class NodeRuntime:
     async def seek(self, endpoints: Sequence[Endpoint], interval: float) -> None:
         """Replace the endpoints that are scouted by unicast. Host names are resolved every `interval` seconds."""
         await self._stop_resolving()
-        resolver = Resolver(endpoints, ip_version(self.address[0]))
-        if resolver.has_names:
+        self.resolver = Resolver(endpoints, ip_version(self.address[0]))
+        if self.resolver.has_names:
+            self.engine.seek(())
             self._resolver_task = asyncio.get_running_loop().create_task(
-                self._resolve_periodically(resolver, interval), name="conduit: resolve peers"
+                self.resolver.follow(interval, self.engine.seek), name="conduit: resolve peers"
             )
         else:
-            await self._resolve_once(resolver, interval)
+            self.engine.seek(await self.resolver.resolve(interval))
 
     async def _stop_resolving(self) -> None:
         if self._resolver_task:
@@ -105,14 +108,6 @@ class NodeRuntime:
             with suppress(asyncio.CancelledError):
                 await self._resolver_task
             self._resolver_task = None
-
-    async def _resolve_periodically(self, resolver: Resolver, interval: float) -> None:
-        while True:
-            await self._resolve_once(resolver, interval)
-            await asyncio.sleep(interval)
-
-    async def _resolve_once(self, resolver: Resolver, interval: float) -> None:
-        self.engine.seek(await resolver.resolve(interval))
 
 
 def _settle(waiting: asyncio.Future[None], _write: Write) -> None:

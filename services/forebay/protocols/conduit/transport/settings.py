@@ -10,6 +10,8 @@ from forebay.util.aliases import renamed
 if TYPE_CHECKING:
     from forebay.protocols.conduit.transport.endpoints import Endpoint
 
+ANY_INTERFACE = "0.0.0.0"  # noqa: S104 the kernel picks the interface
+
 
 @renamed(socket_octets="socket_bytes")
 @dataclass(frozen=True)
@@ -20,7 +22,7 @@ class TransportSettings:
     """UDP endpoint to bind; port 0 picks a free port."""
     group: Endpoint | None = None
     """Multicast group. If None, multicast conduits send one copy to each peer."""
-    interface: str = "0.0.0.0"  # noqa: S104 the kernel picks the interface
+    interface: str = ANY_INTERFACE
     """IPv4 address of the multicast interface."""
     streams: Endpoint | None = None
     """TCP endpoint to listen on. If None, the node can still open outgoing connections."""

@@ -10,9 +10,11 @@ from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.conduits.barrier import Barrier
 from forebay.protocols.conduit.session.problems import ProblemKind
+from forebay.protocols.conduit.transport.membership import Membership
+from forebay.protocols.conduit.transport.network_watch import CHECK_INTERVAL, NetworkWatch
 from forebay.protocols.conduit.transport.notifier import Notifier
 from forebay.protocols.conduit.transport.tcp import TcpStreams
-from forebay.protocols.conduit.transport.udp import UdpSocket, open_group, open_unicast
+from forebay.protocols.conduit.transport.udp import UdpSocket, open_unicast
 from forebay.protocols.conduit.wire.locators import Locator
 
 if TYPE_CHECKING:
@@ -31,9 +33,14 @@ class SocketEngine:
         self.core = core
         self.prepare: Callable[[], None] = lambda: None
         """Called before a datagram, a timer or a closed connection changes the core."""
+        self.network = NetworkWatch(settings)
         self._settings = settings
         self._udp: UdpSocket | None = None
-        self._sockets: list[UdpSocket] = []
+        self._membership: Membership | None = None
+        self._is_open = False
+        self._dialed: list[Locator] = []
+        """The configured TCP peers."""
+        self._network_timer: asyncio.TimerHandle | None = None
         self._streams = TcpStreams(self, settings.max_streams)
         self._timer: asyncio.TimerHandle | None = None
         self._due = inf
@@ -55,23 +62,26 @@ class SocketEngine:
     @property
     def lost(self) -> int:
         """Datagrams that could not be sent."""
-        return self._streams.lost + sum(each.lost for each in self._sockets)
+        return self._streams.lost + (self._udp.lost if self._udp else 0)
 
     async def open(self) -> None:
-        """Open the sockets. Raises `OSError`."""
+        """Open the sockets, also if their addresses or interfaces do not exist yet. Raises `OSError`."""
         settings = self._settings
         endpoint, group = settings.listen, settings.group
         try:
-            interface = settings.interface if group else None
-            self._udp = open_unicast(endpoint.host, endpoint.port, settings.socket_bytes, interface)
-            self._watch(self._udp)
+            self._udp = open_unicast(endpoint.host, endpoint.port, settings.socket_bytes)
+            self._is_open = True
+            asyncio.get_running_loop().add_reader(self._udp.fileno(), self._read, self._udp)
             if group:
-                self._watch(open_group(group.host, group.port, settings.socket_bytes, settings.interface))
+                self._membership = Membership(group, settings, self._udp, self._read)
             if settings.streams:
                 await self._streams.listen(settings.streams)
         except BaseException:
             await self._close()
             raise
+        tcp_host = self.stream_address[0] if self.stream_address else None
+        self.network.start(self.udp_address[0], tcp_host, self._membership)
+        self._schedule_network_check()
         self.advance()
 
     async def close(self) -> None:
@@ -100,18 +110,21 @@ class SocketEngine:
         """Replace the addresses that are scouted by unicast."""
         if self._udp and self._udp.reply_addresses:
             self._udp.reply_addresses.dialed = frozenset(addresses)
+        self._dialed = [address for address in addresses if isinstance(address, Locator)]
+        self.network.await_routes(addresses)
+        self._schedule_network_check()
         self.core.seek(addresses)
         self.advance()
 
     async def drained(self) -> None:
         """Wait until the reliable samples written so far are acknowledged or lost, or until the engine closes."""
         held = self.core.held_writes()
-        while self._sockets and any(write.pending for write in held):
+        while self._is_open and any(write.pending for write in held):
             await self._acknowledged.wait()
         self.core.flush(time.monotonic())
         self.advance()
         barrier = Barrier(self.core.transmission.busy())
-        while self._sockets and not barrier.passed():
+        while self._is_open and not barrier.passed():
             await self._acknowledged.wait()
         # Samples that were lost as they were written have nothing to wait for.
         self.core.report_losses()
@@ -120,7 +133,7 @@ class SocketEngine:
         """Like `drained`, for the samples of one publisher, so that the subscribers of others do not delay it."""
         self.core.flush(time.monotonic())
         self.advance()
-        while self._sockets and not receipt.settled:
+        while self._is_open and not receipt.settled:
             await self._acknowledged.wait()
         self.core.report_losses()
 
@@ -160,9 +173,19 @@ class SocketEngine:
         self.core.connection_lost(address, f"TCP connection closed: {reason}")
         self.advance()
 
-    def _watch(self, sock: UdpSocket) -> None:
-        self._sockets.append(sock)
-        asyncio.get_running_loop().add_reader(sock.fileno(), self._read, sock)
+    def _schedule_network_check(self) -> None:
+        if self._is_open and self._network_timer is None and (self.network.has_work or self._dialed):
+            self._network_timer = asyncio.get_running_loop().call_later(CHECK_INTERVAL, self._check_network)
+
+    def _check_network(self) -> None:
+        self._network_timer = None
+        self._schedule_network_check()
+        closed = [address for address in self._dialed if self._streams.close_if_unused(address)]
+        for address in closed:
+            self.stream_ended(address, "the peer is silent")
+        if self.network.check(self.core.sessions.peers.group_sent):
+            self.core.restart_scouting()
+            self.advance()
 
     def _read(self, sock: UdpSocket) -> None:
         datagrams = sock.read()
@@ -180,19 +203,26 @@ class SocketEngine:
             self.advance()
 
     def _send(self, batch: Iterable[AddressedDatagram]) -> None:
-        udp = self._udp
+        udp, membership = self._udp, self._membership
+        # Until the node has joined, the kernel would send to the group through an interface of its own choice.
+        unjoined = membership.group if membership and membership.error else None
         for address, datagram in batch:
             if isinstance(address, Locator):
                 self._streams.send(datagram, address)
+            elif udp is not None and address == unjoined:
+                udp.lost += 1
             elif udp is not None:
                 udp.send(datagram, address)
 
     async def _close(self) -> None:
-        loop = asyncio.get_running_loop()
-        for sock in self._sockets:
-            loop.remove_reader(sock.fileno())
-            sock.close()
-        self._sockets.clear()
+        if self._udp and self._is_open:
+            asyncio.get_running_loop().remove_reader(self._udp.fileno())
+            self._udp.close()
+        self._is_open = False
+        if self._membership:
+            self._membership.close()
+        if self._network_timer:
+            self._network_timer.cancel()
         self._acknowledged.wake()
         await self._streams.close()
         # Closing the connections may have rescheduled the timer.

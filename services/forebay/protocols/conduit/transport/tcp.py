@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import socket
 import time
+from math import inf
 from typing import TYPE_CHECKING, Protocol, cast
 
+from forebay.protocols.conduit.transport.local_network import address_family, bind
 from forebay.protocols.conduit.wire.framing import FrameBuffer, frame
 from forebay.protocols.conduit.wire.locators import Locator
 
@@ -20,7 +23,7 @@ MAX_WRITE_BUFFER = 1 << 20
 CONNECT_TIMEOUT = 10.0
 """Seconds."""
 OPENING_SECONDS = 10.0
-"""Time after which a connection without a session has to make way for a new one at the limit."""
+"""Time after which a connection without a session is dialed again, or makes way for a new one at the limit."""
 CLOSE_TIMEOUT = 2.0
 """Seconds that closing waits for buffered data to be sent. A peer that does not read is then disconnected."""
 
@@ -91,10 +94,15 @@ class TcpStreams:
     async def listen(self, endpoint: Endpoint) -> None:
         """Start accepting connections. Raises `OSError`."""
         loop = asyncio.get_running_loop()
-        # asyncio would bind `::` for IPv6 only.
-        both = endpoint.host == "::" and socket.has_dualstack_ipv6()
-        family = socket.AF_INET6 if ":" in endpoint.host else socket.AF_INET
-        sock = socket.create_server((endpoint.host, endpoint.port), family=family, dualstack_ipv6=both)
+        sock = socket.socket(address_family(endpoint.host), socket.SOCK_STREAM)
+        try:
+            if os.name == "posix":
+                sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            bind(sock, endpoint.host, endpoint.port)
+            sock.listen()
+        except BaseException:
+            sock.close()
+            raise
         self._server = await loop.create_server(lambda: _Stream(self), sock=sock)
 
     def add(self, address: Locator, transport: asyncio.Transport) -> None:
@@ -109,13 +117,19 @@ class TcpStreams:
 
     def _close_unused(self) -> bool:
         """Close a connection that is silent or whose peer has vanished, and return whether there was one."""
-        before = time.monotonic() - OPENING_SECONDS
-        for address, opened_at in self._opened_at.items():
-            if opened_at <= before and not self.owner.has_session(address):
-                del self._opened_at[address]
-                self._open.pop(address).abort()
-                return True
-        return False
+        return any(map(self.close_if_unused, list(self._open)))
+
+    def close_if_unused(self, address: Locator) -> bool:
+        """Close the connection to an address if it has had time to open a session and has none. Return whether it did.
+
+        TCP retransmits for many minutes before it gives up a connection whose local address or route is gone.
+        """
+        age = time.monotonic() - self._opened_at.get(address, inf)
+        if age < OPENING_SECONDS or self.owner.has_session(address):
+            return False
+        del self._opened_at[address]
+        self._open.pop(address).abort()
+        return True
 
     def remove(self, address: Locator, transport: asyncio.Transport) -> bool:
         """Unregister a closed connection and return whether it was registered."""
@@ -125,15 +139,15 @@ class TcpStreams:
         return found
 
     def send(self, datagram: bytes, address: Locator) -> None:
-        """Send a datagram. If there is no connection to `address`, drop the datagram and start connecting."""
+        """Send a datagram. If there is no connection to `address`, connect first, and drop others meanwhile."""
         transport = self._open.get(address)
         if transport is not None and transport.get_write_buffer_size() <= MAX_WRITE_BUFFER:
             transport.write(frame(datagram))
-            return
-        self.lost += 1
-        if transport is None and address not in self._opening and len(self._opening) < self._capacity:
-            task = asyncio.get_running_loop().create_task(self._connect(address), name=f"conduit to {address}")
-            self._opening[address] = task
+        elif transport is None and address not in self._opening and len(self._opening) < self._capacity:
+            connecting = self._connect(address, datagram)
+            self._opening[address] = asyncio.get_running_loop().create_task(connecting, name=f"conduit to {address}")
+        else:
+            self.lost += 1
 
     async def close(self) -> None:
         """Close all streams, after sending their buffered data for at most `CLOSE_TIMEOUT`."""
@@ -157,13 +171,15 @@ class TcpStreams:
                 transport.abort()
         await asyncio.sleep(0)  # asyncio closes the sockets in the next turn
 
-    async def _connect(self, address: Locator) -> None:
+    async def _connect(self, address: Locator, datagram: bytes) -> None:
         loop = asyncio.get_running_loop()
         try:
             async with asyncio.timeout(CONNECT_TIMEOUT):
-                await loop.create_connection(lambda: _Stream(self), address.host, address.port)
+                transport, _ = await loop.create_connection(lambda: _Stream(self), address.host, address.port)
         except OSError:
             # The next datagram triggers another attempt.
-            pass
+            self.lost += 1
+        else:
+            transport.write(frame(datagram))
         finally:
             del self._opening[address]

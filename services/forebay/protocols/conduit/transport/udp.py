@@ -7,6 +7,7 @@ import socket
 import time
 from typing import TYPE_CHECKING, Any
 
+from forebay.protocols.conduit.transport.local_network import address_family, bind
 from forebay.protocols.conduit.transport.reply_addresses import ANCILLARY_BYTES, ReplyAddresses, request_destinations
 
 if TYPE_CHECKING:
@@ -68,42 +69,38 @@ class UdpSocket:
             if addresses and error.errno in {errno.EINVAL, errno.ENETUNREACH, errno.EADDRNOTAVAIL}:
                 addresses.forget(address)
 
+    def set_address_option(self, option: int, *addresses: str) -> None:
+        """Set an IP option whose value is a sequence of IPv4 addresses. Raises `OSError`."""
+        self._socket.setsockopt(socket.IPPROTO_IP, option, b"".join(map(socket.inet_aton, addresses)))
+
     def close(self) -> None:
         """Close the socket."""
         self._socket.close()
 
 
-def open_unicast(host: str, port: int, nbytes: int, interface: str | None) -> UdpSocket:
-    """Open the socket for unicast traffic and for sending multicast on `interface`.
+def open_unicast(host: str, port: int, nbytes: int) -> UdpSocket:
+    """Open the socket for unicast traffic and for sending multicast.
 
     `nbytes` is the receive buffer size. The host `::` includes IPv4. Raises `OSError`.
     """
-    family = socket.AF_INET6 if ":" in host else socket.AF_INET
-    sock = socket.socket(family, socket.SOCK_DGRAM)
+    sock = socket.socket(address_family(host), socket.SOCK_DGRAM)
     try:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, nbytes)
-        if host == "::" and socket.has_dualstack_ipv6():
-            sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
-        if interface is not None:
-            sock.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, socket.inet_aton(interface))
-            sock.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_LOOP, 1)
-        sock.bind((host, port))
+        bind(sock, host, port)
     except BaseException:
         sock.close()
         raise
     return UdpSocket(sock)
 
 
-def open_group(group: str, port: int, nbytes: int, interface: str) -> UdpSocket:
-    """Open a socket that receives from a multicast group. Other local processes may join too. Raises `OSError`."""
+def open_group(group: str, port: int, nbytes: int) -> UdpSocket:
+    """Open a socket for a multicast group, without joining. Other processes may open one too. Raises `OSError`."""
     sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     try:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, nbytes)
         # Binding to the group address filters out other groups on the same port.
         sock.bind((group, port))
-        membership = socket.inet_aton(group) + socket.inet_aton(interface)
-        sock.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, membership)
     except BaseException:
         sock.close()
         raise

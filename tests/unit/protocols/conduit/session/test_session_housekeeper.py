@@ -27,6 +27,14 @@ def test_scout_count_limits_the_number_of_scouts(make_harness):
     assert harness.housekeeper.due() == inf
 
 
+def test_scout_count_starts_again_when_a_peer_gets_an_address(make_harness):
+    harness = make_harness(scout_count=1)
+    harness.housekeeper.run(0.0)
+    harness.housekeeper.seek(("a",))
+    assert ("Scout", "a") in kinds(harness.housekeeper.run(60.0))
+    assert harness.housekeeper.due() == inf
+
+
 def test_infinite_scout_interval_disables_scouting(make_harness):
     harness = make_harness(scout_interval=inf)
     assert harness.housekeeper.run(0.0) == []

@@ -65,6 +65,12 @@ def test_the_nodes_own_scout_is_not_answered(harness):
     assert harness.sessions.on_hello(HELLO, "self", 0.0) == []
 
 
+def test_node_that_is_given_a_former_address_of_this_node_is_answered(harness):
+    harness.sessions.on_scout(harness.sessions.scout_message(), "former", 0.0)
+    ((message, to, _),) = harness.sessions.on_scout(Scout(5, ((PEER_ID, REMOTE_ID),)), "former", 1.0)
+    assert (type(message), to) == (Hello, "former")
+
+
 def test_scout_omits_the_peer_id_without_extensions(make_harness):
     assert make_harness(extended=False).sessions.scout_message() == Scout(5)
 

@@ -11,8 +11,8 @@ from forebay.protocols.conduit.transport.udp import open_unicast
 @pytest.fixture(params=["0.0.0.0", pytest.param("::", marks=pytest.mark.external)])
 def reply_host(request):
     with (
-        closing(open_unicast(request.param, 0, 65536, None)) as node,
-        closing(open_unicast("127.0.0.1", 0, 65536, None)) as device,
+        closing(open_unicast(request.param, 0, 65536)) as node,
+        closing(open_unicast("127.0.0.1", 0, 65536)) as device,
     ):
 
         def contact(host, *, dialed=False):

@@ -28,6 +28,20 @@ async def test_resolver_returns_all_addresses_and_keeps_them_when_a_lookup_fails
     assert await resolver.resolve(1) == (("10.0.0.3", 7),)
 
 
+async def test_lookup_that_hangs_does_not_delay_the_other_peers(monkeypatch):
+    async def getaddrinfo(host, port, **_):
+        if host == "hangs":
+            await asyncio.Event().wait()
+        return [(0, 0, 0, "", (host, port))]
+
+    monkeypatch.setattr(asyncio.get_running_loop(), "getaddrinfo", getaddrinfo)
+    resolver, changes = Resolver([Endpoint("udp", "hangs", 7), Endpoint("udp", "10.0.0.1", 7)], 4), asyncio.Queue()
+    following = asyncio.create_task(resolver.follow(3600, changes.put_nowait))
+    assert await asyncio.wait_for(changes.get(), 30) == (("10.0.0.1", 7),)
+    following.cancel()
+    await asyncio.wait([following])
+
+
 async def test_tcp_endpoint_resolves_to_a_locator():
     resolver = Resolver([Endpoint("tcp", "127.0.0.1", 7)], 4)
     assert not resolver.has_names

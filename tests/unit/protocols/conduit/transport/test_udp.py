@@ -9,7 +9,7 @@ from forebay.protocols.conduit.transport.udp import READ_BATCH, open_unicast
 
 @pytest.fixture
 def pair():
-    one, other = (open_unicast("127.0.0.1", 0, 1 << 20, None) for _ in range(2))
+    one, other = (open_unicast("127.0.0.1", 0, 1 << 20) for _ in range(2))
     with closing(one), closing(other):
         yield one, other
 
