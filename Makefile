@@ -45,7 +45,7 @@ $(VENV)/.ready: pyproject.toml uv.lock
 venv: $(VENV)/.ready ## Create the virtual environment from uv.lock
 
 .PHONY: run
-run: venv ## Send orders over gRPC, AMQP and MQTT to a worker, a table and a query; feed two news peers, and compact a backlog
+run: venv ## Send orders over gRPC, AMQP and MQTT to a worker, a table and a query; then call all five services, and compact a backlog
 	@$(BIN)/python examples/pipeline/demo.py
 
 ALL_TESTS = $(BIN)/pytest --numprocesses $(WORKERS) $(if $(AREA),--area='$(AREA)') $(ARGS)

@@ -1,4 +1,4 @@
-"""The tour of `make run`: orders from three protocols to a worker, a table and a query, then a news feed.
+"""The demo of `make run`: orders from three protocols to a worker, a table and a query, then the steps of the tour.
 
 Usage: python demo.py. It keeps its data in a temporary directory, and needs the spark extra, kombu and paho-mqtt.
 """
@@ -6,13 +6,13 @@ Usage: python demo.py. It keeps its data in a temporary directory, and needs the
 import asyncio
 import json
 import os
+import shlex
 import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
-from email.utils import formatdate
 from pathlib import Path
 from typing import Any
 
@@ -21,7 +21,6 @@ import paho.mqtt.publish
 import pyarrow as pa
 from deltalake import DeltaTable, QueryBuilder
 from pyspark.sql import DataFrame, SparkSession
-from redis import Redis
 
 from forebay.cli.spill.location import location_from_manifests
 from forebay.client import Delivery, OutfeedClient, Store, make_message
@@ -30,9 +29,10 @@ from forebay_spark.connector import register
 from forebay_spark.runtime.session import spark_session
 
 HERE = Path(__file__).parent
-FOREBAY = Path(sys.executable).with_name("forebay")
+TOUR = HERE.parent / "tour"
+PROGRAMS = Path(sys.executable).parent
 AMQP_URL, MQTT_PORT = "amqp://guest:guest@127.0.0.1:7152", 7153
-STORE, OUTFEED = "127.0.0.1:7149", "127.0.0.1:7159"
+STORE, OUTFEED = "127.0.0.1:7149", "127.0.0.1:7119"
 ORDERS, ARTICLES = 50_000, 20_000
 EXPRESS = 100  # orders over AMQP, and as many over MQTT
 NEW_ORDERS = 1000  # they follow the archive's run
@@ -67,11 +67,13 @@ def main() -> None:
             archive_orders(spark, data / "lake")
             print("\n4. A new streaming query reads the table from its beginning, and then follows the queue")
             count_orders(spark, data)
-            print("\n5. An Outfeed sends articles to two peers. West is down at first, so its backlog waits in Redis")
-            feed_peers(data / "feed")
-            print(f"\n6. Spark compacts a paused peer's backlog of {ARTICLES:,} articles to 100 KB")
+            print("\n5. Each of the five services in examples/tour answers a gRPC call")
+            call_services()
+            print("\n6. The paused peer's backlog has spilled into Redis streams. Spark merges them")
             compact_backlog(spark, data)
-    print("\nNext: docs/getting-started.md")
+        print("\n7. The peer is resumed, and receives its backlog")
+        asyncio.run(deliver_backlog())
+    print("\nNext: docs/tour.md runs steps 5 to 7 on Kubernetes, and docs/getting-started.md shows a first program")
 
 
 @contextmanager
@@ -92,7 +94,7 @@ def stderr_only_on_failure() -> Iterator[None]:
 @contextmanager
 def services(data: Path) -> Iterator[Callable[[], None]]:
     """Run `forebay up`. Yields a function that waits until the services are ready."""
-    command = [FOREBAY, "up", "-f", HERE, "--data", data, "--no-console", "-o", "json"]
+    command = [PROGRAMS / "forebay", "up", "-f", HERE, "-f", TOUR, "--data", data, "--no-console", "-o", "json"]
     with (data / "log").open("w") as log, subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log) as process:
 
         def started() -> None:
@@ -206,52 +208,41 @@ def count_orders(spark: SparkSession, data: Path) -> None:
     )
 
 
-def feed_peers(data: Path) -> None:
-    command = [FOREBAY, "up", "-f", HERE.parent / "quickstart", "--data", data, "--no-console", "--until-delivered"]
-    command += ["--offer", HERE.parent / "articles", "--pace", "30", "--start-later", "west=5"]
-    subprocess.run(command, stderr=subprocess.STDOUT, check=True)
+def shell(command: str) -> None:
+    """Print a command, and run it."""
+    print(f"\n$ {command}")
+    environment = os.environ | {"PATH": f"{PROGRAMS}:{os.environ['PATH']}"}
+    options = {"cwd": HERE.parents[1], "env": environment, "stderr": subprocess.STDOUT, "timeout": TIMEOUT}
+    subprocess.run(["bash", "-c", command], check=True, **options)
+
+
+def call_services() -> None:
+    shell("forebay store publish orders.web --body 'one boat hook'")
+    shell("forebay router send desk orders.phone 'two lamps'")
+    shell("forebay conduit pub /orders/shelf-7 'thirty meters of rope' --durable")
+    shell("forebay store consume inbox --limit 3")
+    shell("forebay announcer announce 0123456789abcdef0123456789abcdef01234567 --left 0")
+    shell("forebay outfeed pause east")
+    shell("python examples/tour/articles.py | forebay outfeed offer -")
 
 
 def compact_backlog(spark: SparkSession, data: Path) -> None:
-    asyncio.run(spill())
-    with location_from_manifests([HERE], data, "", "") as arguments:
-        redis = Redis.from_url(Path(arguments[-1]).read_text())
-        before = memory(redis)
-        job = run_job(spark, "compact-spill", *arguments, "--max-bytes", "100KB")
-    dropped = job["dropped"]["limit-bytes"]
-    # The Outfeed releases the dropped articles, and then deletes the list of them.
-    peer = asyncio.run(wait_for_peer(lambda peer: peer.counters.dropped >= dropped and not redis.keys("*:L:*")))
-    print(f"Redis memory of the backlog: {before / 1000:,.0f} KB before, {memory(redis) / 1000:,.0f} KB after")
-    dropped, left = peer.counters.dropped, peer.backlog.entries
-    reconcile("Articles", {"offered": ARTICLES, f"({dropped:,} dropped + {left:,} waiting)": dropped + left})
+    list_streams = f"python examples/tour/streams.py {shlex.quote(str(data / 'valkey' / 'default.backlogs'))}"
+    shell(list_streams)
+    with location_from_manifests([TOUR], data, "", "") as arguments:
+        job = run_job(spark, "compact-spill", *arguments)
+    print(f"\nSpark has merged {job['streamsIn']} streams into {job['streamsOut']}")
+    shell(list_streams)
 
 
-async def spill() -> None:
-    """Fill a stream. The last article comes when the stream is old enough to be closed."""
-    head = f"Path: demo\r\nFrom: demo@example.org\r\nNewsgroups: misc.test\r\nSubject: Demo\r\nDate: {formatdate()}\r\n"
-    articles = [f"{head}Message-ID: <{number}@example.org>\r\n\r\nHello.\r\n".encode() for number in range(ARTICLES)]
-    await offer(articles[:-1], ARTICLES - 1)
-    await asyncio.sleep(1)
-    await offer(articles[-1:], ARTICLES)
-
-
-async def offer(articles: list[bytes], backlog: int) -> None:
-    async with OutfeedClient.connect(OUTFEED) as client:
-        async for _ in client.offer(articles):
-            pass
-    await wait_for_peer(lambda peer: peer.backlog.entries == backlog)
-
-
-async def wait_for_peer(condition: Callable[[Any], bool]) -> Any:
+async def deliver_backlog() -> None:
     async with OutfeedClient.connect(OUTFEED) as client, asyncio.timeout(TIMEOUT):
-        async for update in client.watch("offline", interval=0.2):
-            if condition(update.peers[0]):
-                return update.peers[0]
-    sys.exit("Error: the Outfeed stopped")
-
-
-def memory(redis: Redis) -> int:
-    return sum(redis.memory_usage(key, samples=0) or 0 for key in redis.scan_iter("forebay:*"))
+        await client.resume("east")
+        async for update in client.watch("east", interval=0.2):
+            [peer] = update.peers
+            if not peer.counters.queued and not peer.counters.in_flight:
+                break
+    reconcile("Articles", {"offered": ARTICLES, "accepted by the peer": peer.counters.accepted})
 
 
 if __name__ == "__main__":

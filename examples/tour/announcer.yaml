@@ -1,0 +1,8 @@
+# A BitTorrent tracker.
+apiVersion: forebay.dev/v1alpha1
+kind: Announcer
+metadata:
+  name: tracker
+spec:
+  spillRef: {name: backlogs}
+  externalService: {type: ClusterIP} # not reachable from outside the cluster

@@ -1,0 +1,32 @@
+# The Outfeed `news` sends every article that it accepts to its peer `east`.
+apiVersion: forebay.dev/v1alpha1
+kind: Outfeed
+metadata:
+  name: news
+spec:
+  spillRef: {name: backlogs}
+  storage: {size: 1GiB}
+---
+apiVersion: forebay.dev/v1alpha1
+kind: Peerfeed
+metadata:
+  name: east
+spec:
+  outfeedRef: {name: news}
+  target: {name: east}
+  # Start a new Redis stream every second. The defaults are 10MB and 5m.
+  backlog: {rotateBytes: 1KB, rotateAge: 1s}
+  reconnect: {initial: 500ms, maximum: 2s}
+---
+# A second Outfeed plays the remote news server, and receives the articles over NNTP.
+apiVersion: forebay.dev/v1alpha1
+kind: Outfeed
+metadata:
+  name: east
+spec:
+  spillRef: {name: backlogs}
+  storage: {size: 1GiB}
+  listeners:
+    grpc: {port: 7129}
+    nntp: {port: 7130}
+    health: {port: 7131}

@@ -1,0 +1,16 @@
+# A Router passes messages between named threads. The Shovel acts as the thread `desk`, and moves its messages to the Store.
+apiVersion: forebay.dev/v1alpha1
+kind: Router
+metadata:
+  name: office
+spec: {}
+---
+apiVersion: forebay.dev/v1alpha1
+kind: Shovel
+metadata:
+  name: desk
+spec:
+  source:
+    router: {name: office, thread: desk}
+  destination:
+    store: {name: shop}
