@@ -12,11 +12,14 @@ from support.kube.access import program
 
 def follow_guide(namespace: ClusterNamespace, page: str, heading: str) -> str:
     """Run one section in this namespace instead of `forebay`, and return its output."""
-    script = shell_script(page, heading).replace("-n forebay", f"-n {namespace.namespace}")
-    kubectl = program("kubectl")
-    assert kubectl
+    return run_script(namespace, shell_script(page, heading).replace("-n forebay", f"-n {namespace.namespace}")).stdout
+
+
+def run_script(namespace: ClusterNamespace, script: str) -> subprocess.CompletedProcess[str]:
+    """Run shell commands in the namespace's directory, and assert that all succeed."""
+    directories = [FOREBAY.parent, *(Path(program(name)).parent for name in ("kubectl", "helm"))]
     environment = {
-        "PATH": f"{FOREBAY.parent}:{Path(kubectl).parent}:{os.environ['PATH']}",
+        "PATH": ":".join([*map(str, directories), os.environ["PATH"]]),
         "KUBECONFIG": str(namespace.cluster.kubeconfig),
         "HOME": str(namespace.directory),
     }
@@ -25,4 +28,4 @@ def follow_guide(namespace: ClusterNamespace, page: str, heading: str) -> str:
         command, cwd=namespace.directory, env=environment, capture_output=True, text=True, check=False
     )
     assert result.returncode == 0, result.stdout + result.stderr
-    return result.stdout
+    return result

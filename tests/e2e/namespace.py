@@ -149,18 +149,18 @@ class ClusterNamespace:
                 await channel.close()
 
     @contextmanager
-    def feeding(self, name: str, pod: str, articles: int = 0, id_length: int = 0) -> Iterator["Feeding"]:
+    def feeding(self, name: str, pod: str, articles: int = 0) -> Iterator["Feeding"]:
         """Offer articles to an Outfeed through its Service, from a process in another pod.
 
-        Without a number of articles, it continues until `finish`. `id_length` is the minimum message-id length.
+        Without a number of articles, it continues until `finish`.
         """
         executable = program("kubectl")
         assert executable
-        # The quick start's hub uses the default port.
+        # The Outfeed must use the default port.
         address = f"{name}-outfeed.{self.namespace}.svc:{GRPC}"
         command = [executable, "--kubeconfig", self.cluster.kubeconfig, "exec", "-i", "-n", self.namespace, pod, "--"]
         with subprocess.Popen(
-            [*map(str, command), "python3", "-c", FEEDER.read_text(), address, str(articles), str(id_length)],
+            [*map(str, command), "python3", "-c", FEEDER.read_text(), address, str(articles)],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,

@@ -25,10 +25,10 @@ active: list["Release"] = []
 class Release:
     """A Helm release, named after its namespace."""
 
-    def __init__(self, cluster: Cluster, namespaces: Sequence[str]) -> None:
-        """`namespaces` are those in which it runs resources."""
+    def __init__(self, cluster: Cluster, namespaces: Sequence[str], name: str = "") -> None:
+        """`namespaces` are those in which it runs resources. By default, the operator has a namespace of its own."""
         self.cluster = cluster
-        self.name = f"{namespaces[0]}-system"
+        self.name = name or f"{namespaces[0]}-system"
         self.namespaces = list(namespaces)
         self.image = IMAGE
 
@@ -41,14 +41,13 @@ class Release:
         labels = {"pod-security.kubernetes.io/enforce": "restricted"}
         bodies = [
             {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": labels}}
-            for name in (self.name, *self.namespaces)
+            for name in {self.name, *self.namespaces}
         ]
         self.cluster.apply(*bodies, namespace="default")
 
     def delete_namespaces(self, *, wait: bool) -> None:
-        self.cluster(
-            "delete", "namespace", self.name, *self.namespaces, "--ignore-not-found", f"--wait={wait}", within=330
-        )
+        names = {self.name, *self.namespaces}
+        self.cluster("delete", "namespace", *names, "--ignore-not-found", f"--wait={wait}", within=330)
 
     def install(self, commit: str = "", *, wait: bool = True, **values: object) -> None:
         """Install or upgrade to the current version, or to that of a commit. By default, wait for the operator."""
@@ -97,12 +96,18 @@ def image_values(image: str) -> Body:
 @contextmanager
 def installed(cluster: Cluster, namespaces: Sequence[str], commit: str = "") -> Iterator[Release]:
     """Run an operator for new namespaces. At the end, assert that it has logged no unexpected error."""
-    release = Release(cluster, namespaces)
+    with in_new_namespaces(Release(cluster, namespaces)) as release:
+        release.install(commit)
+        yield release
+
+
+@contextmanager
+def in_new_namespaces(release: Release) -> Iterator[Release]:
+    """Like `installed`, but leave the installation to the caller."""
     release.delete_namespaces(wait=True)  # those of an interrupted run
     release.create_namespaces()
     active.append(release)
     try:
-        release.install(commit)
         yield release
         release.assert_no_logged_errors()
     finally:

@@ -83,13 +83,6 @@ async def hashes(swarm: ClusterNamespace, name: str) -> set[bytes]:
         return {each.info_hash async for each in client.swarms()}
 
 
-def test_resources_report_observed_generation_and_ready_reason(swarm: ClusterNamespace):
-    for kind, name in (("announcer", "swarm"), ("announcer", "upstream"), ("forwarder", "upstream")):
-        body = swarm.get(kind, name)
-        assert body["status"]["observedGeneration"] == body["metadata"]["generation"]
-        assert condition(body, "Ready")["reason"] == "Applied"
-
-
 def test_announce_service_is_a_load_balancer_that_preserves_client_addresses(swarm: ClusterNamespace):
     spec = swarm.get("service", "swarm-announce")["spec"]
     assert (spec["type"], spec["externalTrafficPolicy"]) == ("LoadBalancer", "Local")

@@ -1,6 +1,6 @@
 """Compactions run drivers and executors, by a stand-in for the Spark operator and as Jobs.
 
-test_continuous_archive.py and test_telemetry.py cover the archive job.
+test_tour.py covers compact-spill, and test_continuous_archive.py and test_telemetry.py cover the archive job.
 """
 
 from collections.abc import Iterator
@@ -10,16 +10,12 @@ import pytest
 from e2e.cluster import Body, Cluster, until
 from e2e.namespace import ClusterNamespace, condition
 from e2e.release import Release
-from support.common.eventually import eventually
 from support.kube.operator_namespace import outfeed_with_spill, peerfeed, resource
 from support.spark.spark_operator import SparkOperator
 
 NAMESPACE = "forebay-e2e-compaction"
 NAMESPACES = [NAMESPACE]
 ARTICLES = 400
-MEGABYTE = 1_000_000
-MAX_ID_BYTES = 250
-"""The maximum message-id length in bytes."""
 SMALL = {"driver": {"memory": "512MiB"}, "executor": {"memory": "512MiB"}}
 ON_SPILL = {"job": "compact-spill", "targetRef": {"kind": "Spill", "name": "main"}}
 ON_OUTFEED = {"targetRef": {"kind": "Outfeed", "name": "hub"}}
@@ -48,11 +44,11 @@ def spilled(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempPat
         yield namespace
 
 
-async def backlog(namespace: ClusterNamespace) -> tuple[int, int]:
-    """Entries and streams that wait for the peer."""
+async def backlog(namespace: ClusterNamespace) -> int:
+    """Return the number of entries that wait for the peer."""
     async with namespace.outfeed("hub") as client:
         (peer,) = await client.peers("away")
-    return peer.backlog.entries, peer.backlog.segments
+    return peer.backlog.entries
 
 
 def start(namespace: ClusterNamespace, name: str, **spec) -> None:
@@ -121,44 +117,14 @@ def test_outcomes_are_compacted_and_rendered_as_an_html_report(spilled: ClusterN
     until(lambda: not pods(spilled), 120)
 
 
-async def test_backlog_over_threshold_starts_a_run_that_merges_its_streams(spilled: ClusterNamespace):
-    start(spilled, "full", threshold={"size": "1MB"}, **ON_SPILL)
-    until(lambda: condition(spilled.get("compaction", "full"), "Ready").get("reason") == "Watching")
-    assert not last_run(spilled, "full")
-    # Otherwise the run could merge the streams before they are counted.
-    spilled.edit("compaction", "full", suspend=True)
-    count = MEGABYTE // MAX_ID_BYTES
-    with spilled.feeding("hub", "hub-outfeed-0", count, id_length=MAX_ID_BYTES) as feeding:
-        feeding.finish()
-
-    async def stream_count() -> int:
-        entries, streams = await backlog(spilled)
-        assert entries == ARTICLES + count
-        return streams
-
-    before = await eventually(stream_count, every=1)
-    spilled.edit("compaction", "full", suspend=False)
-
-    run = until_state(spilled, "full", "Succeeded")
-    assert run["figures"]["entriesOut"] == run["figures"]["entriesIn"] > ARTICLES
-    assert (run["trigger"], run["figures"]["ownersFailed"]) == ("Threshold", 0)
-    assert is_degraded(spilled, "full") == ("False", "AsExpected")
-
-    async def has_fewer_streams() -> bool:
-        return await stream_count() < before
-
-    await eventually(has_fewer_streams, every=1)
-    spilled.cluster("delete", "compaction", "full", "-n", NAMESPACE)
-
-
 async def test_deleting_a_running_compaction_removes_its_pods_and_keeps_the_backlog(spilled: ClusterNamespace):
-    entries, _ = await backlog(spilled)
+    entries = await backlog(spilled)
     start(spilled, "deleted", **ON_SPILL)
     until_state(spilled, "deleted", "Running")
     spilled.cluster("delete", "compaction", "deleted", "-n", NAMESPACE)
     until(lambda: not pods(spilled), 120)
     assert not spilled.cluster.items("sparkapplications.sparkoperator.k8s.io", NAMESPACE, PODS)
-    assert (await backlog(spilled))[0] == entries
+    assert await backlog(spilled) == entries
 
 
 def test_failed_run_is_reported_with_the_error_of_its_driver(spilled: ClusterNamespace):

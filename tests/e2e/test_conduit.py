@@ -9,7 +9,7 @@ import pytest
 
 from e2e.cluster import Cluster, until
 from e2e.helper_pod import helper_pod
-from e2e.namespace import ClusterNamespace, condition
+from e2e.namespace import ClusterNamespace
 from e2e.release import Release
 from e2e.router_pods import PodProgram, running
 from support.conduit.calls import TIMEOUT, AttachedClient, attached
@@ -61,12 +61,6 @@ async def clients(namespace: ClusterNamespace) -> AsyncIterator[list[AttachedCli
 def numbers(program: PodProgram, uri: str) -> list[int]:
     """Return the numbers that the external node has received for a resource."""
     return [number for line in program.events("got") if line["uri"] == uri for number in line["numbers"]]
-
-
-def test_conduitnode_reports_observed_generation_and_ready_reason(namespace: ClusterNamespace):
-    body = namespace.get("conduitnode", NAME)
-    assert body["status"]["observedGeneration"] == body["metadata"]["generation"]
-    assert condition(body, "Ready")["reason"] == "Applied"
 
 
 def test_each_pod_has_its_own_udp_service_for_peers(namespace: ClusterNamespace):

@@ -1,16 +1,17 @@
-"""The Tutorial section of each page works as written."""
+"""The Tutorial section of each page, and the tour without a cluster, work as written."""
 
 import os
 import re
 import subprocess
 
 import pytest
+import yaml
 
 from forebay_spark.runtime.java import java_home
 from forebay_spark.runtime.s3_libraries import spark_jars
 from forebay_spark.runtime.session import _home_without_archives
-from support.common.environment import CACHE, FOREBAY
-from support.common.manual import DOCS, shell_script
+from support.common.environment import CACHE, CHECKOUT, FOREBAY
+from support.common.manual import DOCS, assert_shown_output, blocks, shell_script
 from support.common.prerequisites import missing
 from support.spark.jvm import JAVA_OPTIONS
 
@@ -43,9 +44,30 @@ def test_manifests_of_the_production_checklist_are_valid(tmp_path):
 @pytest.mark.external
 @pytest.mark.parametrize("page", PAGES)
 def test_tutorial_commands_of_each_docs_page_succeed(page, tmp_path):
+    assert RESULTS.get(page, "") in run_isolated(shell_script(page, "Tutorial"), tmp_path)
+
+
+@pytest.mark.external
+def test_tour_without_a_cluster_prints_what_the_page_shows(tmp_path):
+    (tmp_path / "examples").symlink_to(CHECKOUT / "examples")
+    output = run_isolated(shell_script("tour", "Without a cluster"), tmp_path)
+    assert_shown_output("tour", "Call each service", output)
+    assert_shown_output("tour", "Without a cluster", output)
+
+
+@pytest.mark.parametrize(
+    ("heading", "file"),
+    [("Create the five services", "outfeed.yaml"), ("Compact the backlog with Spark", "spark/compaction.yaml")],
+)
+def test_manifest_in_the_tour_is_that_of_its_example(heading, file):
+    [shown] = [yaml.safe_load(text) for language, _, text in blocks("tour", heading) if language == "yaml"]
+    assert shown in yaml.safe_load_all((CHECKOUT / "examples" / "tour" / file).read_text())
+
+
+def run_isolated(script, tmp_path):
+    """Run a script that starts services in its own network namespace, and return its output."""
     if os.geteuid():
         missing("the tutorials use fixed ports, and a network namespace needs root")
-    script = shell_script(page, "Tutorial")
     assert "forebay up" in script
     # When the shell exits, the PID namespace ends whatever the tutorial left running.
     command = [
@@ -69,4 +91,4 @@ def test_tutorial_commands_of_each_docs_page_succeed(page, tmp_path):
         environment["JAVA_HOME"] = home
     result = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stdout[-2000:] + result.stderr[-4000:]
-    assert RESULTS.get(page, "") in result.stdout
+    return result.stdout

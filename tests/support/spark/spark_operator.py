@@ -4,12 +4,19 @@ The behavior that Forebay relies on follows version 2.5: each attempt runs spark
 pod templates and options, states occur in the same order, failed attempts are retried according to the restart
 policy, and pods are deleted with their SparkApplication. The submission runs in a pod of the Spark image, and its
 whole log is the error message if it fails. There is no webhook, TTL or UI port.
+
+To run it by hand until Ctrl-C, on the cluster of KUBECONFIG: `python -m support.spark.spark_operator NAMESPACE`.
 """
 
 import json
+import os
+import signal
+import sys
 import threading
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
 from datetime import UTC, datetime
+from pathlib import Path
 from typing import Any, Self
 
 from e2e.cluster import Body, Cluster, until
@@ -260,3 +267,15 @@ def account(namespace: str) -> list[Body]:
             "subjects": [{"kind": "ServiceAccount", "name": ACCOUNT, "namespace": namespace}],
         },
     ]
+
+
+def main(namespace: str) -> None:
+    cluster = Cluster(Path(os.environ["KUBECONFIG"]))
+    cluster.guard()
+    install_spark_crd(cluster)
+    with SparkOperator(cluster, namespace), suppress(KeyboardInterrupt):
+        signal.pause()
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
