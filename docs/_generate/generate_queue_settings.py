@@ -1,4 +1,4 @@
-"""Generate the table of queue arguments in docs/store/amqp.md.
+"""Generate the table of queue arguments in docs/reference/amqp.md.
 
 Usage: generate_queue_settings.py [--check]
 """
@@ -9,7 +9,7 @@ from generated_page import main, with_table
 
 from forebay.api.queue_settings import BY_ARGUMENT
 
-PAGE = Path(__file__).parents[1] / "store/amqp.md"
+PAGE = Path(__file__).parents[1] / "reference/amqp.md"
 
 
 def page() -> str:

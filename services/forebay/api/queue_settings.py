@@ -77,8 +77,8 @@ SETTINGS = (
         "alwaysPersistent",
         "x-queue-type",
         Choice((False, "classic", False), (True, "quorum", True)),
-        "A quorum queue stores transient messages durably too. Both types are mirrored. `stream` is refused",
-        difference="`true` for a quorum queue",
+        "Type of the queue. A quorum queue also stores transient messages on disk. The type `stream` is refused",
+        difference="The value `true` corresponds to `quorum`",
     ),
     QueueSetting(
         "ttl_ms",
@@ -95,7 +95,7 @@ SETTINGS = (
         "x-expires",
         Milliseconds(1, MAX_DELAY_MS),
         "Time until an unused queue is deleted",
-        difference="Empties the queue instead of deleting it",
+        difference="A StoreQueue is emptied instead of deleted",
         moves_messages=True,
         policy="limit",
     ),
@@ -113,11 +113,13 @@ SETTINGS = (
         "maxLengthBytes",
         "x-max-length-bytes",
         ByteLimit(0, 64 << 40),
-        "Limit on their total size",
+        "Limit on the total size of the message bodies",
         moves_messages=True,
         policy="limit",
     ),
-    QueueSetting("overflow", "overflow", "x-overflow", OVERFLOWS, "Action at a limit", policy="default"),
+    QueueSetting(
+        "overflow", "overflow", "x-overflow", OVERFLOWS, "What happens when the queue is full", policy="default"
+    ),
     QueueSetting(
         "count_unacked",
         "countUnacknowledged",
@@ -139,7 +141,7 @@ SETTINGS = (
         "deadLetter.address",
         "x-dead-letter-routing-key",
         Name(),
-        "Their routing key; by default the message's own",
+        "Routing key for dead letters. By default, a message keeps its own",
         policy="default",
     ),
     QueueSetting(
@@ -147,8 +149,8 @@ SETTINGS = (
         "deadLetterStrategy",
         "x-dead-letter-strategy",
         STRATEGIES,
-        "Whether dead letters [wait for their targets](queues.md#waiting-dead-letters); by default they do not",
-        difference="By default they do",
+        "Whether dead letters [wait for their targets](queues.md#dead-letters). The default is `at-most-once`",
+        difference="Its default is `AtLeastOnce`",
         policy="default",
     ),
     QueueSetting(
@@ -157,7 +159,7 @@ SETTINGS = (
         "x-delivery-limit",
         Redeliveries(1, 65_535),
         "Number of redeliveries; no limit by default",
-        difference="Higher by 1, since it counts the first delivery",
+        difference="Its value is higher by 1, because it also counts the first delivery",
         moves_messages=True,
         policy="limit",
     ),
@@ -181,7 +183,7 @@ SETTINGS = (
         "requeueDelay",
         "x-requeue-delay",
         Milliseconds(0, MAX_DELAY_MS),
-        "[Delay](#delayed-delivery) of a message that a consumer requeues",
+        "Fixed delay of a message that a consumer requeues",
         policy="default",
     ),
     QueueSetting(
@@ -189,7 +191,7 @@ SETTINGS = (
         "redelivery.delay",
         "x-forebay-redelivery-delay",
         Milliseconds(10, DAY_MS),
-        "First delay of the [back-off](queues.md#acknowledgement-timeout-and-redelivery-delay) after failed deliveries",
+        "Delay before the first [retry](../store/failures.md#retry-a-failed-message). It doubles with each failure",
         policy="default",
     ),
     QueueSetting(
@@ -197,7 +199,7 @@ SETTINGS = (
         "redelivery.maxDelay",
         "x-forebay-max-redelivery-delay",
         Milliseconds(10, DAY_MS),
-        "Longest delay of that back-off",
+        "Longest delay before a retry",
         policy="default",
     ),
     QueueSetting(

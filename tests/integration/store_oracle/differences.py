@@ -8,66 +8,90 @@ from enum import StrEnum
 
 
 class Difference(StrEnum):
-    """A test checks that docs/store/amqp.md has the same list."""
+    """A test checks that docs/reference/amqp.md has the same list."""
 
-    SET_ASIDE = (
-        "A dead letter that a target does not take is [set aside](queues.md#dead-letters-that-are-set-aside) instead "
-        "of being dropped."
-    )
+    # Declarations and connections
     LENIENT = (
-        "What RabbitMQ allows for one type of queue works for both, such as `at-least-once`, `reject-publish-dlx`, "
-        "deleting with `if-empty`, and `basic.get` beside a single active consumer."
+        "A feature that RabbitMQ allows for only one type of queue works for both types. Examples are `at-least-once`, "
+        "`reject-publish-dlx`, deleting with `if-empty`, and `basic.get` beside a single active consumer."
     )
     DEFAULT_EXCHANGE = "A passive declaration of the default exchange succeeds."
     TRANSIENT_EXCHANGE = (
-        "An exchange that is not durable ends with a restart if it was only ever bound to temporary queues."
+        "A restart removes an exchange that is not durable, if only temporary queues were ever bound to it."
     )
+    REVOCATION = (
+        "[Revoking a permission](../store/users.md#changes-and-revocation) takes effect at once, also on open channels."
+    )
+    ONE_METHOD = "A connection handles one synchronous method at a time, across all of its channels."
+
+    # Routing
+    DELAYED = "A message that `x-delay` delays is not also returned as unroutable, or copied to the alternate exchange."
+    HASH = "A consistent-hash exchange may assign a key to another queue than RabbitMQ did."
+
+    # Consumers
+    TURNS = (
+        "Consumers with equal priorities may take turns in another order. A burst of messages is divided among them in "
+        "consecutive parts, not one by one."
+    )
+    REDELIVERED = "After a clean restart, the flag `redelivered` is exact also in a classic queue."
+    DELIVERY_LIMIT = (
+        "When a channel closes, [only its oldest delivery](queues.md#how-deliveries-are-counted) counts toward the "
+        "delivery limit."
+    )
+    NO_PRIORITIES = "A queue with `x-max-priority: 0` has no priorities. In RabbitMQ, it has the priorities 0 and 1."
+
+    # Limits and expiry
     EXPIRY = "Messages expire anywhere in a queue, not only at its head."
     ZERO_TTL = "A message with a TTL of 0 that is requeued within a second can be delivered again."
-    FULL_REQUEUE = "A full classic queue offers a requeued message to its consumers before it drops any."
-    REJECTION_ORDER = (
-        "Messages that are rejected together are dead-lettered in the order of delivery, and enter their target "
-        "together, before it sorts them by priority."
-    )
+    FULL_REQUEUE = "A full classic queue offers a requeued message to its consumers before it drops any message."
     NEW_LIMIT = (
-        "A queue with `reject-publish` drops nothing that it already has, when a policy limits it or after a restart."
+        "A queue with `reject-publish` keeps all its messages if it exceeds its limit after a policy change or a "
+        "restart."
     )
-    REDELIVERED = "After a clean restart, `redelivered` is exact also in a classic queue."
-    QUORUM_LIMIT = "A quorum queue with `reject-publish` refuses messages exactly while it is at its limit."
-    QUORUM_REQUEUE = "A quorum queue redelivers requeued messages in their original order, not in that of their return."
+    SIZE_LIMIT = "`x-max-length-bytes` is approximate if the properties of messages vary in size."
+
+    # Dead letters
+    SET_ASIDE = (
+        "A dead letter that a target does not take is [set "
+        "aside](../store/failures.md#dead-letters-that-are-set-aside) instead of being dropped."
+    )
+    REJECTION_ORDER = (
+        "Messages that are rejected together are dead-lettered in the order of their delivery. They enter the target "
+        "queue together, so that queue delivers them by priority."
+    )
+    BLIND_COPIES = "If a message with `BCC` is dead-lettered more than once, `x-death` keeps its routing key."
+    QUORUM_LETTERS = "The delivery count of a quorum queue's dead letter starts again in the target queue."
+    DURABLE_LETTERS = (
+        "A transient message that a quorum queue dead-letters stays durable, so it survives a restart even in a "
+        "classic queue."
+    )
+
+    # Quorum queues
+    QUORUM_LIMIT = (
+        "A quorum queue with `reject-publish` enforces its limit exactly: it refuses messages while it is full, and at "
+        "no other time."
+    )
+    QUORUM_REQUEUE = (
+        "A quorum queue redelivers requeued messages in their original order, not in the order in which they were "
+        "requeued."
+    )
     QUORUM_CYCLE = (
-        "A quorum queue's cycle of two high-priority messages and one normal one is not restarted by a purge, nor "
-        "advanced by a message that goes to the back."
+        "A purge does not restart the cycle of [two high-priority messages and one normal "
+        "message](#priorities-in-quorum-queues). A message that goes to the back of the queue does not advance that "
+        "cycle."
     )
     QUORUM_BACK = (
-        "A message at the [back](#requeued-messages) counts as delayed until its turn, and `drop-head` drops it first."
+        "A message that has gone to the [back of the queue](#requeued-messages) counts as delayed until its turn, and "
+        "`drop-head` drops it first."
     )
-    QUORUM_LETTERS = "A dead letter of a quorum queue is a new message to its target: its delivery count starts again."
-    DURABLE_LETTERS = (
-        "A transient dead letter of a quorum queue stays durable, so it outlasts a restart also in a classic queue."
+    QUORUM_CONSUMERS = (
+        "A channel that holds messages of a quorum queue, but has no consumer on it, does not count as a consumer."
     )
-    QUORUM_CONSUMERS = "A channel that only holds messages of a quorum queue does not count as its consumer."
-    DELIVERY_LIMIT = (
-        "When a channel closes, [only its oldest delivery](queues.md#prefetch-and-the-delivery-limit) counts towards "
-        "the delivery limit."
-    )
-    TURNS = (
-        "Consumers with equal priorities may take turns in another order, and a burst is divided among them in "
-        "consecutive parts."
-    )
-    REVOCATION = "[Revoking a permission](users.md#changes-and-revocation) takes effect at once, also on open channels."
-    DELAYED = (
-        "A message that `x-delay` holds back is not also returned as unroutable, or copied to the alternate exchange."
-    )
-    HASH = "A consistent-hash exchange may assign a key to another queue than RabbitMQ did."
-    SIZE_LIMIT = "`x-max-length-bytes` is approximate if the properties of messages vary in size."
-    BLIND_COPIES = "`x-death` keeps the routing key of a message with `BCC` that is dead-lettered more than once."
-    NO_PRIORITIES = "A queue with `x-max-priority: 0` has no priorities, rather than those of 0 and 1."
     RAISED_PREFETCH = (
-        "A higher prefetch that no new consumer takes within 5 seconds also applies to the channel's consumers of "
-        "quorum queues, so that scheduled tasks do not block a Celery worker."
+        "If a client raises a channel's prefetch and starts no new consumer within 5 seconds, the prefetch also "
+        "applies to the channel's existing consumers of quorum queues. This keeps scheduled tasks from blocking a "
+        "Celery worker."
     )
-    ONE_METHOD = "A connection handles one synchronous method at a time, on all of its channels."
 
 
 def unless(_: Difference, would_show: bool) -> bool:

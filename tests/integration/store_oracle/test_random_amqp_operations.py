@@ -54,6 +54,6 @@ async def test_store_replies_and_delivers_like_rabbitmq(rabbit, store, first):
 
 
 def test_manual_lists_exactly_the_allowed_differences():
-    section = (CHECKOUT / "docs/store/amqp.md").read_text().partition("## Differences from RabbitMQ")[2]
-    listed = [" ".join(each.split()) for each in re.split(r"^- ", section, flags=re.MULTILINE)[1:]]
+    section = (CHECKOUT / "docs/reference/amqp.md").read_text().partition("## Differences from RabbitMQ")[2]
+    listed = [" ".join(each.split()) for each in re.findall(r"^- (.*(?:\n  .*)*)", section, flags=re.MULTILINE)]
     assert listed == [each.value for each in Difference]
