@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from forebay.api import read_objects
 from forebay.api.v1alpha1 import ConduitNode, Spill
-from forebay.conduit.specs import derive_peer_id, node_settings, transport_settings
+from forebay.conduit.specs import derive_peer_id, multicast_warnings, node_settings, transport_settings
 from forebay.runtime.base_service import BaseSelection
 from forebay.spill.resource import ManagedUrl, is_used, spill_url
 
@@ -77,6 +77,12 @@ def select(document: ConfigDocument, identity: NamespacedName, environment: Cond
             selection.config = build_config(node, document, environment)
 
     selection.read(read_objects(document.manifests), ConduitNode, identity, accept)
+    if node := selection.resource:
+        warnings = multicast_warnings(node.spec, environment.address)
+        selection.results = [
+            each._replace(warnings=(*each.warnings, *warnings)) if each.identity == node.identity else each
+            for each in selection.results
+        ]
     return selection
 
 

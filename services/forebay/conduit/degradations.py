@@ -22,6 +22,7 @@ def degradations(node: ServiceNode, resource: ConduitNode) -> list[Degradation]:
         for uri, reason in node.problems()
     ]
     found += [*node.losses.degradations(), *_blocked_subscriptions(node), *_not_persistent(node, resource)]
+    found += [Degradation("NetworkUnavailable", problem) for problem in node.runtime.engine.network.problems]
     found += node.peer_problems.degradations()
     found += _absent_subscriptions(node)
     spill = resource.spec.spill_ref

@@ -19,7 +19,8 @@ from forebay.protocols.conduit.session.settings import SessionSettings
 from forebay.protocols.conduit.settings import NodeSettings
 from forebay.protocols.conduit.transport.endpoints import Endpoint, parse_endpoint
 from forebay.protocols.conduit.transport.incarnation_counter import INCARNATIONS
-from forebay.protocols.conduit.transport.settings import TransportSettings
+from forebay.protocols.conduit.transport.local_network import confines_multicast
+from forebay.protocols.conduit.transport.settings import ANY_INTERFACE, TransportSettings
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.protocols.conduit.wire.properties import DEFAULT_NUMBER_BITS, Durability
 from forebay.runtime.errors import FieldError
@@ -83,6 +84,7 @@ def conduit_settings(conduit: Conduit, number_bits: int, field: str) -> ConduitS
             drain_to=window.drain_to,
             latency_budget=conduit.latency_budget.total_seconds(),
             mtu=conduit.packet_size,
+            fill_bytes=conduit.fill_size,
             number_bits=number_bits,
             synch_interval=synch.interval.total_seconds(),
             max_synch_interval=synch.longest.total_seconds(),
@@ -119,13 +121,25 @@ def transport_settings(spec: ConduitNodeSpec, address: str, others: Sequence[str
     return TransportSettings(
         listen=Endpoint("udp", host, udp.port),
         group=Endpoint("udp", group.group, group.port) if group else None,
-        interface=(group and group.interface) or "0.0.0.0",  # noqa: S104 the kernel picks the interface
+        interface=(group and group.interface) or ANY_INTERFACE,
         streams=Endpoint("tcp", tcp.address or address, tcp.port) if tcp else None,
         max_streams=spec.limits.peers,
         socket_bytes=spec.limits.socket_buffer,
         peers=tuple(parse_endpoint(each, "spec.peers") for each in dict.fromkeys([*others, *spec.peers])),
         resolve_interval=spec.scouting.resolve_interval.total_seconds(),
     )
+
+
+def multicast_warnings(spec: ConduitNodeSpec, address: str) -> list[str]:
+    """Return a warning if multicast cannot leave the machine. `address` is the default listen address."""
+    udp, group = spec.listeners.udp, spec.listeners.multicast
+    host = udp.address or address
+    if group is None or not confines_multicast(host, group.interface or ANY_INTERFACE):
+        return []
+    value = f"is {host}" if udp.address else f"defaults to {host} outside Kubernetes"
+    problem = f"{value}, and multicast from a loopback address reaches no other machine"
+    remedy = "set it to 0.0.0.0, or set spec.listeners.multicast.interface to 127.0.0.1 to stay on one machine"
+    return [f"spec.listeners.udp.address: {problem}; {remedy}"]
 
 
 def client_settings(spec: ConduitNodeSpec) -> ClientSettings:

@@ -111,10 +111,11 @@ async def test_membership_follows_the_default_route_to_another_interface(device,
     await assert_delivers(hub, other, device, node)
 
 
-async def test_nodes_on_loopback_addresses_find_each_other_in_a_group(device, hub):
+async def test_nodes_on_loopback_addresses_find_each_other_in_a_group(device, hub, caplog):
     await plug_in(device, hub)
     one, other = [await device.start(group=GROUP, listen="udp/127.0.0.1:0") for _ in range(2)]
     await assert_delivers(device, one, device, other)
+    assert "multicast from a loopback address reaches no other machine" in caplog.text
 
 
 @pytest.mark.parametrize(

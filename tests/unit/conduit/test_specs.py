@@ -45,6 +45,7 @@ def test_omitted_spec_fields_yield_the_default_settings():
 
 def test_explicit_spec_fields_are_mapped_to_node_settings():
     conduit = {"window": {"size": "1KiB", "samples": 7, "drainTo": 0.5}, "packetSize": 500, "latencyBudget": "0s"}
+    conduit["fillSize"] = 400
     settings = settings_of(
         conduits=[conduit],
         unicastByPeer=[{"peerId": "0a", "window": {"samples": 9}}],
@@ -55,7 +56,7 @@ def test_explicit_spec_fields_are_mapped_to_node_settings():
     )
     [first] = settings.multicast
     assert (first.window_octets, first.window_samples, first.drain_to) == (1024, 7, 0.5)
-    assert (first.mtu, first.latency_budget) == (500, 0)
+    assert (first.mtu, first.preferred_size, first.latency_budget) == (500, 400, 0)
     assert settings.unicast_by_peer[b"\x0a"].window_samples == 9
     assert settings.session.extras.offered == Extra.HISTORY | Extra.LIVELINESS | Extra.SELECTIVE_ACKS
     assert (settings.session.extras.number_bits, settings.session.extras.largest_sample) == (14, 0)

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:8f086906913b0c7860e93dc76c3cc4bcc84394922848bdc735afc76b1a699012
+    forebay.dev/checksum: sha256:37991c0bfb7955768a142f938385432e0d6e0df80d70c6b886936909298c44f5
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1317,7 +1317,8 @@ spec:
                     type: object
                     properties:
                       address:
-                        description: Address to listen on. Defaults to 127.0.0.1, or to all addresses in Kubernetes.
+                        description: Address to listen on. Defaults to 127.0.0.1, or to all addresses in Kubernetes. The node
+                          also sends from this address, so with a loopback address it reaches no other machine.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
@@ -1694,12 +1695,18 @@ spec:
                         message: expected 0s to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                       default: 10ms
                     packetSize:
-                      description: Maximum size of a datagram. With the default, only a message that cannot be fragmented
-                        exceeds 1,200 bytes.
+                      description: Maximum size of a datagram. Only a message that cannot be fragmented exceeds `fillSize`.
                       type: integer
                       minimum: 128
                       maximum: 65507
                       default: 1472
+                    fillSize:
+                      description: Size to which datagrams are filled, up to `packetSize`. Set it to 1472 to fill an Ethernet
+                        path over IPv4. If omitted, it is 1,200 bytes, which crosses common tunnels, or `packetSize` if that
+                        is not the default.
+                      type: integer
+                      minimum: 128
+                      maximum: 65507
                     synch:
                       description: Timing of SYNCH messages, which request acknowledgements from peers.
                       type: object
@@ -1851,12 +1858,18 @@ spec:
                       message: expected 0s to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 10ms
                   packetSize:
-                    description: Maximum size of a datagram. With the default, only a message that cannot be fragmented exceeds
-                      1,200 bytes.
+                    description: Maximum size of a datagram. Only a message that cannot be fragmented exceeds `fillSize`.
                     type: integer
                     minimum: 128
                     maximum: 65507
                     default: 1472
+                  fillSize:
+                    description: Size to which datagrams are filled, up to `packetSize`. Set it to 1472 to fill an Ethernet
+                      path over IPv4. If omitted, it is 1,200 bytes, which crosses common tunnels, or `packetSize` if that
+                      is not the default.
+                    type: integer
+                    minimum: 128
+                    maximum: 65507
                   synch:
                     description: Timing of SYNCH messages, which request acknowledgements from peers.
                     type: object
@@ -1990,12 +2003,18 @@ spec:
                         message: expected 0s to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                       default: 10ms
                     packetSize:
-                      description: Maximum size of a datagram. With the default, only a message that cannot be fragmented
-                        exceeds 1,200 bytes.
+                      description: Maximum size of a datagram. Only a message that cannot be fragmented exceeds `fillSize`.
                       type: integer
                       minimum: 128
                       maximum: 65507
                       default: 1472
+                    fillSize:
+                      description: Size to which datagrams are filled, up to `packetSize`. Set it to 1472 to fill an Ethernet
+                        path over IPv4. If omitted, it is 1,200 bytes, which crosses common tunnels, or `packetSize` if that
+                        is not the default.
+                      type: integer
+                      minimum: 128
+                      maximum: 65507
                     synch:
                       description: Timing of SYNCH messages, which request acknowledgements from peers.
                       type: object

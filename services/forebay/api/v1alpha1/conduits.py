@@ -53,7 +53,12 @@ class Conduit(Model):
     latency_budget: Annotated[timedelta, Duration("0s", "1m")] = timedelta(milliseconds=10)
     """Maximum time that a sample waits to be batched with others in one datagram. `0s` sends immediately."""
     packet_size: Annotated[int, Integer(128, 65_507, "bytes")] = 1472
-    """Maximum size of a datagram. With the default, only a message that cannot be fragmented exceeds 1,200 bytes."""
+    """Maximum size of a datagram. Only a message that cannot be fragmented exceeds `fillSize`."""
+    fill_size: Annotated[int, Integer(128, 65_507, "bytes")] | None = None
+    """Size to which datagrams are filled, up to `packetSize`. Set it to 1472 to fill an Ethernet path over IPv4.
+
+    If omitted, it is 1,200 bytes, which crosses common tunnels, or `packetSize` if that is not the default.
+    """
     synch: SynchTiming = SynchTiming()
     """Timing of SYNCH messages, which request acknowledgements from peers."""
     round_trip: Annotated[timedelta, Duration("0s", "1m")] = timedelta(milliseconds=1)
@@ -153,7 +158,10 @@ class DatagramListener(Model):
     """UDP socket on which datagrams are received and sent."""
 
     address: BindAddress | None = None
-    """Address to listen on. Defaults to 127.0.0.1, or to all addresses in Kubernetes."""
+    """Address to listen on. Defaults to 127.0.0.1, or to all addresses in Kubernetes.
+
+    The node also sends from this address, so with a loopback address it reaches no other machine.
+    """
     port: Port = 7448
     """Port to listen on."""
 

@@ -6,9 +6,12 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from forebay.api import ManifestError, Manifests, Violation, read_files
+from forebay.api.v1alpha1 import ConduitNode
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
+from forebay.conduit.configuration import ConduitEnvironment
+from forebay.conduit.specs import multicast_warnings
 from forebay.hosting.addresses import nntp_host
 from forebay.hosting.defaults import cluster_risks
 from forebay.hosting.documents import build_document
@@ -32,6 +35,12 @@ def validate_files(files: Sequence[Path], output: Output) -> None:
         f"{service.kind}/{service.metadata.name}: {warning}"
         for service in service_resources(manifests)
         for warning in loopback_listeners(service)
+    ]
+    warnings += [
+        f"{node.kind}/{node.metadata.name}: {warning}"
+        for node in manifests.of(ConduitNode)
+        if not node.spec.host_network  # Such a manifest is for a cluster, where a node listens on all addresses.
+        for warning in multicast_warnings(node.spec, ConduitEnvironment.address)
     ]
     warnings += map(str, cluster_risks(manifests))
     if output is Output.JSON:

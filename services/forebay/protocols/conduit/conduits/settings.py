@@ -13,6 +13,7 @@ HEADER_BYTES = 12
 DEFAULT_MTU = 1472
 SAFE_DATAGRAM_BYTES = 1200
 """With all headers, this fits into the minimum MTU of IPv6, and so into common tunnels."""
+MIN_FILL_BYTES = 128
 DEFAULT_WINDOW_BYTES = 16384
 DEFAULT_WINDOW_SAMPLES = 1600
 DEFAULT_REORDER_SAMPLES = 256
@@ -42,7 +43,7 @@ class ConduitSettings:
     latency_budget: float = 0.010
     """Maximum time that a sample waits to share a datagram; 0 never waits, and infinity waits for a flush."""
     mtu: int = DEFAULT_MTU
-    """Maximum datagram size in bytes. With the default, only a message that cannot be fragmented exceeds 1200."""
+    """Maximum datagram size in bytes. Only a message that cannot be fragmented exceeds `fill_bytes`."""
     number_bits: int = 14
     """Sequence number width: 7, 14 or 28.
 
@@ -65,6 +66,8 @@ class ConduitSettings:
 
     If None, it is 4 MiB, unless `window_bytes` or `window_samples` is below its default: then the window is fixed.
     """
+    fill_bytes: int | None = None
+    """Size to which datagrams are filled, up to `mtu`. If None, it is 1200, or `mtu` if that is not the default."""
 
     if TYPE_CHECKING:
         window_octets: int = field(default=0, kw_only=True)
@@ -73,7 +76,10 @@ class ConduitSettings:
 
     @property
     def preferred_size(self) -> int:
-        """Size to fill datagrams to. Any `mtu` but the default is taken as what the path is known to carry."""
+        """Size to which datagrams are filled."""
+        if self.fill_bytes is not None:
+            return min(self.fill_bytes, self.mtu)
+        # The API server stores the default in every resource, so that value says nothing about the path.
         return SAFE_DATAGRAM_BYTES if self.mtu == DEFAULT_MTU else self.mtu
 
     @property
@@ -107,5 +113,7 @@ class ConduitSettings:
             )
         if self.mtu <= HEADER_BYTES:
             raise SettingError(f"mtu is {self.mtu}: must be greater than {HEADER_BYTES} bytes")
+        if self.fill_bytes is not None and self.fill_bytes < MIN_FILL_BYTES:
+            raise SettingError(f"fill_bytes is {self.fill_bytes}: must be at least {MIN_FILL_BYTES}")
         if not 0.0 <= self.drain_to <= 1.0:
             raise SettingError(f"drain_to is {self.drain_to}: must be between 0 and 1")

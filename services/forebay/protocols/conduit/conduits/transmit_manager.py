@@ -138,7 +138,7 @@ class TransmitManager:
                 else CongestionController(settings.mtu)
             )
             link = Link(path, self._lock, peer.index, peer.bits(number), peer.selective)
-            return self._new_writer(number, replace(settings, mtu=min(settings.mtu, unicast.mtu)), link, first)
+            return self._new_writer(number, _limited_by(unicast, settings), link, first)
 
         if peer.client:
             writers = [own(0, unicast, 0)] * (self.unicast_number + 1)
@@ -324,6 +324,12 @@ class TransmitManager:
         if first is None:
             first = self._random.getrandbits(link.number_bits or settings.number_bits)
         return ConduitWriter(TransmitConduit(number, settings, first, link, self._settings.largest_sample, preferred))
+
+
+def _limited_by(unicast: ConduitSettings, settings: ConduitSettings) -> ConduitSettings:
+    """Return the settings of a conduit to one peer, whose unicast conduit also limits the size of datagrams."""
+    fill_sizes = (each.fill_bytes for each in (settings, unicast) if each.fill_bytes is not None)
+    return replace(settings, mtu=min(settings.mtu, unicast.mtu), fill_bytes=min(fill_sizes, default=None))
 
 
 def _is_selective(peer: Peer, conduit: TransmitConduit) -> bool:

@@ -5,8 +5,10 @@ from __future__ import annotations
 import errno
 import socket
 import sys
+from ipaddress import ip_address
 from typing import Any
 
+from forebay.protocols.conduit.transport.endpoints import is_name
 from forebay.protocols.conduit.wire.locators import Locator
 
 IP_FREEBIND = 15
@@ -39,6 +41,12 @@ def is_unassigned(host: str) -> bool:
     except OSError as error:
         return error.errno == errno.EADDRNOTAVAIL
     return False
+
+
+def confines_multicast(host: str, interface: str) -> bool:
+    """Return whether the listen address keeps multicast on this machine, although the interface does not ask for it."""
+    is_loopback = host == "localhost" if is_name(host) else ip_address(host).is_loopback
+    return is_loopback and not ip_address(interface).is_loopback
 
 
 def has_route(address: Any) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ipaddress import ip_address
 from typing import TYPE_CHECKING
 
-from forebay.protocols.conduit.transport.local_network import has_route, is_unassigned
+from forebay.protocols.conduit.transport.local_network import confines_multicast, has_route, is_unassigned
 from forebay.protocols.conduit.transport.settings import ANY_INTERFACE
 from forebay.util.library_log import LibraryLogger
 
@@ -37,6 +37,9 @@ class NetworkWatch:
         hosts = {"listeners.udp.address (listen)": udp_host, "listeners.tcp.address (streams)": tcp_host}
         self._listening = {setting: host for setting, host in hosts.items() if host and _can_be_missing(host)}
         self._membership = membership
+        if membership and confines_multicast(udp_host, self._interface):
+            remedy = "set listeners.udp.address (listen) to 0.0.0.0"
+            log.warning("multicast from a loopback address reaches no other machine", address=udp_host, remedy=remedy)
         self._report()
 
     @property

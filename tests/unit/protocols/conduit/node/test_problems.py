@@ -75,6 +75,19 @@ def test_samples_of_every_size_cross_a_tunnel_at_the_defaults(group, reliable):
     assert (kinds(device), device.node.transmission.retransmitted) == ([], 0)
 
 
+@pytest.mark.parametrize(
+    ("settings", "filled"),
+    [({}, 1200), ({"fill_bytes": 1472}, 1472), ({"fill_bytes": 128}, 128), ({"fill_bytes": 9000}, 1472)],
+)
+def test_datagrams_are_filled_to_the_configured_size(settings, filled):
+    net, samples = SimNet(record_sent=True), [*numbered(500, 10), bytes(20_000)]
+    device, hub = pair(net, unicast=ConduitSettings(**settings))
+    since = len(device.sent)
+    device.write(device.publish(RID), *samples)
+    net.run_until(lambda: hub.received[RID] == samples)
+    assert filled - 20 < max(len(each.datagram) for each in device.sent[since:]) <= filled
+
+
 def test_peer_without_fragments_gets_samples_up_to_the_default_packet_size():
     net, samples = SimNet(), [bytes(1460), b"next"]
     device, hub = pair(net, session={"extras": NO_EXTRAS})
