@@ -216,7 +216,7 @@ release-arguments:
 	@[[ '$(IMAGE_PREFIX)' != localhost && -n '$(IMAGE_PREFIX)' ]] || { echo "REGISTRY is not set: use e.g. registry.example.com/team" >&2; exit 1; }
 
 .PHONY: cluster
-cluster: ## Start a single-node Kubernetes on this machine (root; see CONTRIBUTING.md)
+cluster: ## Start a single-node Kubernetes on this machine (root; see docs/contributing/testing.md)
 	@tests/cluster/up.sh
 
 .PHONY: test-images

@@ -20,7 +20,7 @@ export PATH=$BIN:$PATH
 
 fail() { echo "Error: $*" >&2; exit 1; }
 
-need_root() { [ "$(id -u)" = 0 ] || fail "the test cluster needs root; see CONTRIBUTING.md"; }
+need_root() { [ "$(id -u)" = 0 ] || fail "the test cluster needs root; see docs/contributing/testing.md"; }
 
 conda_create() { # prefix argument...
   command -v micromamba >/dev/null || fail "micromamba is not on the PATH; install it from https://mamba.readthedocs.io"

@@ -1,5 +1,6 @@
 #!/bin/bash
-# Starts a single-node Kubernetes cluster for the end-to-end tests. CONTRIBUTING.md lists what it needs and changes.
+# Starts a single-node Kubernetes cluster for the end-to-end tests.
+# docs/contributing/testing.md lists what it needs and changes.
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd)
 . "$HERE/lib.sh"

@@ -40,7 +40,8 @@ def test_release_requires_ci_and_every_extended_target():
 
 
 def test_every_extended_target_is_documented():
-    section = (CHECKOUT / "CONTRIBUTING.md").read_text().partition("### Extended tests")[2].partition("\n#")[0]
+    page = (CHECKOUT / "docs/contributing/testing.md").read_text()
+    section = page.partition("## Extended tests")[2].partition("\n#")[0]
     assert re.findall(r"^\| `make (\S+)`", section, re.MULTILINE) == words_in("Makefile", r"^EXTENDED := (.*)")
 
 

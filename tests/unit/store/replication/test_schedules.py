@@ -1,4 +1,4 @@
-"""Random faults under load lose no confirmed message. CONTRIBUTING.md says how to run thousands of schedules."""
+"""Random faults under load lose no confirmed message. docs/contributing/testing.md says how to run more schedules."""
 
 import asyncio
 
