@@ -16,11 +16,11 @@ clusterWide: false
 # Reconcile every namespace, including future ones. The operator can then read Secrets and run pods anywhere, so trust
 # it as a cluster administrator. It must be the only release in the cluster.
 allNamespaces: false
-# Create ClusterRoles that add Forebay's resources to the built-in roles `admin`, `edit` and `view`. Null: the value of
-# `crds.enabled`.
+# Create ClusterRoles that add Forebay's resources to the built-in roles `admin`, `edit` and `view`. If null, they are
+# created when `crds.enabled` is true.
 userRoles: null
 # Create a ValidatingAdmissionPolicy that makes `kubectl apply` print the warnings of `forebay validate`. It refuses
-# nothing. Null: only if the user roles are created.
+# nothing. If null, it is created when the ClusterRoles of `userRoles` are.
 applyWarnings: null
 
 # Image of the operator and the services.
@@ -42,11 +42,12 @@ crds:
   enabled: true
   # Keep the CRDs, and with them all resources, when the release is uninstalled.
   keep: true
-  # Manage CRDs that were applied without Helm too; needs `--take-ownership` once. Otherwise the release only checks
-  # that they match the chart.
+  # Let this release take over CRDs that were applied without Helm. Pass `--take-ownership` once as well. If false, the
+  # release only checks that such CRDs match the chart.
   adopt: false
 
-# Upgrade from 0.3.0 although StoreQueues of a Store with an AMQP listener hold messages. The transient ones are lost.
+# Allow an upgrade from 0.3.0 while StoreQueues hold messages in a Store with an AMQP listener. The upgrade then loses
+# their transient messages.
 allowTransientLoss: false
 
 # High availability of the operator.
@@ -55,8 +56,8 @@ leaderElection:
   enabled: false
 
 # The user and groups of the operator's pods and of all pods whose resource sets no `securityContext`: a map with any
-# of `runAsUser`, `runAsGroup`, `fsGroup` and `supplementalGroups`. Null: user and group 10001. Use `{}` on OpenShift,
-# which assigns them.
+# of `runAsUser`, `runAsGroup`, `fsGroup` and `supplementalGroups`. If null, the user and group are 10001. Use `{}` on
+# OpenShift, which assigns them.
 podSecurityContext: null
 
 # The operator's pods.
@@ -155,7 +156,8 @@ networkPolicy:
   apiServerPorts: [443, 6443]
   # Networks of the API server's endpoints, e.g. `192.0.2.0/28`. If empty, its ports are allowed to any address.
   apiServerCidrs: []
-  # Egress policies for namespaces that deny egress by default. Elsewhere, they restrict the pods to what they allow.
+  # Egress policies for namespaces that deny egress by default. In any other namespace, these policies block all
+  # traffic from Forebay's pods that they do not list.
   egress:
     # In each of `namespaces`, let Forebay's pods reach DNS and each other, and Stores and Spark drivers the API server.
     enabled: false

@@ -5,7 +5,8 @@ Usage: generate_cli.py [--check]
 With --check nothing is written: the exit status is 1 when the page is not current.
 """
 
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Iterable, Iterator
 from inspect import unwrap
 from pathlib import Path
 from typing import Any
@@ -16,6 +17,7 @@ from typer.main import get_command
 from forebay.cli.kubectl.main import app as plugin
 from forebay.cli.main import app
 
+Row = tuple[str, str, str]
 PAGE = Path(__file__).parents[1] / "reference/cli.md"
 INTRODUCTION = """\
 # Command line
@@ -24,6 +26,22 @@ INTRODUCTION = """\
 
 This page lists every `forebay` and `kubectl forebay` command, as `--help` does. Results are printed as tables, or with
 `--output json` for programs: durations are then in seconds and times in UTC. Errors go to standard error.
+
+| To | Use |
+|---|---|
+| Write and check manifests | [`init`](#forebay-init), [`import`](#forebay-import), [`validate`](#forebay-validate) |
+| Run services on one machine | [`up`](#forebay-up), [`serve`](#forebay-serve-store), [`apply`](#forebay-apply) |
+| See what is running | [`status`](#forebay-status), [`top`](#forebay-top) |
+| Call a Store | [`store`](#forebay-store-publish) |
+| Call an Outfeed or an Announcer | [`outfeed`](#forebay-outfeed-offer), [`announcer`](#forebay-announcer-announce) |
+| Call a Router or a ConduitNode | [`router`](#forebay-router-send), [`conduit`](#forebay-conduit-pub) |
+| Move from RabbitMQ or Mosquitto | [`migrate`](#forebay-migrate-rabbitmq) |
+| Back up and restore data | [`backup`](#forebay-backup-store), [`restore`](#forebay-restore) |
+| Recover a removed queue or peer | [`detached`](#forebay-detached-list) |
+| Run Spark jobs | [`spark`](#forebay-spark-archive) |
+| Work with a cluster | [`kubectl forebay`](#kubectl-forebay-status) |
+
+Every command exits with one of these statuses:
 
 | Exit status | Meaning |
 |---|---|
@@ -35,6 +53,13 @@ This page lists every `forebay` and `kubectl forebay` command, as `--help` does.
 
 `forebay --install-completion` installs shell completion for bash, zsh or fish.
 """
+COMMON = """\
+## Common options
+
+Many commands accept these options. The section of each command names the ones that it accepts.
+"""
+MIN_COMMON_USES = 10
+"""An option is described under "Common options" if this many commands have it with the same description."""
 MOUNTED = """\
 ## Client commands in a cluster
 
@@ -51,14 +76,15 @@ def page() -> str:
     local = dict(commands("forebay", get_command(app)))
     in_cluster = dict(commands("kubectl forebay", get_command(plugin)))
     originals = {unwrap(command.callback): name for name, command in local.items()}
-    sections = [section(name, command) for name, command in local.items()]
+    common = common_rows(local.values())
+    sections = [section(name, command, common) for name, command in local.items()]
     rows = []
     for name, command in in_cluster.items():
         if original := originals.get(unwrap(command.callback)):
             rows.append(f"| `{name} {command.params[0].metavar}` | [`{original}`](#{original.replace(' ', '-')}) |")
         else:
-            sections.append(section(name, command))
-    return "\n".join([INTRODUCTION, *sections, MOUNTED, *rows, ""])
+            sections.append(section(name, command, common))
+    return "\n".join([INTRODUCTION, COMMON, table(common), *sections, MOUNTED, *rows, ""])
 
 
 def commands(name: str, command: Any) -> Iterator[tuple[str, Any]]:
@@ -70,11 +96,33 @@ def commands(name: str, command: Any) -> Iterator[tuple[str, Any]]:
             yield f"{name} {word}", inner
 
 
-def section(name: str, command: Any) -> str:
+def common_rows(all_commands: Iterable[Any]) -> list[Row]:
+    """Return the rows of the options that many commands share. Each service's `--address` stays with its commands."""
+    uses = Counter(cells for command in all_commands for cells in parameter_rows(command))
+    frequent = (cells for cells, count in uses.items() if count >= MIN_COMMON_USES)
+    return [cells for cells in frequent if cells[0].startswith("`--") and not cells[0].startswith("`--address")]
+
+
+def section(name: str, command: Any, common: list[Row]) -> str:
     """Return the section of one command."""
-    rows = [row(parameter) for parameter in command.params if parameter.name != "help" and not parameter.hidden]
-    table = ["| Parameter | Description | Default |", "|---|---|---|", *(f"| {' | '.join(cells)} |" for cells in rows)]
-    return "\n".join([f"## {name}\n", f"{paragraphs(command.help)}\n", f"{command.epilog}\n", *table, ""])
+    rows = parameter_rows(command)
+    parts = [f"## {name}\n", f"{paragraphs(command.help)}\n", f"{command.epilog}\n"]
+    if own := [cells for cells in rows if cells not in common]:
+        parts.append(table(own))
+    if shared := [cells[0] for cells in rows if cells in common]:
+        parts.append(f"[Common options](#common-options): {', '.join(shared)}.\n")
+    return "\n".join(parts)
+
+
+def parameter_rows(command: Any) -> list[Row]:
+    """Return the rows of a command's visible parameters."""
+    return [row(parameter) for parameter in command.params if parameter.name != "help" and not parameter.hidden]
+
+
+def table(rows: list[Row]) -> str:
+    """Return rows as a Markdown table."""
+    lines = (f"| {' | '.join(cells)} |" for cells in rows)
+    return "\n".join(["| Parameter | Description | Default |", "|---|---|---|", *lines, ""])
 
 
 def paragraphs(text: str) -> str:
@@ -82,7 +130,7 @@ def paragraphs(text: str) -> str:
     return "\n\n".join(" ".join(paragraph.split()) for paragraph in text.split("\n\n"))
 
 
-def row(parameter: Any) -> tuple[str, str, str]:
+def row(parameter: Any) -> Row:
     """Return the table row of a parameter."""
     return spelling(parameter), meaning(parameter), default(parameter)
 

@@ -21,6 +21,16 @@ INTRODUCTION = """\
 
 Any gRPC client can call Forebay. Generate stubs from the files in `protos/`, which document every message and field.
 Each service serves its own API, `ConfigService` and the standard health service on one port.
+[Clients](../clients.md) has example programs.
+
+| Resource | API | Default port | Start with |
+|---|---|---|---|
+| Store | [`StoreService`](#storeservice) | 7672 | `Send` to publish, and `Consume` to receive |
+| Outfeed | [`OutfeedService`](#outfeedservice) | 7119 | `Offer` |
+| Announcer | [`AnnouncerService`](#announcerservice) | 7969 | `Announce` |
+| Router | [`RouterService`](#routerservice) | 7720 | `Send` or `Request` to send, and `Subscribe` to receive |
+| ConduitNode | [`ConduitService`](#conduitservice) | 7449 | `Attach`, then `DeclarePublisher` or `DeclareSubscriber` |
+| Shovel | [`ShovelService`](#shovelservice) | 7680 | `GetShovel` |
 
 - **Security.** Without TLS a service listens on loopback only. With TLS it requires a client certificate. A Store
   also takes [passwords](../store/users.md#grpc-clients). See
@@ -56,8 +66,13 @@ def sections(file: FileDescriptorProto) -> Iterator[str]:
             request = type_name(method.input_type, streaming=method.client_streaming)
             response = type_name(method.output_type, streaming=method.server_streaming)
             comment = comments[(*path, ServiceDescriptorProto.METHOD_FIELD_NUMBER, index)]
-            lines.append(f"| `{method.name}` | {request} | {response} | {' '.join(comment.split())} |")
+            lines.append(f"| `{method.name}` | {request} | {response} | {one_line(comment)} |")
         yield "\n".join([*lines, ""])
+
+
+def one_line(comment: str) -> str:
+    """Return a comment on one line, without its directives to the linter."""
+    return " ".join(word for line in comment.splitlines() if "buf:lint:" not in line for word in line.split())
 
 
 def type_name(name: str, *, streaming: bool) -> str:

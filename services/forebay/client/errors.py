@@ -21,7 +21,7 @@ class ArticleTooLargeError(ClientError):
 
 
 class NotStoredError(ClientError):
-    """Published messages were refused, or no queue is bound to their address."""
+    """Published messages were refused, or no queue is bound to their routing key."""
 
     def __init__(self, count: int, confirm: store_pb2.Confirm, message_address: str = "") -> None:
         """`count` is the number of such messages. `confirm` and `message_address` describe the first."""
@@ -76,7 +76,7 @@ MESSAGE_FAULTS: dict[int, type[NotStoredError]] = {
 
 
 def not_stored(count: int, confirm: store_pb2.Confirm, message_address: str = "") -> NotStoredError:
-    """Return the error for messages that were not stored, given the outcome and address of the first."""
+    """Return the error for messages that were not stored, given the outcome and routing key of the first."""
     kind = OversizedError if confirm.too_large else MESSAGE_FAULTS.get(confirm.code, NotStoredError)
     return kind(count, confirm, message_address)
 

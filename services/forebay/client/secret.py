@@ -57,8 +57,9 @@ def read_secret(directory: Directory | None = None) -> Endpoint:
     """Read the Secret of a client or a StoreUser.
 
     Args:
-        directory: Where the Secret is mounted. If None, read the environment, which `envFrom` fills. Only a mount
-            receives renewed certificates, so a daily warning precedes the expiry of one from the environment.
+        directory: Where the Secret is mounted. If None, read the environment, which `envFrom` fills. Only a mounted
+            Secret receives renewed certificates. Before a certificate from the environment expires, the client logs a
+            daily warning.
 
     Returns:
         The address and the certificate directory.

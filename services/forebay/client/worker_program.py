@@ -45,7 +45,7 @@ def run_worker(
     """Run a handler on a queue until SIGTERM or Ctrl-C. Call it from the main thread, outside any event loop.
 
     A message is acknowledged when the handler returns, and requeued when it raises, unless the handler has settled it.
-    After a signal, the jobs in hand are finished, the other messages return to the queue, and the call returns.
+    After a signal, the running jobs are finished, the other messages return to the queue, and the call returns.
 
     Args:
         address: The store's `host:port` or `unix:/path`, or the result of `read_secret`.

@@ -84,7 +84,7 @@ def _duration(flag: str, summary: str, shortest: str, longest: str) -> Option:
 _STORE = Option(
     "--store",
     "ADDRESS",
-    "The Store's host:port, as every machine reaches it.",
+    "The Store's host:port, which every Spark machine must be able to reach.",
     required=True,
     is_store=True,
     may_be_empty=True,
@@ -105,7 +105,7 @@ _SCHEMA = (
     Option(
         "--source-time-zone",
         "ZONE",
-        "Delta: zone of the times in bodies that have no offset. Default: the table's, or UTC.",
+        "Delta: zone of the times in bodies that have no offset. Default: the table's setting, or UTC.",
         Kind.TIME_ZONE,
         field="source_time_zone",
     ),
@@ -148,7 +148,7 @@ JOB_OPTIONS: dict[str, tuple[Option, ...]] = {
         Option(
             "--queue",
             "NAME",
-            "A queue of every Store, or STORE/QUEUE for that of one.",
+            "A queue to archive from every Store, or STORE/QUEUE for a queue of one Store.",
             required=True,
             repeated=True,
             may_be_empty=True,
@@ -181,13 +181,15 @@ JOB_OPTIONS: dict[str, tuple[Option, ...]] = {
         *_SCHEMA,
         _duration(
             "--max-event-age",
-            "Delta: partition older events by their receipt. Default: the table's, or 365d.",
+            "Delta: partition an event by its time of receipt if it is older than this. Default: the "
+            "table's setting, or 365d.",
             "1d",
             "36500d",
         ),
         _duration(
             "--max-event-lead",
-            "Delta: partition events further in the future by their receipt. Default: the table's, or 1d.",
+            "Delta: partition an event by its time of receipt if it is further in the future than this. "
+            "Default: the table's setting, or 1d.",
             "1d",
             "36500d",
         ),
@@ -198,7 +200,10 @@ JOB_OPTIONS: dict[str, tuple[Option, ...]] = {
             field="event_time",
         ),
         _duration(
-            "--retention", "Delta: time to keep replaced files for readers. Default: the table's, or 7d.", "1h", "3650d"
+            "--retention",
+            "Delta: time to keep replaced files for readers. Default: the table's setting, or 7d.",
+            "1h",
+            "3650d",
         ),
         Option(
             "--clear-gaps-until",
@@ -211,7 +216,8 @@ JOB_OPTIONS: dict[str, tuple[Option, ...]] = {
         _duration("--interval", "Keep running, and commit at this interval, e.g. 30s.", "1s", "1d"),
         _flag(
             "--allow-data-loss",
-            "Succeed despite a gap, and continue with a queue that was restored or created again.",
+            "Succeed even if messages are missing from the archive (a gap), and continue with a queue that "
+            "was restored or created again.",
             "allow_data_loss",
         ),
         _flag(
@@ -229,18 +235,18 @@ JOB_OPTIONS: dict[str, tuple[Option, ...]] = {
     ),
     "preview": (
         Option("--store", "ADDRESS", "The Store's host:port."),
-        Option("--queue", "NAME", "The queue to sample. Default in a table: all."),
+        Option("--queue", "NAME", "The queue to sample. With --input, the default is all queues."),
         Option("--input", "URI", "A Delta table to sample instead of a Store.", Kind.LOCATION),
         *_SCHEMA,
         Option("--sample", "NUMBER", "Messages to read, up to 32 MiB.", Kind.COUNT, default="1000"),
-        Option("--rows", "NUMBER", "Rows and misfits to show.", Kind.COUNT, default="10"),
+        Option("--rows", "NUMBER", "Number of rows, and of values that do not fit, to show.", Kind.COUNT, default="10"),
         _TLS,
     ),
     "backfill": (
         _location("--output", "The Delta table."),
         *_SCHEMA,
         Option("--column", "NAME", "A column to fill; by default those in --schema, or all.", repeated=True),
-        _flag("--allow-nulls", "Replace a stored value with null if its body now gives none."),
+        _flag("--allow-nulls", "Replace a stored value with null if the row's body yields no value."),
         _flag("--revert", "Allow definitions that a later version of the schema has replaced."),
         _QUEUES,
         Option("--from", "DATE", "First partition to include.", Kind.DAY, attribute="since"),
@@ -255,10 +261,10 @@ JOB_OPTIONS: dict[str, tuple[Option, ...]] = {
         Option("--from", "TIME", "First date or time of receipt to include.", Kind.MOMENT, attribute="since"),
         Option("--until", "TIME", "First date or time of receipt to exclude.", Kind.MOMENT),
         Option("--where", "SQL", "A condition on the columns, e.g. 'priority > 0'."),
-        Option("--address", "ADDRESS", "Publish here. Default: each message's address."),
+        Option("--address", "KEY", "Routing key to publish with. Default: each message's own."),
         Option("--to-exchange", "NAME", "Publish to this exchange."),
         Option("--to-queue", "NAME", "Publish only to this queue."),
-        Option("--run-id", "ID", "Skip what an earlier run with this ID and selection published."),
+        Option("--run-id", "ID", "Skip the messages that an earlier run with the same ID and selection has published."),
         Option("--rate", "NUMBER", "Maximum messages to publish per second. Default: no limit.", Kind.RATE),
         _TLS,
     ),

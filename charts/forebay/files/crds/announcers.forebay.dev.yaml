@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:cbbe14a671bf6fd7df37d4a2fa329d22791f0929c0ccf1c06a7a2606b078d20a
+    forebay.dev/checksum: sha256:bead9cce02faa8246a90a8c6b8c248b7b3e915e17cf0944ee5c60b454e143a48
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1069,7 +1069,7 @@ spec:
                         maxItems: 1000
                         x-kubernetes-list-type: atomic
                   resources:
-                    description: Requests and limits. Each amount replaces that of the chart.
+                    description: Requests and limits. Each amount replaces the chart's default.
                     type: object
                     properties:
                       requests:
@@ -1089,7 +1089,7 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not for the kinds that have a memory setting of their own.
+                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1117,7 +1117,7 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not for the kinds that have a memory setting of their own.
+                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1158,14 +1158,14 @@ spec:
                       type: object
                       properties:
                         name:
-                          description: Its name.
+                          description: Name of the variable.
                           type: string
                           maxLength: 128
                           x-kubernetes-validations:
                           - rule: self.matches("^[A-Za-z_][A-Za-z0-9_]*$")
                             message: expected a variable name, e.g. HTTPS_PROXY
                         value:
-                          description: Its value, as in a Pod.
+                          description: Value of the variable, as in a Pod.
                           type: string
                           maxLength: 4096
                           x-kubernetes-validations:
@@ -1188,7 +1188,7 @@ spec:
                         type: object
                         properties:
                           name:
-                            description: Name of the object.
+                            description: Name of the Secret or ConfigMap.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1196,7 +1196,7 @@ spec:
                               message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
                                 or digit
                           key:
-                            description: Key within its data.
+                            description: Key that contains the PEM certificates.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1210,7 +1210,7 @@ spec:
                         type: object
                         properties:
                           name:
-                            description: Name of the object.
+                            description: Name of the Secret or ConfigMap.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1218,7 +1218,7 @@ spec:
                               message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
                                 or digit
                           key:
-                            description: Key within its data.
+                            description: Key that contains the PEM certificates.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1488,12 +1488,12 @@ spec:
                     required:
                     - name
                   caSecretRef:
-                    description: Secret with the CAs of that certificate and of trusted clients. Defaults to `ca.crt` of `secretRef`.
-                      A self-signed certificate needs neither.
+                    description: Secret with the CAs of the server's certificate and of trusted clients. Defaults to `ca.crt`
+                      of `secretRef`. A self-signed certificate needs neither.
                     type: object
                     properties:
                       name:
-                        description: Name of the object.
+                        description: Name of the Secret or ConfigMap.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
@@ -1501,7 +1501,7 @@ spec:
                           message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or
                             digit
                       key:
-                        description: Key within its data.
+                        description: Key that contains the PEM certificates.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
@@ -1554,8 +1554,8 @@ spec:
                 default:
                   size: 1GiB
               memory:
-                description: Memory limit of the container in Kubernetes. Near it, an Announcer with its own process refuses
-                  new clients.
+                description: Memory limit of the container in Kubernetes. An Announcer that runs in its own process refuses
+                  new clients when it nears this limit.
                 anyOf:
                 - type: integer
                 - type: string
@@ -1629,8 +1629,8 @@ spec:
                       message: expected printable ASCII without spaces
                     default: ''
                   connectionIdLifetime:
-                    description: Time for which a UDP connection ID is accepted. Raise it for clients that keep theirs for
-                      longer.
+                    description: Time for which a UDP connection ID is accepted. Raise it for clients that reuse their ID
+                      for longer.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1663,7 +1663,7 @@ spec:
                     x-kubernetes-list-type: atomic
                   trustedClients:
                     description: Networks of clients that may state their address, with `ip=` or in the address field of a
-                      UDP announce. Use it for a seeder on the tracker's host or behind the same NAT. Other clients' stated
+                      UDP announce. Use it for a seeder on the tracker's machine or behind the same NAT. Other clients' stated
                       addresses are ignored.
                     type: array
                     items:
@@ -1942,7 +1942,8 @@ spec:
                 maxItems: 100
                 x-kubernetes-list-type: atomic
               clients:
-                description: Client names. The operator issues a certificate for each and stores it in a Secret.
+                description: Names of the applications that call this service over gRPC. The operator issues a client certificate
+                  for each name, and stores it in a Secret.
                 type: array
                 items:
                   type: string

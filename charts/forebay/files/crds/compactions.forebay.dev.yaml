@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:1392d57c30b01b4ad95a2016b26ab5ecfa579326f16964db534bc057ca4a3c0b
+    forebay.dev/checksum: sha256:1833d66edc0962745824bee27377e12f761e6bd7affd06ab97f13d89b19d7a51
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -56,7 +56,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: A Spark job on the backlogs of a Spill, the data of an Outfeed, or the queues of a Store.
+        description: A Spark job that compacts a Spill's backlogs, processes an Outfeed's data, or archives a Store's queues.
         type: object
         required:
         - spec
@@ -75,9 +75,11 @@ spec:
             type: object
             properties:
               job:
-                description: 'Job to run: `compact-spill`, `compact-outcomes`, `feed-report` (reads the output of `compact-outcomes`),
-                  `verify-messages`, `archive`, `backfill`, `replay` or `convert-archive` (converts the Parquet archive in
-                  `output` to Delta).'
+                description: Job to run. For a Spill, `compact-spill` removes duplicate and expired entries from the backlogs
+                  in Redis, and merges small streams. For an Outfeed, `compact-outcomes` converts the outcome log to Parquet,
+                  `feed-report` turns that Parquet into a report, and `verify-messages` checks the stored articles. For a
+                  Store, `archive` moves messages from queues to a table, `backfill` fills the columns of earlier rows, `replay`
+                  publishes archived messages again, and `convert-archive` converts the Parquet archive in `output` to Delta.
                 type: string
                 enum:
                 - compact-spill
@@ -107,8 +109,8 @@ spec:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                       message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   namespace:
-                    description: 'Namespace of a shared Store, whose `spec.grants` must admit this one. `archive` and `replay`
-                      then need `userRef`. Requires Kubernetes. Default: this namespace.'
+                    description: 'Namespace of a shared Store, whose `spec.grants` must admit this resource''s namespace.
+                      `archive` and `replay` then need `userRef`. Requires Kubernetes. Default: this namespace.'
                     type: string
                     maxLength: 63
                     x-kubernetes-validations:
@@ -123,8 +125,8 @@ spec:
                   reason: FieldValueForbidden
                   fieldPath: .namespace
               userRef:
-                description: StoreUser in this namespace whose certificate and permissions the job has. Only used in Kubernetes.
-                  If omitted, the job gets its own certificate, to which the Store's `spec.access` applies.
+                description: StoreUser in this namespace as which the job logs in. Only used in Kubernetes. If omitted, the
+                  job gets its own certificate, to which the Store's `spec.access` applies.
                 type: object
                 properties:
                   name:
@@ -138,8 +140,8 @@ spec:
                 - name
               schedule:
                 description: Schedule in cron format. If omitted, runs are triggered by `threshold`. If both are omitted,
-                  the job runs once for each change of this spec, unless `archive.interval` makes it continuous. A `replay`
-                  then publishes the same selection only once.
+                  the job runs once for each change of this spec, unless `archive.interval` makes it continuous. Without a
+                  schedule, a `replay` publishes the same selection only once, even if the spec changes.
                 type: string
                 maxLength: 200
                 x-kubernetes-validations:
@@ -177,8 +179,8 @@ spec:
                 type: object
                 properties:
                   size:
-                    description: 'Size at which a run starts: that of one peer''s spilled entries, which use about 70 bytes
-                      each, or for `archive` that of the ready messages in one queue.'
+                    description: Size at which a run starts. For `compact-spill`, it is the size of one peer's spilled entries,
+                      at about 70 bytes each. For `archive`, it is the size of the ready messages in one queue.
                     anyOf:
                     - type: integer
                     - type: string
@@ -196,7 +198,7 @@ spec:
                     maximum: 1000000000
                   gap:
                     description: Minimum time from the start of any run to a run that the threshold triggers. This prevents
-                      continuous runs, since entries that are still needed stay however large they are.
+                      continuous runs when a backlog is still above the threshold after its compaction.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -250,8 +252,8 @@ spec:
                 type: object
                 properties:
                   queues:
-                    description: 'Queues of the target: `HOST::NAME` outside the virtual host `/`. Archived messages are removed
-                      from them.'
+                    description: Queues of the target Store. For a virtual host other than `/`, write `HOST::NAME`. Archived
+                      messages are removed from these queues.
                     type: array
                     items:
                       type: string
@@ -263,13 +265,12 @@ spec:
                     minItems: 1
                     x-kubernetes-list-type: set
                   maxRowsPerBatch:
-                    description: Maximum number of messages that are written and committed together. Defaults to that of the
-                      job.
+                    description: 'Maximum number of messages that are written and committed together. Default: 1,000,000.'
                     type: integer
                     minimum: 1
                     maximum: 1000000000
                   fileSize:
-                    description: Size up to which small Parquet files are merged. Defaults to that of the job.
+                    description: 'Size up to which small Parquet files are merged. Default: 128MiB.'
                     anyOf:
                     - type: integer
                     - type: string
@@ -281,12 +282,13 @@ spec:
                         ''''))].all(size, !size.isLessThan(quantity(''1000000'')) && !size.isGreaterThan(quantity(''10000000000'')))'
                       message: expected 1MB to 10GB, as a number with a unit, e.g. 10MB or 16MiB
                   allowDataLoss:
-                    description: Whether a run succeeds despite a new gap, and continues with a queue that was restored or
-                      created again. Gaps are recorded and reported either way.
+                    description: Whether a run succeeds although it finds a new gap, which is a range of messages that the
+                      archive lacks. The job then also continues with a queue that was restored or created again. Gaps are
+                      recorded and reported either way.
                     type: boolean
                     default: false
                   clearGapsUntil:
-                    description: Time up to which the gaps that were found are cleared, so that they are no longer reported.
+                    description: Clears the gaps that were found up to this time, so that they are no longer reported.
                     type: string
                     maxLength: 32
                     x-kubernetes-validations:
@@ -309,8 +311,8 @@ spec:
                     type: string
                     maxLength: 16384
                   protobuf:
-                    description: Type of protobuf bodies. Without `bodySchema`, each field gets a column. Defaults to the
-                      table's, or to JSON.
+                    description: 'Type of protobuf bodies. Without `bodySchema`, each field gets a column. Default: the table''s
+                      setting, or JSON.'
                     type: object
                     properties:
                       descriptorSet:
@@ -325,8 +327,8 @@ spec:
                     - descriptorSet
                     - message
                   sourceTimeZone:
-                    description: Time zone of the times in bodies that have no offset. Defaults to that of the table, or to
-                      UTC.
+                    description: 'Time zone of the times in bodies that have no offset. Default: the table''s setting, or
+                      UTC.'
                     type: string
                     maxLength: 64
                     x-kubernetes-validations:
@@ -338,8 +340,8 @@ spec:
                     type: string
                     maxLength: 253
                   maxEventAge:
-                    description: Age at receipt beyond which an event is partitioned by its receipt. Defaults to that of the
-                      table, or to 365d.
+                    description: 'How far an event time may lie before the message''s receipt. A row with an earlier event
+                      time is partitioned by the time of receipt instead. Default: the table''s setting, or 365d.'
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -350,8 +352,8 @@ spec:
                         + '0s').getMilliseconds()) <= 3153600000000
                       message: expected 1d to 36500d, as a number with a unit, e.g. 500ms, 5m or 10d
                   maxEventLead:
-                    description: Time after its receipt beyond which an event is partitioned by its receipt. Defaults to that
-                      of the table, or to 1d.
+                    description: 'How far an event time may lie after the message''s receipt. A row with a later event time
+                      is partitioned by the time of receipt instead. Default: the table''s setting, or 1d.'
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -365,8 +367,8 @@ spec:
                     description: Whether to omit the raw bodies that fit `bodySchema`. Those messages cannot be replayed.
                     type: boolean
                   retention:
-                    description: Time for which replaced files are kept for readers of older snapshots. Defaults to that of
-                      the job.
+                    description: 'Time for which replaced files are kept for readers of older snapshots. Default: the table''s
+                      setting, or 7d.'
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -452,7 +454,7 @@ spec:
                     type: string
                     maxLength: 16384
                   protobuf:
-                    description: Type of protobuf bodies. Defaults to that of the table, or to JSON.
+                    description: 'Type of protobuf bodies. Default: the table''s setting, or JSON.'
                     type: object
                     properties:
                       descriptorSet:
@@ -467,8 +469,8 @@ spec:
                     - descriptorSet
                     - message
                   sourceTimeZone:
-                    description: Time zone of the times in bodies that have no offset. Defaults to that of the table, or to
-                      UTC.
+                    description: 'Time zone of the times in bodies that have no offset. Default: the table''s setting, or
+                      UTC.'
                     type: string
                     maxLength: 64
                     x-kubernetes-validations:
@@ -476,7 +478,8 @@ spec:
                         >= 0
                       message: expected an IANA time zone, e.g. Europe/Berlin
                   columns:
-                    description: Columns to fill. If omitted, those of `bodySchema`, or else all.
+                    description: 'Columns to fill. Default: the columns in `bodySchema`, or all columns if that is omitted
+                      too.'
                     type: array
                     items:
                       type: string
@@ -484,7 +487,8 @@ spec:
                     maxItems: 100
                     x-kubernetes-list-type: atomic
                   allowNulls:
-                    description: Whether a stored value becomes null if its body now gives none. By default it is kept.
+                    description: Whether to replace a stored value with null when the row's body yields no value for the column.
+                      By default, the stored value is kept.
                     type: boolean
                   revert:
                     description: Whether the backfill may return to definitions that a later version of the table's schema
@@ -560,7 +564,7 @@ spec:
                     - rule: self.matches("^[^\\x00]+$")
                       message: expected a Spark SQL condition
                   address:
-                    description: Address to publish to. Defaults to each message's original address.
+                    description: Routing key to publish with. Defaults to each message's original routing key.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
@@ -574,7 +578,8 @@ spec:
                     - rule: self.matches("^[^\\x00-\\x20\\x7f,/]+$")
                       message: expected a queue name without spaces, ',' or '/', e.g. orders or billing::orders
                   toQueue:
-                    description: The only queue to publish to, named like `toExchange`. It excludes `address` and `toExchange`.
+                    description: The only queue to publish to. Its virtual host is chosen as for `toExchange`. It cannot be
+                      combined with `address` or `toExchange`.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
@@ -699,7 +704,8 @@ spec:
                       message: expected a CPU quantity, e.g. 100m or 1.5
                   memory:
                     description: 'Java heap size of the driver. Default: 1GiB, or 512MiB in the SparkApplication of a small
-                      archive. The pod gets 40% more for Python, and at least 384 MiB to 1 GiB, depending on the job.'
+                      archive. The pod gets 40% more memory for Python. That extra memory has a minimum of between 384 MiB
+                      and 1 GiB, depending on the job.'
                     anyOf:
                     - type: integer
                     - type: string
@@ -750,7 +756,8 @@ spec:
                       message: expected a CPU quantity, e.g. 100m or 1.5
                   memory:
                     description: 'Java heap size of each executor. Default: 1GiB, or 512MiB in the SparkApplication of a small
-                      archive. The pod gets 40% more for Python, and at least 384 MiB to 1 GiB, depending on the job.'
+                      archive. The pod gets 40% more memory for Python. That extra memory has a minimum of between 384 MiB
+                      and 1 GiB, depending on the job.'
                     anyOf:
                     - type: integer
                     - type: string
@@ -1753,7 +1760,7 @@ spec:
                         maxItems: 1000
                         x-kubernetes-list-type: atomic
                   resources:
-                    description: Requests and limits. Each amount replaces that of the chart.
+                    description: Requests and limits. Each amount replaces the chart's default.
                     type: object
                     properties:
                       requests:
@@ -1773,7 +1780,7 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not for the kinds that have a memory setting of their own.
+                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1801,7 +1808,7 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not for the kinds that have a memory setting of their own.
+                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1842,14 +1849,14 @@ spec:
                       type: object
                       properties:
                         name:
-                          description: Its name.
+                          description: Name of the variable.
                           type: string
                           maxLength: 128
                           x-kubernetes-validations:
                           - rule: self.matches("^[A-Za-z_][A-Za-z0-9_]*$")
                             message: expected a variable name, e.g. HTTPS_PROXY
                         value:
-                          description: Its value, as in a Pod.
+                          description: Value of the variable, as in a Pod.
                           type: string
                           maxLength: 4096
                           x-kubernetes-validations:
@@ -1872,7 +1879,7 @@ spec:
                         type: object
                         properties:
                           name:
-                            description: Name of the object.
+                            description: Name of the Secret or ConfigMap.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1880,7 +1887,7 @@ spec:
                               message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
                                 or digit
                           key:
-                            description: Key within its data.
+                            description: Key that contains the PEM certificates.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1894,7 +1901,7 @@ spec:
                         type: object
                         properties:
                           name:
-                            description: Name of the object.
+                            description: Name of the Secret or ConfigMap.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1902,7 +1909,7 @@ spec:
                               message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
                                 or digit
                           key:
-                            description: Key within its data.
+                            description: Key that contains the PEM certificates.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:

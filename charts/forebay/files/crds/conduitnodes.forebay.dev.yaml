@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:37991c0bfb7955768a142f938385432e0d6e0df80d70c6b886936909298c44f5
+    forebay.dev/checksum: sha256:1dc9bb8d111cad38ad9f961bcd82e3582ad28a91111ccebb43c9d681f06014eb
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1059,7 +1059,7 @@ spec:
                         maxItems: 1000
                         x-kubernetes-list-type: atomic
                   resources:
-                    description: Requests and limits. Each amount replaces that of the chart.
+                    description: Requests and limits. Each amount replaces the chart's default.
                     type: object
                     properties:
                       requests:
@@ -1079,7 +1079,7 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not for the kinds that have a memory setting of their own.
+                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1107,7 +1107,7 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not for the kinds that have a memory setting of their own.
+                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1148,14 +1148,14 @@ spec:
                       type: object
                       properties:
                         name:
-                          description: Its name.
+                          description: Name of the variable.
                           type: string
                           maxLength: 128
                           x-kubernetes-validations:
                           - rule: self.matches("^[A-Za-z_][A-Za-z0-9_]*$")
                             message: expected a variable name, e.g. HTTPS_PROXY
                         value:
-                          description: Its value, as in a Pod.
+                          description: Value of the variable, as in a Pod.
                           type: string
                           maxLength: 4096
                           x-kubernetes-validations:
@@ -1178,7 +1178,7 @@ spec:
                         type: object
                         properties:
                           name:
-                            description: Name of the object.
+                            description: Name of the Secret or ConfigMap.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1186,7 +1186,7 @@ spec:
                               message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
                                 or digit
                           key:
-                            description: Key within its data.
+                            description: Key that contains the PEM certificates.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1200,7 +1200,7 @@ spec:
                         type: object
                         properties:
                           name:
-                            description: Name of the object.
+                            description: Name of the Secret or ConfigMap.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1208,7 +1208,7 @@ spec:
                               message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
                                 or digit
                           key:
-                            description: Key within its data.
+                            description: Key that contains the PEM certificates.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1304,8 +1304,8 @@ spec:
                 maximum: 16
                 default: 1
               hostNetwork:
-                description: Whether the pods use the host's network, with at most one pod per host. Required for multicast
-                  if the pod network does not support it.
+                description: Whether the pods use the network of their Kubernetes node, with at most one pod per node. Required
+                  for multicast if the pod network does not support it.
                 type: boolean
                 default: false
               listeners:
@@ -1571,8 +1571,8 @@ spec:
                   timeout: 5s
               lease:
                 description: Time after this node's last datagram for which peers consider it alive, in steps of 100 ms. The
-                  node sends at least four datagrams per lease. `0s` never expires. Each node is held to the lease that it
-                  advertises.
+                  node sends at least four datagrams per lease. `0s` never expires. Peers apply the lease that a node advertises,
+                  not their own.
                 type: string
                 minLength: 2
                 maxLength: 40
@@ -2460,7 +2460,7 @@ spec:
                     maximum: 512
                     default: 64
                   aside:
-                    description: Memory per publisher for samples that are waiting for the Spill or for window capacity.
+                    description: Maximum memory per publisher for samples that are waiting for the Spill or for window capacity.
                     anyOf:
                     - type: integer
                     - type: string
@@ -2546,12 +2546,12 @@ spec:
                     required:
                     - name
                   caSecretRef:
-                    description: Secret with the CAs of that certificate and of trusted clients. Defaults to `ca.crt` of `secretRef`.
-                      A self-signed certificate needs neither.
+                    description: Secret with the CAs of the server's certificate and of trusted clients. Defaults to `ca.crt`
+                      of `secretRef`. A self-signed certificate needs neither.
                     type: object
                     properties:
                       name:
-                        description: Name of the object.
+                        description: Name of the Secret or ConfigMap.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
@@ -2559,7 +2559,7 @@ spec:
                           message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or
                             digit
                       key:
-                        description: Key within its data.
+                        description: Key that contains the PEM certificates.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:a26403c4212af9aa2f9a3b0d7f1ba242ab8c2a427ef72c4d549f44579a5038fc
+    forebay.dev/checksum: sha256:289afc1b04f7700fa27dc6df8afd2767d76ba8c99d3828126aa115e85bbb6522
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1054,7 +1054,7 @@ spec:
                         maxItems: 1000
                         x-kubernetes-list-type: atomic
                   resources:
-                    description: Requests and limits. Each amount replaces that of the chart.
+                    description: Requests and limits. Each amount replaces the chart's default.
                     type: object
                     properties:
                       requests:
@@ -1074,7 +1074,7 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not for the kinds that have a memory setting of their own.
+                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1102,7 +1102,7 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not for the kinds that have a memory setting of their own.
+                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1143,14 +1143,14 @@ spec:
                       type: object
                       properties:
                         name:
-                          description: Its name.
+                          description: Name of the variable.
                           type: string
                           maxLength: 128
                           x-kubernetes-validations:
                           - rule: self.matches("^[A-Za-z_][A-Za-z0-9_]*$")
                             message: expected a variable name, e.g. HTTPS_PROXY
                         value:
-                          description: Its value, as in a Pod.
+                          description: Value of the variable, as in a Pod.
                           type: string
                           maxLength: 4096
                           x-kubernetes-validations:
@@ -1173,7 +1173,7 @@ spec:
                         type: object
                         properties:
                           name:
-                            description: Name of the object.
+                            description: Name of the Secret or ConfigMap.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1181,7 +1181,7 @@ spec:
                               message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
                                 or digit
                           key:
-                            description: Key within its data.
+                            description: Key that contains the PEM certificates.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1195,7 +1195,7 @@ spec:
                         type: object
                         properties:
                           name:
-                            description: Name of the object.
+                            description: Name of the Secret or ConfigMap.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1203,7 +1203,7 @@ spec:
                               message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
                                 or digit
                           key:
-                            description: Key within its data.
+                            description: Key that contains the PEM certificates.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1336,7 +1336,8 @@ spec:
                         default: 1119
                       allow:
                         description: Addresses and networks that may connect. If omitted, all may. In Kubernetes, the NetworkPolicy
-                          admits them too. With neither `allow` nor `users`, it admits only Forebay's pods in the namespace.
+                          admits these networks too. With neither `allow` nor `users`, the NetworkPolicy admits only Forebay's
+                          pods in the namespace.
                         type: array
                         items:
                           type: string
@@ -1350,8 +1351,7 @@ spec:
                         minItems: 1
                         x-kubernetes-list-type: atomic
                       users:
-                        description: Accounts, one of which a feeder must log in to with AUTHINFO. If omitted, no login is
-                          required.
+                        description: Accounts for feeders, which log in with AUTHINFO. If omitted, no login is required.
                         type: array
                         items:
                           type: object
@@ -1552,12 +1552,12 @@ spec:
                     required:
                     - name
                   caSecretRef:
-                    description: Secret with the CAs of that certificate and of trusted clients. Defaults to `ca.crt` of `secretRef`.
-                      A self-signed certificate needs neither.
+                    description: Secret with the CAs of the server's certificate and of trusted clients. Defaults to `ca.crt`
+                      of `secretRef`. A self-signed certificate needs neither.
                     type: object
                     properties:
                       name:
-                        description: Name of the object.
+                        description: Name of the Secret or ConfigMap.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
@@ -1565,7 +1565,7 @@ spec:
                           message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or
                             digit
                       key:
-                        description: Key within its data.
+                        description: Key that contains the PEM certificates.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
@@ -1616,9 +1616,9 @@ spec:
                       message: expected 16MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 1GiB
                   whenFull:
-                    description: Action to take when the volume runs out of space. `refuse` loses nothing, but one peer's
-                      backlog can stop the feed to all. `drop-oldest` drops and counts the oldest articles of all backlogs
-                      before intake has to stop.
+                    description: Action to take when the volume runs out of space. `refuse` stops accepting articles. It loses
+                      nothing, but one peer's backlog can then stop the feed to all peers. `drop-oldest` drops and counts
+                      the oldest articles of all backlogs before intake has to stop.
                     type: string
                     enum:
                     - refuse
@@ -1643,19 +1643,20 @@ spec:
                   whenFull: refuse
                   detachedRetention: 7d
               restoreFrom:
-                description: Backup to start from if the service has no data; it never replaces any. Requires Kubernetes.
+                description: Backup to start from if the service has no data. Existing data is never replaced. Requires Kubernetes.
                   A change restarts the pods.
                 type: object
                 properties:
                   location:
-                    description: The `spec.location` of the ScheduledBackup that wrote it.
+                    description: The `spec.location` of the ScheduledBackup that wrote the backup.
                     type: string
                     maxLength: 512
                     x-kubernetes-validations:
                     - rule: self.matches("^s3a?://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[0-9A-Za-z_=-][0-9A-Za-z._=-]*)*/?$")
                       message: expected an S3 URI whose path has letters, digits and '._=-', e.g. s3://backups/shop/main
                   objectStorage:
-                    description: Endpoint and credentials. They need to list and read objects.
+                    description: Endpoint and credentials of the S3 server. The credentials must allow listing and reading
+                      objects.
                     type: object
                     properties:
                       secretRef:
@@ -1685,8 +1686,8 @@ spec:
                       message: expected the name of a backup, e.g. 20261128T030000Z-3f2a9c1e77b0
                   allowEmpty:
                     description: Whether to start without data if there is no latest backup, so that one manifest both installs
-                      and recovers. A mistyped path has no backups either, so remove it once the first backup exists. An unreachable
-                      server or a missing bucket is always an error.
+                      and recovers. A mistyped path has no backups either, so remove this field once the first backup exists.
+                      An unreachable server or a missing bucket is always an error.
                     type: boolean
                     default: false
                 required:
@@ -2600,7 +2601,8 @@ spec:
                 maxItems: 100
                 x-kubernetes-list-type: atomic
               clients:
-                description: Client names. The operator issues a certificate for each and stores it in a Secret.
+                description: Names of the applications that call this service over gRPC. The operator issues a client certificate
+                  for each name, and stores it in a Secret.
                 type: array
                 items:
                   type: string

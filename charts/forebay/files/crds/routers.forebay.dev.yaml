@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:ce90d2772d8725ce050f1bd0e73bf38a8b4621bf556712ae0e9e4d715d58a4ec
+    forebay.dev/checksum: sha256:7464a7bfe349892eeb247e1a4d1ea4088dbc527588790141f7b281f574156b4d
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1064,7 +1064,7 @@ spec:
                         maxItems: 1000
                         x-kubernetes-list-type: atomic
                   resources:
-                    description: Requests and limits. Each amount replaces that of the chart.
+                    description: Requests and limits. Each amount replaces the chart's default.
                     type: object
                     properties:
                       requests:
@@ -1084,7 +1084,7 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not for the kinds that have a memory setting of their own.
+                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1112,7 +1112,7 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not for the kinds that have a memory setting of their own.
+                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1153,14 +1153,14 @@ spec:
                       type: object
                       properties:
                         name:
-                          description: Its name.
+                          description: Name of the variable.
                           type: string
                           maxLength: 128
                           x-kubernetes-validations:
                           - rule: self.matches("^[A-Za-z_][A-Za-z0-9_]*$")
                             message: expected a variable name, e.g. HTTPS_PROXY
                         value:
-                          description: Its value, as in a Pod.
+                          description: Value of the variable, as in a Pod.
                           type: string
                           maxLength: 4096
                           x-kubernetes-validations:
@@ -1183,7 +1183,7 @@ spec:
                         type: object
                         properties:
                           name:
-                            description: Name of the object.
+                            description: Name of the Secret or ConfigMap.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1191,7 +1191,7 @@ spec:
                               message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
                                 or digit
                           key:
-                            description: Key within its data.
+                            description: Key that contains the PEM certificates.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1205,7 +1205,7 @@ spec:
                         type: object
                         properties:
                           name:
-                            description: Name of the object.
+                            description: Name of the Secret or ConfigMap.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1213,7 +1213,7 @@ spec:
                               message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
                                 or digit
                           key:
-                            description: Key within its data.
+                            description: Key that contains the PEM certificates.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1528,12 +1528,12 @@ spec:
                     required:
                     - name
                   caSecretRef:
-                    description: Secret with the CAs of that certificate and of trusted clients. Defaults to `ca.crt` of `secretRef`.
-                      A self-signed certificate needs neither.
+                    description: Secret with the CAs of the server's certificate and of trusted clients. Defaults to `ca.crt`
+                      of `secretRef`. A self-signed certificate needs neither.
                     type: object
                     properties:
                       name:
-                        description: Name of the object.
+                        description: Name of the Secret or ConfigMap.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
@@ -1541,7 +1541,7 @@ spec:
                           message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or
                             digit
                       key:
-                        description: Key within its data.
+                        description: Key that contains the PEM certificates.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
@@ -1644,7 +1644,8 @@ spec:
                   low: 4MiB
                   limit: 64MiB
               spillRef:
-                description: Spill that stores messages beyond `queues.limit` and returns them in order. If omitted, see `queues.limit`.
+                description: Spill that stores messages beyond `queues.limit` and returns them in order. If omitted, such
+                  messages are resent later by their senders or dropped, as `queues.limit` describes.
                 type: object
                 properties:
                   name:
@@ -1657,8 +1658,8 @@ spec:
                 required:
                 - name
               memory:
-                description: Memory limit of the container in Kubernetes. Near it, the queues share a quarter of it despite
-                  `queues`.
+                description: Memory limit of the container in Kubernetes. When the Router nears this limit, all queues together
+                  are limited to a quarter of it, whatever `queues` allows.
                 anyOf:
                 - type: integer
                 - type: string
@@ -1811,7 +1812,8 @@ spec:
                 maxItems: 100
                 x-kubernetes-list-type: atomic
               clients:
-                description: Client names. The operator issues a certificate for each and stores it in a Secret.
+                description: Names of the applications that call this service over gRPC. The operator issues a client certificate
+                  for each name, and stores it in a Secret.
                 type: array
                 items:
                   type: string

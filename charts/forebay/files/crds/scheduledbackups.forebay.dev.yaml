@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:15596ef7cef84c49e1d3048f84fd931b33e2a704c146252071870d8717cf65b6
+    forebay.dev/checksum: sha256:7a695d26c87771b30b34b630fe23fb33e6ea19ef19d1586f6775ce8979e49d2d
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -51,7 +51,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: Backs up a Store or an Outfeed to S3-compatible object storage on a schedule.
+        description: A schedule on which a Store or an Outfeed is backed up to S3-compatible object storage.
         type: object
         required:
         - spec
@@ -122,7 +122,8 @@ spec:
                 - rule: self.matches("^s3a?://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[0-9A-Za-z_=-][0-9A-Za-z._=-]*)*/?$")
                   message: expected an S3 URI whose path has letters, digits and '._=-', e.g. s3://backups/shop/main
               objectStorage:
-                description: Endpoint and credentials. They need to list, read, write and delete objects.
+                description: Endpoint and credentials of the S3 server. The credentials must allow listing, reading, writing
+                  and deleting objects.
                 type: object
                 properties:
                   secretRef:
@@ -144,13 +145,15 @@ spec:
                 required:
                 - secretRef
               exclusive:
-                description: Whether the location is reserved for the target, by its UID. A copy with the same name, as in
-                  a recovery drill, is then refused, and so is a target that was created again, until it has `takeOverFrom`.
+                description: Whether the location is reserved for the target, which is identified by its UID. Backups from
+                  a copy with the same name, as in a recovery drill, are then refused. If you delete and recreate the target,
+                  set `takeOverFrom`.
                 type: boolean
                 default: false
               takeOverFrom:
-                description: The previous writer of an exclusive location, as the refusal names it. It implies `exclusive`,
-                  and can stay in the manifest, because it applies to that writer only.
+                description: ID of the previous writer of an exclusive location, which this resource replaces. Copy it from
+                  the error of the refused backup. The field implies `exclusive`. It can stay in the manifest, because it
+                  applies to that writer only.
                 type: string
                 maxLength: 64
                 x-kubernetes-validations:
@@ -1181,7 +1184,7 @@ spec:
                         maxItems: 1000
                         x-kubernetes-list-type: atomic
                   resources:
-                    description: Requests and limits. Each amount replaces that of the chart.
+                    description: Requests and limits. Each amount replaces the chart's default.
                     type: object
                     properties:
                       requests:
@@ -1201,7 +1204,7 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not for the kinds that have a memory setting of their own.
+                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1229,7 +1232,7 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not for the kinds that have a memory setting of their own.
+                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1270,14 +1273,14 @@ spec:
                       type: object
                       properties:
                         name:
-                          description: Its name.
+                          description: Name of the variable.
                           type: string
                           maxLength: 128
                           x-kubernetes-validations:
                           - rule: self.matches("^[A-Za-z_][A-Za-z0-9_]*$")
                             message: expected a variable name, e.g. HTTPS_PROXY
                         value:
-                          description: Its value, as in a Pod.
+                          description: Value of the variable, as in a Pod.
                           type: string
                           maxLength: 4096
                           x-kubernetes-validations:
@@ -1300,7 +1303,7 @@ spec:
                         type: object
                         properties:
                           name:
-                            description: Name of the object.
+                            description: Name of the Secret or ConfigMap.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1308,7 +1311,7 @@ spec:
                               message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
                                 or digit
                           key:
-                            description: Key within its data.
+                            description: Key that contains the PEM certificates.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1322,7 +1325,7 @@ spec:
                         type: object
                         properties:
                           name:
-                            description: Name of the object.
+                            description: Name of the Secret or ConfigMap.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1330,7 +1333,7 @@ spec:
                               message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
                                 or digit
                           key:
-                            description: Key within its data.
+                            description: Key that contains the PEM certificates.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:

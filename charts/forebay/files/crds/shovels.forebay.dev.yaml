@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:f4ecce3531a0ab423ca1df351f6960979ce5fc6fdf1c97a7867f36c0644d120f
+    forebay.dev/checksum: sha256:fe8b6ed92d87485f8c262ae8e77841353979d60511ed260069d9b39c26feba52
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -56,7 +56,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: Moves messages from one service to another, at least once and in order.
+        description: A service that moves messages from one service to another, at least once and in order.
         type: object
         required:
         - spec
@@ -1064,7 +1064,7 @@ spec:
                         maxItems: 1000
                         x-kubernetes-list-type: atomic
                   resources:
-                    description: Requests and limits. Each amount replaces that of the chart.
+                    description: Requests and limits. Each amount replaces the chart's default.
                     type: object
                     properties:
                       requests:
@@ -1084,7 +1084,7 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not for the kinds that have a memory setting of their own.
+                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1112,7 +1112,7 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not for the kinds that have a memory setting of their own.
+                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1153,14 +1153,14 @@ spec:
                       type: object
                       properties:
                         name:
-                          description: Its name.
+                          description: Name of the variable.
                           type: string
                           maxLength: 128
                           x-kubernetes-validations:
                           - rule: self.matches("^[A-Za-z_][A-Za-z0-9_]*$")
                             message: expected a variable name, e.g. HTTPS_PROXY
                         value:
-                          description: Its value, as in a Pod.
+                          description: Value of the variable, as in a Pod.
                           type: string
                           maxLength: 4096
                           x-kubernetes-validations:
@@ -1183,7 +1183,7 @@ spec:
                         type: object
                         properties:
                           name:
-                            description: Name of the object.
+                            description: Name of the Secret or ConfigMap.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1191,7 +1191,7 @@ spec:
                               message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
                                 or digit
                           key:
-                            description: Key within its data.
+                            description: Key that contains the PEM certificates.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1205,7 +1205,7 @@ spec:
                         type: object
                         properties:
                           name:
-                            description: Name of the object.
+                            description: Name of the Secret or ConfigMap.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1213,7 +1213,7 @@ spec:
                               message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
                                 or digit
                           key:
-                            description: Key within its data.
+                            description: Key that contains the PEM certificates.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1307,7 +1307,7 @@ spec:
                         - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
                           message: expected lower-case letters, digits and '-', starting and ending with a letter or digit
                       queue:
-                        description: 'Name of the queue: `HOST::NAME` outside the virtual host `/`.'
+                        description: Name of the queue. For a virtual host other than `/`, write `HOST::NAME`.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
@@ -1348,13 +1348,14 @@ spec:
                               message: 'expected a URI such as /plant/oven-1/temp: letters, digits, ''_'', ''-'' and ''/'',
                                 not ending with ''/''; ''?'', ''*'' and ''**'' are wildcards'
                           maxSamples:
-                            description: 'Maximum unacknowledged samples, at which publishers are blocked. Default: 100,000,
-                              or unchanged.'
+                            description: Maximum unacknowledged samples, at which publishers are blocked. If omitted, a new
+                              subscription gets 100,000, and an existing one keeps its limit.
                             type: integer
                             minimum: 1
                             maximum: 10000000
                           maxBytes:
-                            description: 'Maximum size of those samples. Default: 32 MiB, or unchanged.'
+                            description: Maximum size of the unacknowledged samples. If omitted, a new subscription gets 32
+                              MiB, and an existing one keeps its limit.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1368,7 +1369,8 @@ spec:
                         required:
                         - uri
                       replica:
-                        description: The pod whose subscription is read, in Kubernetes. Each pod has its own.
+                        description: In Kubernetes, the number of the pod whose subscription is read. Each pod has its own
+                          subscriptions.
                         type: integer
                         minimum: 0
                         maximum: 15
@@ -1419,7 +1421,7 @@ spec:
                 type: object
                 properties:
                   store:
-                    description: An address, an exchange or a queue of a Store.
+                    description: A Store, to which messages are published by routing key, to an exchange, or to one queue.
                     type: object
                     properties:
                       name:
@@ -1430,25 +1432,26 @@ spec:
                         - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
                           message: expected lower-case letters, digits and '-', starting and ending with a letter or digit
                       remote:
-                        description: A Store in another namespace or cluster, or on another host.
+                        description: A Store in another namespace or cluster, or on another machine.
                         type: object
                         properties:
                           endpoint:
-                            description: Host and port of its gRPC listener.
+                            description: Address of the remote Store's gRPC listener, as HOST:PORT.
                             type: string
                             maxLength: 300
                             x-kubernetes-validations:
                             - rule: self.matches("^([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|\\[[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*\\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$")
                               message: expected HOST:PORT of a Store, e.g. store.example.com:7672
                           serverName:
-                            description: Name expected in its certificate, if that differs from the host.
+                            description: Name expected in the remote Store's certificate, if it differs from the host name
+                              in `endpoint`.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
                             - rule: self.matches("^[0-9A-Za-z]([0-9A-Za-z.-]*[0-9A-Za-z])?$")
                               message: expected a host name
                           secretRef:
-                            description: 'Secret with a client certificate that its owner has issued: `tls.crt`, `tls.key`
+                            description: 'Secret with a client certificate that the remote Store trusts: `tls.crt`, `tls.key`
                               and `ca.crt`. If omitted, the shovel uses its own certificate, or plain text if it runs without
                               TLS.'
                             type: object
@@ -1466,8 +1469,8 @@ spec:
                         required:
                         - endpoint
                       address:
-                        description: 'Address to publish to. Default: each message''s own store address, router message name,
-                          or conduit URI with dots for slashes.'
+                        description: Routing key to publish with. By default, each message keeps its own routing key. A router
+                          message uses its name, and a conduit sample uses its URI with dots for slashes.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
@@ -1482,8 +1485,8 @@ spec:
                         - rule: self.matches("^[^\\x00-\\x1f\\x7f]+$")
                           message: expected a name without control characters
                       queue:
-                        description: The only queue that gets the messages, named like `exchange`. Its name becomes their
-                          address.
+                        description: The only queue that gets the messages. Its virtual host is chosen as for `exchange`.
+                          The queue's name becomes the routing key of the messages.
                         type: string
                         maxLength: 255
                         x-kubernetes-validations:
@@ -1557,8 +1560,8 @@ spec:
                         - rule: self.matches("^[A-Za-z0-9_][A-Za-z0-9_.:/+-]*(@[a-z0-9]([a-z0-9.-]*[a-z0-9])?)?$")
                           message: expected NAME or NAME@DOMAIN, e.g. billing@west
                       messageName:
-                        description: 'Name of the messages. Default: each message''s own store address, router message name,
-                          or conduit URI with dots for slashes.'
+                        description: Name of the messages. By default, a Store's message uses its routing key, a router message
+                          keeps its name, and a conduit sample uses its URI with dots for slashes.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
@@ -1618,8 +1621,8 @@ spec:
                   reason: FieldValueForbidden
                   fieldPath: .outfeed
               deadLetter:
-                description: The Store address or queue that receives undeliverable messages, with the reason in a header.
-                  If omitted, the shovel stops at such a message and retries it.
+                description: The Store, and the routing key or queue, that receives undeliverable messages, with the reason
+                  in a header. If omitted, the shovel stops at such a message and retries it.
                 type: object
                 properties:
                   name:
@@ -1630,26 +1633,28 @@ spec:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
                       message: expected lower-case letters, digits and '-', starting and ending with a letter or digit
                   remote:
-                    description: A Store in another namespace or cluster, or on another host.
+                    description: A Store in another namespace or cluster, or on another machine.
                     type: object
                     properties:
                       endpoint:
-                        description: Host and port of its gRPC listener.
+                        description: Address of the remote Store's gRPC listener, as HOST:PORT.
                         type: string
                         maxLength: 300
                         x-kubernetes-validations:
                         - rule: self.matches("^([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|\\[[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*\\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$")
                           message: expected HOST:PORT of a Store, e.g. store.example.com:7672
                       serverName:
-                        description: Name expected in its certificate, if that differs from the host.
+                        description: Name expected in the remote Store's certificate, if it differs from the host name in
+                          `endpoint`.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^[0-9A-Za-z]([0-9A-Za-z.-]*[0-9A-Za-z])?$")
                           message: expected a host name
                       secretRef:
-                        description: 'Secret with a client certificate that its owner has issued: `tls.crt`, `tls.key` and
-                          `ca.crt`. If omitted, the shovel uses its own certificate, or plain text if it runs without TLS.'
+                        description: 'Secret with a client certificate that the remote Store trusts: `tls.crt`, `tls.key`
+                          and `ca.crt`. If omitted, the shovel uses its own certificate, or plain text if it runs without
+                          TLS.'
                         type: object
                         properties:
                           name:
@@ -1665,7 +1670,7 @@ spec:
                     required:
                     - endpoint
                   address:
-                    description: Address to publish to.
+                    description: Routing key to publish with.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
@@ -1680,7 +1685,8 @@ spec:
                     - rule: self.matches("^[^\\x00-\\x1f\\x7f]+$")
                       message: expected a name without control characters
                   queue:
-                    description: The only queue that gets the messages, named like `exchange`. Its name becomes their address.
+                    description: The only queue that gets the messages. Its virtual host is chosen as for `exchange`. The
+                      queue's name becomes the routing key of the messages.
                     type: string
                     maxLength: 255
                     x-kubernetes-validations:
@@ -1715,7 +1721,8 @@ spec:
                 maximum: 1000
                 default: 16
               pause:
-                description: Whether to disconnect from the endpoints and move nothing. They need not exist then.
+                description: Whether to disconnect from the endpoints and move nothing. The endpoints of a paused shovel need
+                  not exist.
                 type: boolean
                 default: false
               maxLag:
@@ -1815,12 +1822,12 @@ spec:
                     required:
                     - name
                   caSecretRef:
-                    description: Secret with the CAs of that certificate and of trusted clients. Defaults to `ca.crt` of `secretRef`.
-                      A self-signed certificate needs neither.
+                    description: Secret with the CAs of the server's certificate and of trusted clients. Defaults to `ca.crt`
+                      of `secretRef`. A self-signed certificate needs neither.
                     type: object
                     properties:
                       name:
-                        description: Name of the object.
+                        description: Name of the Secret or ConfigMap.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
@@ -1828,7 +1835,7 @@ spec:
                           message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or
                             digit
                       key:
-                        description: Key within its data.
+                        description: Key that contains the PEM certificates.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
@@ -1873,7 +1880,8 @@ spec:
                 maxItems: 100
                 x-kubernetes-list-type: atomic
               clients:
-                description: Client names. The operator issues a certificate for each and stores it in a Secret.
+                description: Names of the applications that call this service over gRPC. The operator issues a client certificate
+                  for each name, and stores it in a Secret.
                 type: array
                 items:
                   type: string

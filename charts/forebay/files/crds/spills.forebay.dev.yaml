@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:033281b7efa28ba257e74d5dfd5e460f2dcbc5467a14271f1815931896c72d85
+    forebay.dev/checksum: sha256:bb1c28dfeeca961010a48758376228fcd5884fc5c5f1a2e6e975d3e1ca71499e
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -46,7 +46,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: A Redis or Valkey server that stores the backlogs and overflow queues of services.
+        description: A Redis or Valkey server. Services move the backlogs that do not fit in their memory to its streams.
         type: object
         required:
         - spec
@@ -123,8 +123,8 @@ spec:
                       message: expected 1GiB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 8GiB
                   memory:
-                    description: Memory for spilled entries. When it is full, appends fail and the services keep the entries
-                      on their own disks.
+                    description: Memory for spilled entries. When it is full, the server refuses new entries. An Outfeed then
+                      keeps them on its own disk.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1133,7 +1133,7 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                       resources:
-                        description: Requests and limits. Each amount replaces that of the chart.
+                        description: Requests and limits. Each amount replaces the chart's default.
                         type: object
                         properties:
                           requests:
@@ -1153,7 +1153,8 @@ spec:
                                     && !quantity(self).isGreaterThan(quantity(''1024''))'
                                   message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                               memory:
-                                description: Memory. Not for the kinds that have a memory setting of their own.
+                                description: Memory. Not allowed in a kind that has its own memory field, such as a Store's
+                                  `memory.limit`.
                                 anyOf:
                                 - type: integer
                                 - type: string
@@ -1181,7 +1182,8 @@ spec:
                                     && !quantity(self).isGreaterThan(quantity(''1024''))'
                                   message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                               memory:
-                                description: Memory. Not for the kinds that have a memory setting of their own.
+                                description: Memory. Not allowed in a kind that has its own memory field, such as a Store's
+                                  `memory.limit`.
                                 anyOf:
                                 - type: integer
                                 - type: string
@@ -1223,14 +1225,14 @@ spec:
                           type: object
                           properties:
                             name:
-                              description: Its name.
+                              description: Name of the variable.
                               type: string
                               maxLength: 128
                               x-kubernetes-validations:
                               - rule: self.matches("^[A-Za-z_][A-Za-z0-9_]*$")
                                 message: expected a variable name, e.g. HTTPS_PROXY
                             value:
-                              description: Its value, as in a Pod.
+                              description: Value of the variable, as in a Pod.
                               type: string
                               maxLength: 4096
                               x-kubernetes-validations:
@@ -1253,7 +1255,7 @@ spec:
                             type: object
                             properties:
                               name:
-                                description: Name of the object.
+                                description: Name of the Secret or ConfigMap.
                                 type: string
                                 maxLength: 253
                                 x-kubernetes-validations:
@@ -1261,7 +1263,7 @@ spec:
                                   message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
                                     or digit
                               key:
-                                description: Key within its data.
+                                description: Key that contains the PEM certificates.
                                 type: string
                                 maxLength: 253
                                 x-kubernetes-validations:
@@ -1275,7 +1277,7 @@ spec:
                             type: object
                             properties:
                               name:
-                                description: Name of the object.
+                                description: Name of the Secret or ConfigMap.
                                 type: string
                                 maxLength: 253
                                 x-kubernetes-validations:
@@ -1283,7 +1285,7 @@ spec:
                                   message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
                                     or digit
                               key:
-                                description: Key within its data.
+                                description: Key that contains the PEM certificates.
                                 type: string
                                 maxLength: 253
                                 x-kubernetes-validations:
@@ -1313,9 +1315,9 @@ spec:
                   message: cannot be set, since Valkey calls no server
                   fieldPath: .pod.caFrom
               durability:
-                description: Point at which an append is complete. With `everysec`, when Redis acknowledges it; a power loss
-                  can lose the last second, which the service then queues again. With `always`, when Redis has synced it to
-                  disk, which is slower.
+                description: When a write to Redis counts as complete. With `everysec`, a service waits only for the reply
+                  of Redis. A power loss can then lose the last second of entries, which the service queues again. With `always`,
+                  a service waits until Redis has synced the write to disk, which is slower.
                 type: string
                 enum:
                 - everysec
@@ -1323,7 +1325,8 @@ spec:
                 default: everysec
               persistence:
                 description: Set to `optional` to accept a server without an append-only file, such as a hosted Redis. If
-                  it restarts, an Outfeed rebuilds its backlogs from disk, but other services lose what was stored only there.
+                  that server restarts, an Outfeed rebuilds its backlogs from disk, but other services lose what was stored
+                  only there.
                 type: string
                 enum:
                 - required
@@ -2409,7 +2412,7 @@ spec:
                         maxItems: 1000
                         x-kubernetes-list-type: atomic
                   resources:
-                    description: Requests and limits. Each amount replaces that of the chart.
+                    description: Requests and limits. Each amount replaces the chart's default.
                     type: object
                     properties:
                       requests:
@@ -2429,7 +2432,7 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not for the kinds that have a memory setting of their own.
+                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -2457,7 +2460,7 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not for the kinds that have a memory setting of their own.
+                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -2498,14 +2501,14 @@ spec:
                       type: object
                       properties:
                         name:
-                          description: Its name.
+                          description: Name of the variable.
                           type: string
                           maxLength: 128
                           x-kubernetes-validations:
                           - rule: self.matches("^[A-Za-z_][A-Za-z0-9_]*$")
                             message: expected a variable name, e.g. HTTPS_PROXY
                         value:
-                          description: Its value, as in a Pod.
+                          description: Value of the variable, as in a Pod.
                           type: string
                           maxLength: 4096
                           x-kubernetes-validations:
@@ -2528,7 +2531,7 @@ spec:
                         type: object
                         properties:
                           name:
-                            description: Name of the object.
+                            description: Name of the Secret or ConfigMap.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -2536,7 +2539,7 @@ spec:
                               message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
                                 or digit
                           key:
-                            description: Key within its data.
+                            description: Key that contains the PEM certificates.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -2550,7 +2553,7 @@ spec:
                         type: object
                         properties:
                           name:
-                            description: Name of the object.
+                            description: Name of the Secret or ConfigMap.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -2558,7 +2561,7 @@ spec:
                               message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
                                 or digit
                           key:
-                            description: Key within its data.
+                            description: Key that contains the PEM certificates.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:0c2fbafb3e4877e4e6f60c558f645bcaea894792022fded069af72e6e96c3a16
+    forebay.dev/checksum: sha256:e3cdca26a11c47b782c37e4e606551c708adc7b7246046db9f84b7047035af56
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -46,7 +46,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: An exchange of a Store.
+        description: An exchange of a Store, which routes published messages to queues.
         type: object
         required:
         - spec
@@ -76,8 +76,8 @@ spec:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                       message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   namespace:
-                    description: 'Namespace of the Store, whose `spec.grants` must admit this one. Requires Kubernetes. Default:
-                      this namespace.'
+                    description: 'Namespace of the Store, whose `spec.grants` must admit this resource''s namespace. Requires
+                      Kubernetes. Default: this namespace.'
                     type: string
                     maxLength: 63
                     x-kubernetes-validations:

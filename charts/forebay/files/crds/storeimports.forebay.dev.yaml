@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:d9885397b2a67a776223d332987296f85d67e0bd3894cf70f3d2510a10aaf286
+    forebay.dev/checksum: sha256:c09886e3789b0b92f788cd5837a455733cb6583a925595ee9298aae4d407982b
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -42,7 +42,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: Queues, exchanges and bindings that a Store declares once. From then on they belong to its clients.
+        description: Queues, exchanges and bindings that a Store declares once. Clients can then change or delete them.
         type: object
         required:
         - spec
@@ -103,15 +103,16 @@ spec:
                         message: expected a name without control characters
                       default: direct
                     durable:
-                      description: Whether it survives a restart even without a binding to a durable queue or another exchange.
+                      description: Whether the exchange survives a restart even without a binding to a durable queue or another
+                        exchange.
                       type: boolean
                       default: true
                     autoDelete:
-                      description: Whether it is deleted with its last binding.
+                      description: Whether the exchange is deleted when its last binding is removed.
                       type: boolean
                       default: false
                     internal:
-                      description: Whether it receives messages only from other exchanges.
+                      description: Whether the exchange receives messages only from other exchanges.
                       type: boolean
                       default: false
                     arguments:
@@ -137,11 +138,11 @@ spec:
                       - rule: self.matches("^[^\\x00-\\x1f\\x7f]+$") && !self.startsWith("amq.")
                         message: expected a name without control characters that does not start with 'amq.'
                     durable:
-                      description: Whether it survives a restart.
+                      description: Whether the queue survives a restart.
                       type: boolean
                       default: true
                     autoDelete:
-                      description: Whether it is deleted when its last consumer leaves.
+                      description: Whether the queue is deleted when its last consumer leaves.
                       type: boolean
                       default: false
                     arguments:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:236796d40176aaae68dda4aa6c909efb335b7243bf30992917b26c7c415aed4f
+    forebay.dev/checksum: sha256:27de5ee88c9173b247ab56919ca58b7db8423d380c1350b3b794236c4f9cd493
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -81,8 +81,8 @@ spec:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                       message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   namespace:
-                    description: 'Namespace of the Store, whose `spec.grants` must admit this one. Requires Kubernetes. Default:
-                      this namespace.'
+                    description: 'Namespace of the Store, whose `spec.grants` must admit this resource''s namespace. Requires
+                      Kubernetes. Default: this namespace.'
                     type: string
                     maxLength: 63
                     x-kubernetes-validations:
@@ -106,22 +106,24 @@ spec:
                   message: expected a name without ':', e.g. / or billing
                 default: /
               pattern:
-                description: Names to which the policy applies. It matches anywhere in a name unless it is anchored with `^`
-                  and `$`.
+                description: Regular expression for the names to which the policy applies. It matches anywhere in a name unless
+                  it is anchored with `^` and `$`.
                 type: string
                 maxLength: 1024
                 x-kubernetes-validations:
                 - rule: '''''.find(self) == '''''
                   message: expected a regular expression in RE2 syntax (no lookaround or backreferences), e.g. .* or ^orders
               exclude:
-                description: Names to which it does not apply although they match `pattern`. If empty, none.
+                description: Regular expression for the names that the policy skips although they match `pattern`. If empty,
+                  none.
                 type: string
                 maxLength: 1024
                 x-kubernetes-validations:
                 - rule: '''''.find(self) == '''''
                   message: expected a regular expression in RE2 syntax (no lookaround or backreferences), e.g. .* or ^orders
               applyTo:
-                description: Kinds of objects to which it applies. A StoreQueue with `alwaysPersistent` is a quorum queue.
+                description: Kinds of objects to which the policy applies. A StoreQueue with `alwaysPersistent` counts as
+                  a quorum queue.
                 type: string
                 enum:
                 - All
@@ -131,19 +133,19 @@ spec:
                 - Exchanges
                 default: All
               priority:
-                description: Of the policies that match, only the one with the highest priority applies; then the first by
-                  name.
+                description: If several policies match, only the one with the highest priority applies. In a tie, the first
+                  by name applies.
                 type: integer
                 minimum: -2147483648
                 maximum: 2147483647
                 default: 0
               operator:
-                description: Whether it is an operator policy. One of those applies beside the ordinary policy, and caps its
-                  limits.
+                description: Whether this is an operator policy, as in RabbitMQ. An operator policy applies in addition to
+                  the ordinary policy, and caps its limits.
                 type: boolean
                 default: false
               ttl:
-                description: Time to live of the messages that arrive from now on.
+                description: Time to live of a message in the queue. A change applies only to the messages that arrive afterward.
                 type: string
                 minLength: 2
                 maxLength: 40
@@ -193,8 +195,9 @@ spec:
                 type: object
                 properties:
                   address:
-                    description: Address to which dead letters are published. Queues of the same Store that are bound to it
-                      receive them. With `exchange` it is optional, and replaces the routing key of the message.
+                    description: Routing key with which dead letters are published. The Store's queues that are bound to this
+                      key receive them. If you set `exchange` and omit this field, each dead letter keeps its own routing
+                      key.
                     type: string
                     maxLength: 255
                     x-kubernetes-validations:
@@ -236,7 +239,7 @@ spec:
                 minimum: 0
                 maximum: 65535
               ackTimeout:
-                description: Time that a consumer has to settle its oldest delivery.
+                description: Time that a consumer has to acknowledge, requeue or reject its oldest delivery.
                 type: string
                 minLength: 2
                 maxLength: 40
@@ -247,7 +250,7 @@ spec:
                     + '0s').getMilliseconds()) <= 315360000000
                   message: expected 1ms to 3650d, as a number with a unit, e.g. 500ms, 5m or 10d
               redelivery:
-                description: Delays a message that was requeued or whose consumer failed.
+                description: Growing delay before a message is delivered again, after it was requeued or its consumer failed.
                 type: object
                 properties:
                   delay:
@@ -283,7 +286,7 @@ spec:
                   message: must not exceed maxDelay; lower it or raise maxDelay
                   fieldPath: .delay
               requeueDelay:
-                description: Delay of a message that a consumer requeues. It takes the place of `redelivery`.
+                description: Fixed delay of a message that a consumer requeues. It replaces `redelivery`.
                 type: string
                 minLength: 2
                 maxLength: 40
@@ -294,14 +297,16 @@ spec:
                     + '0s').getMilliseconds()) <= 315360000000
                   message: expected 0s to 3650d, as a number with a unit, e.g. 500ms, 5m or 10d
               orderingKey:
-                description: 'What a message''s key is, as in a StoreQueue: its `address`, or `header:NAME`.'
+                description: 'Source of each message''s ordering key: `address` for its routing key, or `header:NAME` for
+                  a header.'
                 type: string
                 maxLength: 255
                 x-kubernetes-validations:
                 - rule: self.matches("^(address|header:[!-~]+)$")
                   message: 'expected address, or header: and a name in ASCII without spaces, e.g. header:account'
               deduplicationWindow:
-                description: Time in which a second message with the same ID is confirmed and not stored.
+                description: Time for which a queue remembers message IDs. A second message with the same ID is confirmed,
+                  but not stored.
                 type: string
                 minLength: 2
                 maxLength: 40

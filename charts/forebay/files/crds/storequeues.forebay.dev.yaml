@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:636d6d8812d9e89f0a6e3ac91b30358e9ce13f5c3ab9668c6a15e8eb8bf9ef2a
+    forebay.dev/checksum: sha256:3edd199814e06e7dc14747bb99b44e8687277909d6a6741135dbd15ae4368083
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -51,7 +51,7 @@ spec:
       priority: 1
     schema:
       openAPIV3Schema:
-        description: A queue of a Store.
+        description: A queue of a Store, with the routing keys that it receives, its limits and its handling of failed messages.
         type: object
         required:
         - spec
@@ -81,8 +81,8 @@ spec:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                       message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   namespace:
-                    description: 'Namespace of the Store, whose `spec.grants` must admit this one. Requires Kubernetes. Default:
-                      this namespace.'
+                    description: 'Namespace of the Store, whose `spec.grants` must admit this resource''s namespace. Requires
+                      Kubernetes. Default: this namespace.'
                     type: string
                     maxLength: 63
                     x-kubernetes-validations:
@@ -106,18 +106,19 @@ spec:
                   message: expected a name without ':', e.g. / or billing
                 default: /
               durable:
-                description: Whether messages survive a restart. Messages published as transient do only with `alwaysPersistent`.
+                description: Whether messages survive a restart. A message that is published as transient survives only with
+                  `alwaysPersistent`.
                 type: boolean
                 default: true
               alwaysPersistent:
                 description: 'Whether every message is stored durably, whatever its delivery mode, as in a quorum queue of
-                  RabbitMQ. That also applies once a client has declared the queue with `x-queue-type: quorum`.'
+                  RabbitMQ. The queue also behaves this way once a client has declared it with `x-queue-type: quorum`.'
                 type: boolean
                 default: false
               bindings:
-                description: 'Address patterns whose messages the queue receives: bindings to `amq.topic` of its virtual host.
-                  `*` matches one word and `#` any number of words. Without `bindings`, `exchangeBindings` and `queueName`,
-                  the queue is bound to its own name.'
+                description: Routing key patterns whose messages the queue receives, e.g. `orders.#`. Each is a binding to
+                  the exchange `amq.topic` of the queue's virtual host. `*` matches one word and `#` any number of words.
+                  Without `bindings`, `exchangeBindings` and `queueName`, the queue is bound to its own name.
                 type: array
                 items:
                   type: string
@@ -182,8 +183,8 @@ spec:
                     + '0s').getMilliseconds()) <= 315360000000
                   message: expected 0s to 3650d, as a number with a unit, e.g. 500ms, 5m or 10d
               expires:
-                description: Time without a consumer or a Get call after which the queue is emptied. If omitted, it never
-                  is.
+                description: Time without a consumer or a Get call after which the queue's messages are deleted. No limit
+                  if omitted.
                 type: string
                 minLength: 2
                 maxLength: 40
@@ -236,8 +237,9 @@ spec:
                 type: object
                 properties:
                   address:
-                    description: Address to which dead letters are published. Queues of the same Store that are bound to it
-                      receive them. With `exchange` it is optional, and replaces the routing key of the message.
+                    description: Routing key with which dead letters are published. The Store's queues that are bound to this
+                      key receive them. If you set `exchange` and omit this field, each dead letter keeps its own routing
+                      key.
                     type: string
                     maxLength: 255
                     x-kubernetes-validations:
@@ -262,7 +264,8 @@ spec:
                   fieldPath: .address
               deadLetterStrategy:
                 description: What happens to a dead letter whose target is missing or full. If omitted, `AtLeastOnce`. With
-                  `AtLeastOnce` it waits until all targets take it. With `AtMostOnce` it is set aside for an administrator.
+                  `AtLeastOnce`, the dead letter waits until all targets take it. With `AtMostOnce`, it is moved to the queue
+                  `amq.set-aside`, from which an administrator can resend it.
                 type: string
                 enum:
                 - AtLeastOnce
@@ -274,8 +277,8 @@ spec:
                 minimum: 1
                 maximum: 65535
               ackTimeout:
-                description: 'Time that a consumer has to settle its oldest delivery. After that it is disconnected and its
-                  messages return to the queue. Default: no timeout.'
+                description: 'Time that a consumer has to acknowledge, requeue or reject its oldest delivery. After that time,
+                  the consumer is disconnected and its messages return to the queue. Default: no timeout.'
                 type: string
                 minLength: 2
                 maxLength: 40
@@ -286,7 +289,9 @@ spec:
                     + '0s').getMilliseconds()) <= 315360000000
                   message: expected 1ms to 3650d, as a number with a unit, e.g. 500ms, 5m or 10d
               redelivery:
-                description: 'Delays a message that was requeued or whose consumer failed. Default: it is redelivered immediately.'
+                description: Growing delay before a message is delivered again, after it was requeued or its consumer failed.
+                  If omitted, the message is redelivered immediately, unless its consumer asks for a back-off, as Python workers
+                  do.
                 type: object
                 properties:
                   delay:
@@ -322,7 +327,7 @@ spec:
                   message: must not exceed maxDelay; lower it or raise maxDelay
                   fieldPath: .delay
               requeueDelay:
-                description: Delay of a message that a consumer requeues. It takes the place of `redelivery`, and outlasts
+                description: Fixed delay of a message that a consumer requeues. It replaces `redelivery`, and continues across
                   a restart.
                 type: string
                 minLength: 2
@@ -338,16 +343,17 @@ spec:
                 type: boolean
                 default: false
               orderingKey:
-                description: 'What a message''s key is: its `address`, or `header:NAME`. Default: messages have no key. Messages
-                  with the same key are handled one after another, and different keys in parallel.'
+                description: 'Source of each message''s ordering key: `address` for its routing key, or `header:NAME` for
+                  a header. If omitted, messages have no ordering key. Messages with the same key are handled one after another,
+                  and different keys in parallel.'
                 type: string
                 maxLength: 255
                 x-kubernetes-validations:
                 - rule: self.matches("^(address|header:[!-~]+)$")
                   message: 'expected address, or header: and a name in ASCII without spaces, e.g. header:account'
               deduplicationWindow:
-                description: 'Time in which a second message with the same ID is confirmed and not stored. Default: IDs are
-                  not compared.'
+                description: 'Time for which a queue remembers message IDs. A second message with the same ID is confirmed,
+                  but not stored. Default: IDs are not compared.'
                 type: string
                 minLength: 2
                 maxLength: 40

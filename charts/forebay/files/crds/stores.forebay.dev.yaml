@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:3887288c6bfa8df0011c887b4d5254d801d61470f9f150130f305ed399bf708d
+    forebay.dev/checksum: sha256:8716847f13cbb27d8f6c20d468b5fa9032d6ac2408adac25f38badffb6d24e4d
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1064,7 +1064,7 @@ spec:
                         maxItems: 1000
                         x-kubernetes-list-type: atomic
                   resources:
-                    description: Requests and limits. Each amount replaces that of the chart.
+                    description: Requests and limits. Each amount replaces the chart's default.
                     type: object
                     properties:
                       requests:
@@ -1084,7 +1084,7 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not for the kinds that have a memory setting of their own.
+                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1112,7 +1112,7 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not for the kinds that have a memory setting of their own.
+                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1153,14 +1153,14 @@ spec:
                       type: object
                       properties:
                         name:
-                          description: Its name.
+                          description: Name of the variable.
                           type: string
                           maxLength: 128
                           x-kubernetes-validations:
                           - rule: self.matches("^[A-Za-z_][A-Za-z0-9_]*$")
                             message: expected a variable name, e.g. HTTPS_PROXY
                         value:
-                          description: Its value, as in a Pod.
+                          description: Value of the variable, as in a Pod.
                           type: string
                           maxLength: 4096
                           x-kubernetes-validations:
@@ -1183,7 +1183,7 @@ spec:
                         type: object
                         properties:
                           name:
-                            description: Name of the object.
+                            description: Name of the Secret or ConfigMap.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1191,7 +1191,7 @@ spec:
                               message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
                                 or digit
                           key:
-                            description: Key within its data.
+                            description: Key that contains the PEM certificates.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1205,7 +1205,7 @@ spec:
                         type: object
                         properties:
                           name:
-                            description: Name of the object.
+                            description: Name of the Secret or ConfigMap.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1213,7 +1213,7 @@ spec:
                               message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter
                                 or digit
                           key:
-                            description: Key within its data.
+                            description: Key that contains the PEM certificates.
                             type: string
                             maxLength: 253
                             x-kubernetes-validations:
@@ -1486,8 +1486,8 @@ spec:
                         maximum: 65535
                         default: 8083
                       allowedOrigins:
-                        description: Web pages that may connect. If empty, all may, but only pages from a loopback address
-                          can use a `loopbackOnly` user or the browser's client certificate.
+                        description: Origins of the web pages that may connect. If empty, all pages may connect, but only
+                          pages from a loopback address can use a `loopbackOnly` user or the browser's client certificate.
                         type: array
                         items:
                           type: string
@@ -1515,8 +1515,8 @@ spec:
                         maximum: 65535
                         default: 8084
                       allowedOrigins:
-                        description: Web pages that may connect. If empty, all may, but only pages from a loopback address
-                          can use a `loopbackOnly` user or the browser's client certificate.
+                        description: Origins of the web pages that may connect. If empty, all pages may connect, but only
+                          pages from a loopback address can use a `loopbackOnly` user or the browser's client certificate.
                         type: array
                         items:
                           type: string
@@ -1587,8 +1587,8 @@ spec:
                             required:
                             - name
                   relay:
-                    description: Listener through which mirrors relay the optional listeners to the primary. Only used with
-                      mirrors.
+                    description: Listener through which mirrors pass their AMQP, MQTT and management connections to the primary.
+                      Only used with mirrors.
                     type: object
                     properties:
                       port:
@@ -1843,21 +1843,22 @@ spec:
                       - rule: self.matches("^[^\\x00-\\x1f\\x7f:]+$")
                         message: expected a name without ':', e.g. / or billing
                     limits:
-                      description: Limits on what its clients use.
+                      description: Limits on what the clients of this virtual host can use.
                       type: object
                       properties:
                         maxConnections:
-                          description: gRPC, AMQP and MQTT connections of users.
+                          description: Maximum number of gRPC, AMQP and MQTT connections of logged-in users.
                           type: integer
                           minimum: 0
                           maximum: 10000000
                         maxQueues:
-                          description: Queues that clients declare. StoreQueues are not counted.
+                          description: Maximum number of queues that clients declare. StoreQueues are not counted.
                           type: integer
                           minimum: 0
                           maximum: 10000000
                         maxStoredBytes:
-                          description: Size of its messages, counted once for each queue. Above it, its publishers are stopped.
+                          description: Maximum total size of the stored messages. A message counts once for each queue that
+                            holds it. Above this size, the publishers of the virtual host are stopped.
                           anyOf:
                           - type: integer
                           - type: string
@@ -1865,12 +1866,12 @@ spec:
                           maxLength: 40
                           pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                         maxSessions:
-                          description: MQTT sessions, connected or not.
+                          description: Maximum number of MQTT sessions, whether connected or offline.
                           type: integer
                           minimum: 0
                           maximum: 10000000
                         maxRetainedMessages:
-                          description: Retained MQTT messages.
+                          description: Maximum number of retained MQTT messages.
                           type: integer
                           minimum: 0
                           maximum: 10000000
@@ -1890,11 +1891,12 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
               queueDefaults:
-                description: Settings of the queues that get none from their own definition or from a policy.
+                description: Default settings of queues. A queue's own definition or a policy overrides them.
                 type: object
                 properties:
                   ackTimeout:
-                    description: Time that a consumer has to settle its oldest delivery. No timeout if omitted.
+                    description: Time that a consumer has to acknowledge, requeue or reject its oldest delivery. No timeout
+                      if omitted.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1910,8 +1912,8 @@ spec:
                     minimum: 1
                     maximum: 65535
                   quorumPriorities:
-                    description: Whether quorum queues that are declared from now on prefer messages with a priority above
-                      4, two to one.
+                    description: Whether newly declared quorum queues have two priority levels, as in RabbitMQ 4. Such a queue
+                      delivers two messages with a priority above 4 for each other message.
                     type: boolean
                     default: false
                 default:
@@ -1921,8 +1923,8 @@ spec:
                 type: object
                 properties:
                   anonymousUser:
-                    description: Login name of the StoreUser that clients without credentials become. If omitted, they are
-                      refused.
+                    description: Login name of the StoreUser to use for clients without credentials. If omitted, such clients
+                      are refused.
                     type: string
                     maxLength: 255
                     x-kubernetes-validations:
@@ -1941,7 +1943,8 @@ spec:
                     maxItems: 4
                     x-kubernetes-list-type: atomic
                   ignoreUnknownLogins:
-                    description: Whether a client whose user name has no password in the Store counts as one without credentials.
+                    description: Whether a client whose user name has no password in the Store is treated as a client without
+                      credentials.
                     type: boolean
                     default: false
                   usernameAsClientIdListeners:
@@ -1971,20 +1974,21 @@ spec:
                       message: expected 1s to 365d, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 7d
                   maxSubscriptions:
-                    description: Subscriptions per session.
+                    description: Maximum number of subscriptions per session.
                     type: integer
                     minimum: 1
                     maximum: 100000
                     default: 10000
                   maxSessionMessages:
-                    description: Unsent messages per session or shared subscription. Beyond it, the oldest are dropped.
+                    description: Maximum number of unsent messages per session or shared subscription. Beyond it, the oldest
+                      are dropped.
                     type: integer
                     minimum: 1
                     maximum: 10000000
                     default: 100000
                   maxSessionBytes:
-                    description: Size of the unsent messages of a session or shared subscription. Beyond it, the oldest are
-                      dropped.
+                    description: Maximum size of the unsent messages of a session or shared subscription. Beyond it, the oldest
+                      are dropped.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1997,16 +2001,16 @@ spec:
                       message: expected 1KiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 128MiB
                   maxInflightMessages:
-                    description: Unacknowledged messages of a client that states no Receive Maximum, as in MQTT 3. It applies
-                      to new connections. A low value, such as 20, spreads the backlog of a shared subscription among its
-                      members.
+                    description: Maximum number of unacknowledged messages for a client that states no Receive Maximum, such
+                      as any MQTT 3 client. A change applies to new connections. A low value, such as 20, spreads the backlog
+                      of a shared subscription among its members.
                     type: integer
                     minimum: 1
                     maximum: 1000
                     default: 1000
                   maxBacklogBytes:
-                    description: Size of the messages that all sessions wait for, counting each once. Beyond it, `backlogOverflow`
-                      applies.
+                    description: Maximum total size of the backlogs of all sessions. A message that several sessions wait
+                      for counts once. Beyond it, `backlogOverflow` applies.
                     anyOf:
                     - type: integer
                     - type: string
@@ -2021,14 +2025,15 @@ spec:
                   backlogOverflow:
                     description: Action when the backlogs reach `maxBacklogBytes`, the memory limit, or the end of the disk
                       space. `TrimOffline` drops the oldest messages of the offline sessions with the largest backlogs. `BlockPublishers`
-                      drops nothing, so abandoned sessions can stop the messages between connected clients.
+                      drops nothing and makes publishers wait, so abandoned sessions can hold up the messages between connected
+                      clients.
                     type: string
                     enum:
                     - BlockPublishers
                     - TrimOffline
                     default: BlockPublishers
                   maxRetainedBytes:
-                    description: Size of all retained messages. A message that would exceed it is refused.
+                    description: Maximum total size of all retained messages. A message that would exceed it is refused.
                     anyOf:
                     - type: integer
                     - type: string
@@ -2042,7 +2047,7 @@ spec:
                     default: 256MiB
                   reconnectGracePeriod:
                     description: Time that clients have to return after a restart or failover, before their wills are published.
-                      A shared subscription outlasts its last member by the same time.
+                      A shared subscription also keeps collecting messages for this long after its last member has left.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -2054,17 +2059,18 @@ spec:
                       message: expected 1s to 1h, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 1m30s
                   dropRefusedMessages:
-                    description: Acknowledge, drop and count a message that can never be accepted, such as one to a forbidden
-                      topic. Otherwise an MQTT 3 client is disconnected, and may send the same message again forever.
+                    description: Whether to acknowledge, drop and count a message that can never be accepted, such as one
+                      to a forbidden topic. Otherwise an MQTT 3 client is disconnected, and may send the same message again
+                      forever.
                     type: boolean
                     default: false
                   keepRefusedMessages:
-                    description: Like `dropRefusedMessages`, but first store an MQTT 3 message with QoS 1 or 2 whose topic
-                      is forbidden or invalid in the queue `amq.mqtt.refused`.
+                    description: Whether to keep refused messages in the queue `amq.mqtt.refused`. This applies to MQTT 3
+                      messages with QoS 1 or 2 whose topic is forbidden or invalid. In all other respects, it acts like `dropRefusedMessages`.
                     type: boolean
                     default: false
                   publishPresence:
-                    description: Publish a message below the topic `$presence` whenever a client connects or disconnects.
+                    description: Whether to publish a message below the topic `$presence` whenever a client connects or disconnects.
                     type: boolean
                     default: false
                 default:
@@ -2101,12 +2107,12 @@ spec:
                     required:
                     - name
                   caSecretRef:
-                    description: Secret with the CAs of that certificate and of trusted clients. Defaults to `ca.crt` of `secretRef`.
-                      A self-signed certificate needs neither.
+                    description: Secret with the CAs of the server's certificate and of trusted clients. Defaults to `ca.crt`
+                      of `secretRef`. A self-signed certificate needs neither.
                     type: object
                     properties:
                       name:
-                        description: Name of the object.
+                        description: Name of the Secret or ConfigMap.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
@@ -2114,7 +2120,7 @@ spec:
                           message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or
                             digit
                       key:
-                        description: Key within its data.
+                        description: Key that contains the PEM certificates.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
@@ -2190,19 +2196,20 @@ spec:
                   freeLimit: 512MiB
                   detachedRetention: 7d
               restoreFrom:
-                description: Backup to start from if the service has no data; it never replaces any. Requires Kubernetes.
+                description: Backup to start from if the service has no data. Existing data is never replaced. Requires Kubernetes.
                   A change restarts the pods.
                 type: object
                 properties:
                   location:
-                    description: The `spec.location` of the ScheduledBackup that wrote it.
+                    description: The `spec.location` of the ScheduledBackup that wrote the backup.
                     type: string
                     maxLength: 512
                     x-kubernetes-validations:
                     - rule: self.matches("^s3a?://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[0-9A-Za-z_=-][0-9A-Za-z._=-]*)*/?$")
                       message: expected an S3 URI whose path has letters, digits and '._=-', e.g. s3://backups/shop/main
                   objectStorage:
-                    description: Endpoint and credentials. They need to list and read objects.
+                    description: Endpoint and credentials of the S3 server. The credentials must allow listing and reading
+                      objects.
                     type: object
                     properties:
                       secretRef:
@@ -2232,8 +2239,8 @@ spec:
                       message: expected the name of a backup, e.g. 20261128T030000Z-3f2a9c1e77b0
                   allowEmpty:
                     description: Whether to start without data if there is no latest backup, so that one manifest both installs
-                      and recovers. A mistyped path has no backups either, so remove it once the first backup exists. An unreachable
-                      server or a missing bucket is always an error.
+                      and recovers. A mistyped path has no backups either, so remove this field once the first backup exists.
+                      An unreachable server or a missing bucket is always an error.
                     type: boolean
                     default: false
                 required:
@@ -2274,8 +2281,7 @@ spec:
                 properties:
                   limit:
                     description: Memory available to each pod's process. In Kubernetes it is also the container's memory limit.
-                      64 MiB of it are set aside for the program. A twelfth of the rest is the largest message that the Store
-                      accepts.
+                      The program itself needs 64 MiB. The largest message that the Store accepts is a twelfth of the rest.
                     anyOf:
                     - type: integer
                     - type: string
@@ -2289,7 +2295,7 @@ spec:
                     default: 1GiB
                   highWatermark:
                     description: Fraction of `limit` that messages may use. Above it, an alarm is raised and publishers are
-                      blocked. Queues page messages out to disk at half of this fraction of (`limit` - 64 MiB).
+                      blocked. Queues begin to move messages to disk earlier, at `highWatermark` / 2 * (`limit` - 64 MiB).
                     type: number
                     x-kubernetes-validations:
                     - rule: self >= 0.1 && self <= 0.9
@@ -2319,8 +2325,8 @@ spec:
                 default:
                   maxSize: 16MiB
               index:
-                description: Storage of the message location index. `disk` is slower than `memory` but supports more messages
-                  than fit in memory. A change requires a restart, which the operator performs.
+                description: Where the Store keeps the index of its message files. `disk` is slower than `memory` but supports
+                  more messages than fit in memory. A change requires a restart, which the operator performs.
                 type: string
                 enum:
                 - memory
@@ -2334,9 +2340,10 @@ spec:
                 maximum: 4
                 default: 0
               minInSyncReplicas:
-                description: Replicas, including the primary, that must store a message before it is confirmed. While fewer
-                  are in sync, publishers are blocked and consumers continue. With 2 and two mirrors, no confirmed message
-                  depends on a single volume, and any one pod can be down. Like `mirrors`, it has no effect outside Kubernetes.
+                description: Number of replicas, including the primary, that must store a message before it is confirmed.
+                  While fewer are in sync, publishers are blocked and consumers continue. With 2 and two mirrors, no confirmed
+                  message depends on a single volume, and any one pod can be down. Like `mirrors`, it has no effect outside
+                  Kubernetes.
                 type: integer
                 minimum: 1
                 maximum: 5
@@ -2383,7 +2390,8 @@ spec:
                 maxItems: 100
                 x-kubernetes-list-type: atomic
               clients:
-                description: Client names. The operator issues a certificate for each and stores it in a Secret.
+                description: Names of the applications that call this service over gRPC. The operator issues a client certificate
+                  for each name, and stores it in a Secret.
                 type: array
                 items:
                   type: string
@@ -2407,7 +2415,7 @@ spec:
                       - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
                         message: expected an RFC 1123 label, e.g. default
                     virtualHost:
-                      description: The only virtual host that they may use.
+                      description: The only virtual host that the namespace's resources may use.
                       type: string
                       maxLength: 255
                       x-kubernetes-validations:
@@ -2415,7 +2423,8 @@ spec:
                         message: expected a name without ':', e.g. / or billing
                       default: /
                     names:
-                      description: Queues, exchanges and addresses that the namespace may create and use, e.g. `shop.*`.
+                      description: Names of the queues, exchanges and routing keys that the namespace may create and use,
+                        e.g. `shop.*`.
                       type: array
                       items:
                         type: string
@@ -2426,7 +2435,7 @@ spec:
                       maxItems: 8
                       x-kubernetes-list-type: atomic
                     read:
-                      description: Further names that it may consume from, purge and bind to.
+                      description: Further names that the namespace may consume from, purge and bind to.
                       type: array
                       items:
                         type: string
@@ -2437,7 +2446,7 @@ spec:
                       maxItems: 8
                       x-kubernetes-list-type: atomic
                     write:
-                      description: Further names that it may publish to.
+                      description: Further names that the namespace may publish to.
                       type: array
                       items:
                         type: string
@@ -2448,7 +2457,8 @@ spec:
                       maxItems: 8
                       x-kubernetes-list-type: atomic
                     maxResources:
-                      description: Number of resources that are admitted. Their specs may take 2 KiB each on average.
+                      description: Maximum number of resources that the namespace may create in this Store. Their specs may
+                        take 2 KiB each on average.
                       type: integer
                       minimum: 1
                       maximum: 5000
@@ -2460,8 +2470,8 @@ spec:
                 x-kubernetes-list-map-keys:
                 - namespace
               externalService:
-                description: Creates the Service `NAME-store-external` in a cluster, for some listeners. `service` exposes
-                  all of them.
+                description: Creates the Service `NAME-store-external` in a cluster, which exposes only the selected listeners.
+                  In contrast, `service` exposes all listeners.
                 type: object
                 properties:
                   type:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:46a7c8127e61d43b6b0afc40030578cc795e9dd2f77cd9f6f23948f0b8fb5e0f
+    forebay.dev/checksum: sha256:5a1b45fd64fa6745527a70e551f815f83b49454099f69a452d04e84b095aa795
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -42,7 +42,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: A user of a Store.
+        description: An account for the gRPC, AMQP and MQTT clients of a Store, with its permissions.
         type: object
         required:
         - spec
@@ -72,8 +72,8 @@ spec:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                       message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   namespace:
-                    description: 'Namespace of the Store, whose `spec.grants` must admit this one. Requires Kubernetes. Default:
-                      this namespace.'
+                    description: 'Namespace of the Store, whose `spec.grants` must admit this resource''s namespace. Requires
+                      Kubernetes. Default: this namespace.'
                     type: string
                     maxLength: 63
                     x-kubernetes-validations:
@@ -217,8 +217,8 @@ spec:
                     maxItems: 64
                     x-kubernetes-list-type: atomic
                   caFrom:
-                    description: Source of the authority. The common name of a client's certificate is the device's name,
-                      for which `{device}` stands in topic patterns.
+                    description: Source of the CA that issues the devices' certificates. The common name of a certificate
+                      is the device's name. In topic patterns, `{device}` stands for that name.
                     type: object
                     properties:
                       secretRef:
@@ -280,7 +280,8 @@ spec:
                         message: expected a name without ':', e.g. / or billing
                       default: /
                     configure:
-                      description: Queues and exchanges that the user may declare and delete. If empty, none.
+                      description: Regular expression for the queues and exchanges that the user may declare and delete. If
+                        empty, none.
                       type: string
                       maxLength: 1024
                       x-kubernetes-validations:
@@ -289,7 +290,8 @@ spec:
                           ^orders
                       default: ''
                     write:
-                      description: Exchanges that the user may publish to, and destinations of its bindings. If empty, none.
+                      description: Regular expression for the exchanges that the user may publish to. It must also match the
+                        destination of each binding that the user creates. If empty, none.
                       type: string
                       maxLength: 1024
                       x-kubernetes-validations:
@@ -298,8 +300,8 @@ spec:
                           ^orders
                       default: ''
                     read:
-                      description: Queues that the user may consume from and purge, and sources of its bindings. If empty,
-                        none.
+                      description: Regular expression for the queues that the user may consume from and purge. It must also
+                        match the source exchange of each binding that the user creates. If empty, none.
                       type: string
                       maxLength: 1024
                       x-kubernetes-validations:
@@ -321,7 +323,8 @@ spec:
                             - rule: self.matches("^[^\\x00-\\x1f\\x7f]+$")
                               message: expected a name without control characters
                           write:
-                            description: Routing keys that the user may publish with. If empty, none.
+                            description: Regular expression for the routing keys that the user may publish with. If empty,
+                              none.
                             type: string
                             maxLength: 1024
                             x-kubernetes-validations:
@@ -330,7 +333,8 @@ spec:
                                 .* or ^orders
                             default: ''
                           read:
-                            description: Routing keys that the user may bind or subscribe with. If empty, none.
+                            description: Regular expression for the routing keys that the user may bind or subscribe with.
+                              If empty, none.
                             type: string
                             maxLength: 1024
                             x-kubernetes-validations:
@@ -345,15 +349,15 @@ spec:
                       x-kubernetes-list-map-keys:
                       - exchange
                     mqtt:
-                      description: If not empty, the user may write to and read from `amq.topic`, with these topics only,
-                        over every protocol.
+                      description: Permissions as MQTT topic filters. If the list is not empty, the user may write to and
+                        read from `amq.topic` with these topics only. The rules apply to every protocol.
                       type: array
                       items:
                         type: object
                         properties:
                           usernames:
-                            description: 'Login or device names to which the rule applies, before the rules without names.
-                              Default: all.'
+                            description: 'Login or device names to which the rule applies. Such a rule is checked before the
+                              rules without names. Default: all names.'
                             type: array
                             items:
                               type: string
@@ -381,7 +385,7 @@ spec:
                             maxItems: 250
                             x-kubernetes-list-type: atomic
                           deny:
-                            description: Exceptions from `publish` and `subscribe`.
+                            description: Topics that are denied although `publish` or `subscribe` matches them.
                             type: array
                             items:
                               type: string
@@ -396,9 +400,10 @@ spec:
                 x-kubernetes-list-map-keys:
                 - virtualHost
               tags:
-                description: '`management` and `policymaker` list all objects of the user''s virtual hosts, and `monitoring`
-                  also their connections. `administrator` can also close those. None gives access to messages. `impersonator`
-                  may state another sender in the messages that it publishes, as a Shovel or a replay does.'
+                description: Administrative rights. With `management` or `policymaker`, the user can list all objects of its
+                  virtual hosts. With `monitoring`, it can also list their connections, and with `administrator` close them.
+                  These tags give no access to messages. With `impersonator`, the user may name another sender in the messages
+                  that it publishes, as a Shovel or a replay does.
                 type: array
                 items:
                   type: string
@@ -411,21 +416,21 @@ spec:
                 maxItems: 5
                 x-kubernetes-list-type: atomic
               rabbitmqTags:
-                description: 'Whether tags apply as in RabbitMQ: the management API requires one, and `monitoring` and `administrator`
-                  cover all virtual hosts.'
+                description: Whether tags apply as in RabbitMQ. The management API then requires a tag, and `monitoring` and
+                  `administrator` cover all virtual hosts.
                 type: boolean
                 default: false
               limits:
-                description: Limits on connections and channels. A change ends none of them.
+                description: Limits on connections and channels. Lowering a limit does not close open connections or channels.
                 type: object
                 properties:
                   maxConnections:
-                    description: gRPC, AMQP and MQTT connections.
+                    description: Maximum number of gRPC, AMQP and MQTT connections together.
                     type: integer
                     minimum: 0
                     maximum: 10000000
                   maxChannels:
-                    description: AMQP channels on all connections.
+                    description: Maximum number of AMQP channels on all connections together.
                     type: integer
                     minimum: 0
                     maximum: 10000000

@@ -122,7 +122,7 @@ class ClientSettings(Model):
     tracker_id: Annotated[str, Text(r"^[!-~]*$", "printable ASCII without spaces", max_length=64)] = ""
     """Tracker ID that clients send back in later announces. Not sent if empty. HTTP only."""
     connection_id_lifetime: Annotated[timedelta, Duration("1m", "12h")] = timedelta(minutes=2)
-    """Time for which a UDP connection ID is accepted. Raise it for clients that keep theirs for longer."""
+    """Time for which a UDP connection ID is accepted. Raise it for clients that reuse their ID for longer."""
     max_connections: Annotated[int, Integer(1, 1_000_000, "connections")] = 20_000
     """Maximum number of concurrent HTTP connections. Further connections are closed immediately."""
     trusted_proxies: Annotated[Items[Network], Field(max_length=100)] = ()
@@ -133,7 +133,7 @@ class ClientSettings(Model):
     trusted_clients: Annotated[Items[Network], Field(max_length=100)] = ()
     """Networks of clients that may state their address, with `ip=` or in the address field of a UDP announce.
 
-    Use it for a seeder on the tracker's host or behind the same NAT. Other clients' stated addresses are ignored.
+    Use it for a seeder on the tracker's machine or behind the same NAT. Other clients' stated addresses are ignored.
     """
 
 
@@ -292,7 +292,10 @@ class AnnouncerSpec(ServiceSpec):
     storage: AnnouncerStorage = AnnouncerStorage()
     """Disk storage for swarm snapshots."""
     memory: Annotated[int, Size("128MiB", "1TiB")] = GIBIBYTE
-    """Memory limit of the container in Kubernetes. Near it, an Announcer with its own process refuses new clients."""
+    """Memory limit of the container in Kubernetes.
+
+    An Announcer that runs in its own process refuses new clients when it nears this limit.
+    """
     announces: ClientSettings = ClientSettings()
     """Values returned to BitTorrent clients, and limits on them."""
     swarms: SwarmSettings = SwarmSettings()
@@ -305,7 +308,10 @@ class AnnouncerSpec(ServiceSpec):
     """Authorization rules for gRPC calls over TLS. If empty, any client with a trusted certificate can call every
     method except `Apply` and `Plan`, which only the operator can call."""
     clients: Items[ClientName] = ()
-    """Client names. The operator issues a certificate for each and stores it in a Secret."""
+    """Names of the applications that call this service over gRPC.
+
+    The operator issues a client certificate for each name, and stores it in a Secret.
+    """
 
 
 class Announcer(Resource):

@@ -177,8 +177,9 @@ class TargetReference(Model):
     name: Name
     """Name of the target."""
     namespace: NamespaceName | None = None
-    """Namespace of a shared Store, whose `spec.grants` must admit this one. `archive` and `replay` then need `userRef`.
-    Requires Kubernetes. Default: this namespace.
+    """Namespace of a shared Store, whose `spec.grants` must admit this resource's namespace.
+
+    `archive` and `replay` then need `userRef`. Requires Kubernetes. Default: this namespace.
     """
 
 
@@ -188,15 +189,17 @@ class Threshold(Model):
     rules: ClassVar[tuple[Rule, ...]] = (ExactlyOne(("size", "messages")),)
 
     size: Annotated[int, Size("1MB", "1TB")] | None = None
-    """Size at which a run starts: that of one peer's spilled entries, which use about 70 bytes each, or for `archive`
-    that of the ready messages in one queue.
+    """Size at which a run starts.
+
+    For `compact-spill`, it is the size of one peer's spilled entries, at about 70 bytes each. For `archive`, it is the
+    size of the ready messages in one queue.
     """
     messages: Annotated[int, Integer(1, 1_000_000_000, "messages")] | None = None
     """Number of ready messages in one queue at which a run starts. Only for `archive`."""
     gap: Annotated[timedelta, Duration("1m", "30d")] = timedelta(minutes=15)
     """Minimum time from the start of any run to a run that the threshold triggers.
 
-    This prevents continuous runs, since entries that are still needed stay however large they are.
+    This prevents continuous runs when a backlog is still above the threshold after its compaction.
     """
 
 
@@ -249,18 +252,23 @@ class ArchiveOptions(Model):
     )
 
     queues: Annotated[Items[QueueReference], Field(min_length=1, max_length=MAX_QUEUES)]
-    """Queues of the target: `HOST::NAME` outside the virtual host `/`. Archived messages are removed from them."""
+    """Queues of the target Store. For a virtual host other than `/`, write `HOST::NAME`.
+
+    Archived messages are removed from these queues.
+    """
     max_rows_per_batch: Annotated[int, Integer(1, 1_000_000_000, "messages")] | None = None
-    """Maximum number of messages that are written and committed together. Defaults to that of the job."""
+    """Maximum number of messages that are written and committed together. Default: 1,000,000."""
     file_size: Annotated[int, Size("1MB", "10GB")] | None = None
-    """Size up to which small Parquet files are merged. Defaults to that of the job."""
+    """Size up to which small Parquet files are merged. Default: 128MiB."""
     allow_data_loss: Flag = False
-    """Whether a run succeeds despite a new gap, and continues with a queue that was restored or created again.
+    """Whether a run succeeds although it finds a new gap, which is a range of messages that the archive lacks.
+
+    The job then also continues with a queue that was restored or created again.
 
     Gaps are recorded and reported either way.
     """
     clear_gaps_until: Moment | None = None
-    """Time up to which the gaps that were found are cleared, so that they are no longer reported."""
+    """Clears the gaps that were found up to this time, so that they are no longer reported."""
     include_replays: Flag | None = None
     """Whether to archive the messages that a replay has published. Otherwise they are only counted."""
     format: TableFormat | None = None
@@ -276,21 +284,29 @@ class ArchiveOptions(Model):
     Columns can be added or widened later. A value that does not fit is null, and its row keeps the body and the error.
     """
     protobuf: ProtobufBodies | None = None
-    """Type of protobuf bodies. Without `bodySchema`, each field gets a column. Defaults to the table's, or to JSON."""
+    """Type of protobuf bodies. Without `bodySchema`, each field gets a column.
+
+    Default: the table's setting, or JSON.
+    """
     source_time_zone: Zone | None = None
-    """Time zone of the times in bodies that have no offset. Defaults to that of the table, or to UTC."""
+    """Time zone of the times in bodies that have no offset. Default: the table's setting, or UTC."""
     event_time: Annotated[str, PlainText(253)] | None = None
     """`TIMESTAMP` or `DATE` column of `bodySchema` to partition by. Defaults to the time of receipt."""
     max_event_age: Annotated[timedelta, Duration("1d", "36500d")] | None = None
-    """Age at receipt beyond which an event is partitioned by its receipt. Defaults to that of the table, or to 365d."""
+    """How far an event time may lie before the message's receipt.
+
+    A row with an earlier event time is partitioned by the time of receipt instead. Default: the table's setting, or
+    365d.
+    """
     max_event_lead: Annotated[timedelta, Duration("1d", "36500d")] | None = None
-    """Time after its receipt beyond which an event is partitioned by its receipt. Defaults to that of the table, or to
-    1d.
+    """How far an event time may lie after the message's receipt.
+
+    A row with a later event time is partitioned by the time of receipt instead. Default: the table's setting, or 1d.
     """
     drop_bodies: Flag | None = None
     """Whether to omit the raw bodies that fit `bodySchema`. Those messages cannot be replayed."""
     retention: Annotated[timedelta, Duration("1h", "365d")] | None = None
-    """Time for which replaced files are kept for readers of older snapshots. Defaults to that of the job."""
+    """Time for which replaced files are kept for readers of older snapshots. Default: the table's setting, or 7d."""
     interval: Annotated[timedelta, Duration("1s", "10m")] | None = None
     """Time between commits. If set, one job runs continuously, and is restarted whenever it ends or the spec changes.
 
@@ -342,13 +358,16 @@ class BackfillOptions(Model):
     body_schema: Annotated[str, PlainText(MAX_SCHEMA_LENGTH)] | None = None
     """Columns to add to the table's schema or to correct, written as in `archive.bodySchema`."""
     protobuf: ProtobufBodies | None = None
-    """Type of protobuf bodies. Defaults to that of the table, or to JSON."""
+    """Type of protobuf bodies. Default: the table's setting, or JSON."""
     source_time_zone: Zone | None = None
-    """Time zone of the times in bodies that have no offset. Defaults to that of the table, or to UTC."""
+    """Time zone of the times in bodies that have no offset. Default: the table's setting, or UTC."""
     columns: Annotated[Items[Annotated[str, PlainText(253)]], Field(max_length=100)] = ()
-    """Columns to fill. If omitted, those of `bodySchema`, or else all."""
+    """Columns to fill. Default: the columns in `bodySchema`, or all columns if that is omitted too."""
     allow_nulls: Flag | None = None
-    """Whether a stored value becomes null if its body now gives none. By default it is kept."""
+    """Whether to replace a stored value with null when the row's body yields no value for the column.
+
+    By default, the stored value is kept.
+    """
     revert: Flag | None = None
     """Whether the backfill may return to definitions that a later version of the table's schema has replaced."""
     queues: Annotated[Items[QueueReference], Field(max_length=MAX_QUEUES)] = ()
@@ -392,11 +411,14 @@ class ReplayOptions(Model):
     where: Annotated[str, Text(r"^[^\x00]+$", "a Spark SQL condition", max_length=4096)] | None = None
     """Spark SQL condition on the archive's columns, e.g. `priority > 3`."""
     address: Address | None = None
-    """Address to publish to. Defaults to each message's original address."""
+    """Routing key to publish with. Defaults to each message's original routing key."""
     to_exchange: QueueReference | None = None
     """Exchange to publish to. It is in each message's virtual host, unless it is written `HOST::NAME`."""
     to_queue: QueueReference | None = None
-    """The only queue to publish to, named like `toExchange`. It excludes `address` and `toExchange`."""
+    """The only queue to publish to. Its virtual host is chosen as for `toExchange`.
+
+    It cannot be combined with `address` or `toExchange`.
+    """
     rate: Annotated[int, Integer(1, 1_000_000_000, "messages per second")] | None = None
     """Maximum number of messages to publish per second. Unlimited if omitted."""
 
@@ -432,7 +454,8 @@ class SparkDriver(Model):
     memory: Annotated[int, Size("512MiB", "1TiB"), NO_CRD_DEFAULT] = GIBIBYTE
     """Java heap size of the driver. Default: 1GiB, or 512MiB in the SparkApplication of a small archive.
 
-    The pod gets 40% more for Python, and at least 384 MiB to 1 GiB, depending on the job.
+    The pod gets 40% more memory for Python. That extra memory has a minimum of between 384 MiB and 1 GiB, depending on
+    the job.
     """
 
 
@@ -452,7 +475,8 @@ class SparkExecutor(Model):
     memory: Annotated[int, Size("512MiB", "1TiB"), NO_CRD_DEFAULT] = GIBIBYTE
     """Java heap size of each executor. Default: 1GiB, or 512MiB in the SparkApplication of a small archive.
 
-    The pod gets 40% more for Python, and at least 384 MiB to 1 GiB, depending on the job.
+    The pod gets 40% more memory for Python. That extra memory has a minimum of between 384 MiB and 1 GiB, depending on
+    the job.
     """
 
 
@@ -533,14 +557,18 @@ class CompactionSpec(Model):
     )
 
     job: Job
-    """Job to run: `compact-spill`, `compact-outcomes`, `feed-report` (reads the output of `compact-outcomes`),
-    `verify-messages`, `archive`, `backfill`, `replay` or `convert-archive` (converts the Parquet archive in `output`
-    to Delta).
+    """Job to run.
+
+    For a Spill, `compact-spill` removes duplicate and expired entries from the backlogs in Redis, and merges small
+    streams. For an Outfeed, `compact-outcomes` converts the outcome log to Parquet, `feed-report` turns that Parquet
+    into a report, and `verify-messages` checks the stored articles. For a Store, `archive` moves messages from queues
+    to a table, `backfill` fills the columns of earlier rows, `replay` publishes archived messages again, and
+    `convert-archive` converts the Parquet archive in `output` to Delta.
     """
     target_ref: TargetReference
     """Spill, Outfeed or Store that the job operates on."""
     user_ref: Reference | None = None
-    """StoreUser in this namespace whose certificate and permissions the job has. Only used in Kubernetes.
+    """StoreUser in this namespace as which the job logs in. Only used in Kubernetes.
 
     If omitted, the job gets its own certificate, to which the Store's `spec.access` applies.
     """
@@ -548,7 +576,8 @@ class CompactionSpec(Model):
     """Schedule in cron format.
 
     If omitted, runs are triggered by `threshold`. If both are omitted, the job runs once for each change of this spec,
-    unless `archive.interval` makes it continuous. A `replay` then publishes the same selection only once.
+    unless `archive.interval` makes it continuous. Without a schedule, a `replay` publishes the same selection only
+    once, even if the spec changes.
     """
     time_zone: Zone = "Etc/UTC"
     """Time zone of the schedule."""
@@ -657,7 +686,7 @@ class CompactionMetadata(Metadata):
 
 
 class Compaction(Resource):
-    """A Spark job on the backlogs of a Spill, the data of an Outfeed, or the queues of a Store."""
+    """A Spark job that compacts a Spill's backlogs, processes an Outfeed's data, or archives a Store's queues."""
 
     parents: ClassVar[dict[str, str]] = {"targetRef": ""}
 

@@ -213,7 +213,7 @@ class ConduitLimits(Model):
     durable_subscriptions: Annotated[int, Integer(1, 512, "subscriptions")] = 64
     """Maximum number of durable subscriptions on each pod."""
     aside: Annotated[int, Size("64KiB", "4GiB")] = 16 * MEBIBYTE
-    """Memory per publisher for samples that are waiting for the Spill or for window capacity."""
+    """Maximum memory per publisher for samples that are waiting for the Spill or for window capacity."""
     socket_buffer: Annotated[int, Size("64KiB", "256MiB")] = 4 * MEBIBYTE
     """Requested size of the socket receive buffer. The operating system may grant less."""
 
@@ -255,7 +255,7 @@ class ConduitNodeSpec(ServiceSpec):
     Kubernetes one node runs, and `peers` lists the others.
     """
     host_network: Flag = False
-    """Whether the pods use the host's network, with at most one pod per host.
+    """Whether the pods use the network of their Kubernetes node, with at most one pod per node.
 
     Required for multicast if the pod network does not support it.
     """
@@ -273,8 +273,8 @@ class ConduitNodeSpec(ServiceSpec):
     lease: Annotated[timedelta, Duration("0s", "24h")] = timedelta(seconds=5)
     """Time after this node's last datagram for which peers consider it alive, in steps of 100 ms.
 
-    The node sends at least four datagrams per lease. `0s` never expires. Each node is held to the lease that it
-    advertises.
+    The node sends at least four datagrams per lease. `0s` never expires. Peers apply the lease that a node advertises,
+    not their own.
     """
     resume_period: Annotated[timedelta, Duration("0s", "24h")] = timedelta(seconds=60)
     """Time after a lease has expired for which a session with another Forebay node can resume without loss.

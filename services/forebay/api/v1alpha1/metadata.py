@@ -89,7 +89,10 @@ class StoreReference(Reference):
     """Reference to a Store."""
 
     namespace: NamespaceName | None = None
-    """Namespace of the Store, whose `spec.grants` must admit this one. Requires Kubernetes. Default: this namespace."""
+    """Namespace of the Store, whose `spec.grants` must admit this resource's namespace. Requires Kubernetes.
+
+    Default: this namespace.
+    """
 
     @model_validator(mode="before")
     @classmethod

@@ -55,11 +55,11 @@ class NntpListener(Model):
     allow: Annotated[Items[Network], Field(min_length=1, max_length=256)] | None = None
     """Addresses and networks that may connect. If omitted, all may.
 
-    In Kubernetes, the NetworkPolicy admits them too. With neither `allow` nor `users`, it admits only Forebay's pods in
-    the namespace.
+    In Kubernetes, the NetworkPolicy admits these networks too. With neither `allow` nor `users`, the NetworkPolicy
+    admits only Forebay's pods in the namespace.
     """
     users: Annotated[Items[Auth], Field(min_length=1, max_length=100)] | None = None
-    """Accounts, one of which a feeder must log in to with AUTHINFO. If omitted, no login is required."""
+    """Accounts for feeders, which log in with AUTHINFO. If omitted, no login is required."""
     tls: NntpListenerTls | None = None
     """TLS settings. If set, every feeder must use TLS. If omitted, connections are not encrypted."""
     max_connections: Annotated[int, Integer(1, 10_000, "connections")] = 200
@@ -109,8 +109,8 @@ class OutfeedStorage(VolumeOptions):
     when_full: DiskFullPolicy = DiskFullPolicy.REFUSE
     """Action to take when the volume runs out of space.
 
-    `refuse` loses nothing, but one peer's backlog can stop the feed to all. `drop-oldest` drops and counts the oldest
-    articles of all backlogs before intake has to stop.
+    `refuse` stops accepting articles. It loses nothing, but one peer's backlog can then stop the feed to all peers.
+    `drop-oldest` drops and counts the oldest articles of all backlogs before intake has to stop.
     """
     detached_retention: Annotated[timedelta, Duration("1s", "365d")] = timedelta(days=7)
     """Retention period for the articles of a Peerfeed that was removed from the configuration.
@@ -179,8 +179,10 @@ class OutfeedSpec(ServiceSpec):
     storage: OutfeedStorage = OutfeedStorage()
     """Disk storage settings."""
     restore_from: RestoreSource | None = None
-    """Backup to start from if the service has no data; it never replaces any. Requires Kubernetes. A change restarts
-    the pods."""
+    """Backup to start from if the service has no data. Existing data is never replaced. Requires Kubernetes.
+
+    A change restarts the pods.
+    """
     history: History = History()
     """Duplicate detection by message-id."""
     articles: ArticleLimits = ArticleLimits()
@@ -207,7 +209,10 @@ class OutfeedSpec(ServiceSpec):
     """Authorization rules for gRPC calls over TLS. If empty, any client with a trusted certificate can call every
     method except `Apply` and `Plan`, which only the operator can call."""
     clients: Items[ClientName] = ()
-    """Client names. The operator issues a certificate for each and stores it in a Secret."""
+    """Names of the applications that call this service over gRPC.
+
+    The operator issues a client certificate for each name, and stores it in a Secret.
+    """
 
 
 class Outfeed(Resource):

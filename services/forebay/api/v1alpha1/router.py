@@ -212,9 +212,15 @@ class RouterSpec(ServiceSpec):
     queues: RouterQueues = RouterQueues()
     """Limits of the in-memory send queue of each process and each linked router."""
     spill_ref: Reference | None = None
-    """Spill that stores messages beyond `queues.limit` and returns them in order. If omitted, see `queues.limit`."""
+    """Spill that stores messages beyond `queues.limit` and returns them in order.
+
+    If omitted, such messages are resent later by their senders or dropped, as `queues.limit` describes.
+    """
     memory: Annotated[int, Size("128MiB", "1TiB")] = GIBIBYTE
-    """Memory limit of the container in Kubernetes. Near it, the queues share a quarter of it despite `queues`."""
+    """Memory limit of the container in Kubernetes.
+
+    When the Router nears this limit, all queues together are limited to a quarter of it, whatever `queues` allows.
+    """
     max_processes: Annotated[int, Integer(1, 100_000, "processes")] = 10_000
     """Maximum number of processes attached to one router. Further processes are asked to attach to another."""
     max_threads: Annotated[int, Integer(1, 10_000_000, "threads")] = 1_000_000
@@ -238,7 +244,10 @@ class RouterSpec(ServiceSpec):
     method except `Apply` and `Plan`, which only the operator can call.
     """
     clients: Items[ClientName] = ()
-    """Client names. The operator issues a certificate for each and stores it in a Secret."""
+    """Names of the applications that call this service over gRPC.
+
+    The operator issues a client certificate for each name, and stores it in a Secret.
+    """
 
 
 class Router(Resource):

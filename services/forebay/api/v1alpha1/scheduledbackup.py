@@ -40,16 +40,16 @@ class RestoreSource(Model):
     """A backup in object storage."""
 
     location: BackupLocation
-    """The `spec.location` of the ScheduledBackup that wrote it."""
+    """The `spec.location` of the ScheduledBackup that wrote the backup."""
     object_storage: BackupStorage
-    """Endpoint and credentials. They need to list and read objects."""
+    """Endpoint and credentials of the S3 server. The credentials must allow listing and reading objects."""
     backup: BackupName | None = None
     """Name of the backup, which must exist. Defaults to the latest one."""
     allow_empty: Flag = False
     """Whether to start without data if there is no latest backup, so that one manifest both installs and recovers.
 
-    A mistyped path has no backups either, so remove it once the first backup exists. An unreachable server or a missing
-    bucket is always an error.
+    A mistyped path has no backups either, so remove this field once the first backup exists. An unreachable server or a
+    missing bucket is always an error.
     """
 
 
@@ -89,13 +89,22 @@ class ScheduledBackupSpec(Model):
     location: BackupLocation
     """Directory in an existing bucket, for the backups of this service only."""
     object_storage: BackupStorage
-    """Endpoint and credentials. They need to list, read, write and delete objects."""
+    """Endpoint and credentials of the S3 server.
+
+    The credentials must allow listing, reading, writing and deleting objects.
+    """
     exclusive: Flag = False
-    """Whether the location is reserved for the target, by its UID. A copy with the same name, as in a recovery drill,
-    is then refused, and so is a target that was created again, until it has `takeOverFrom`."""
+    """Whether the location is reserved for the target, which is identified by its UID.
+
+    Backups from a copy with the same name, as in a recovery drill, are then refused. If you delete and recreate the
+    target, set `takeOverFrom`.
+    """
     take_over_from: Writer | None = None
-    """The previous writer of an exclusive location, as the refusal names it. It implies `exclusive`, and can stay in
-    the manifest, because it applies to that writer only."""
+    """ID of the previous writer of an exclusive location, which this resource replaces.
+
+    Copy it from the error of the refused backup. The field implies `exclusive`. It can stay in the manifest, because it
+    applies to that writer only.
+    """
     retention: BackupRetention = BackupRetention()
     """The backups to keep. Deleting the resource deletes none."""
     retries: Annotated[int, Integer(0, 20, "retries")] = 20
@@ -112,7 +121,7 @@ class ScheduledBackupSpec(Model):
 
 
 class ScheduledBackup(Resource):
-    """Backs up a Store or an Outfeed to S3-compatible object storage on a schedule."""
+    """A schedule on which a Store or an Outfeed is backed up to S3-compatible object storage."""
 
     parents: ClassVar[dict[str, str]] = {"targetRef": ""}
 

@@ -50,7 +50,7 @@ class ServerTls(Model):
     secret_ref: NamedSecret
     """Secret with the keys `tls.crt`, `tls.key` and, optionally, `ca.crt`. Only used in Kubernetes."""
     ca_secret_ref: CaReference | None = None
-    """Secret with the CAs of that certificate and of trusted clients.
+    """Secret with the CAs of the server's certificate and of trusted clients.
 
     Defaults to `ca.crt` of `secretRef`. A self-signed certificate needs neither.
     """

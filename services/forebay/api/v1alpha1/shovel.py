@@ -43,7 +43,7 @@ class StoreSource(Model):
     name: ServiceName
     """Name of the Store."""
     queue: QueueReference
-    """Name of the queue: `HOST::NAME` outside the virtual host `/`."""
+    """Name of the queue. For a virtual host other than `/`, write `HOST::NAME`."""
 
     @property
     def target(self) -> str:
@@ -62,9 +62,15 @@ class NewSubscription(Model):
     uri: ResourceUri
     """URI or pattern to subscribe to. It cannot change while the subscription exists."""
     max_samples: Annotated[int, Integer(1, 10_000_000, "samples")] | None = None
-    """Maximum unacknowledged samples, at which publishers are blocked. Default: 100,000, or unchanged."""
+    """Maximum unacknowledged samples, at which publishers are blocked.
+
+    If omitted, a new subscription gets 100,000, and an existing one keeps its limit.
+    """
     max_bytes: Annotated[int, Size("1KB", "1TiB")] | None = None
-    """Maximum size of those samples. Default: 32 MiB, or unchanged."""
+    """Maximum size of the unacknowledged samples.
+
+    If omitted, a new subscription gets 32 MiB, and an existing one keeps its limit.
+    """
 
 
 class ConduitSource(Model):
@@ -79,7 +85,7 @@ class ConduitSource(Model):
     create: NewSubscription | None = None
     """Creates the subscription if it does not exist. If omitted, the shovel waits until it does."""
     replica: Annotated[int, Integer(0, 15, "")] = 0
-    """The pod whose subscription is read, in Kubernetes. Each pod has its own."""
+    """In Kubernetes, the number of the pod whose subscription is read. Each pod has its own subscriptions."""
 
     @property
     def target(self) -> str:
@@ -114,23 +120,23 @@ class RouterSource(Model):
 
 
 class RemoteStore(Model):
-    """A Store in another namespace or cluster, or on another host."""
+    """A Store in another namespace or cluster, or on another machine."""
 
     endpoint: Annotated[str, Text(HOST_PORT, "HOST:PORT of a Store, e.g. store.example.com:7672", max_length=300)]
-    """Host and port of its gRPC listener."""
+    """Address of the remote Store's gRPC listener, as HOST:PORT."""
     server_name: (
         Annotated[str, Text(r"^[0-9A-Za-z]([0-9A-Za-z.-]*[0-9A-Za-z])?$", "a host name", max_length=253)] | None
     ) = None
-    """Name expected in its certificate, if that differs from the host."""
+    """Name expected in the remote Store's certificate, if it differs from the host name in `endpoint`."""
     secret_ref: CertificateSecret | None = None
-    """Secret with a client certificate that its owner has issued: `tls.crt`, `tls.key` and `ca.crt`.
+    """Secret with a client certificate that the remote Store trusts: `tls.crt`, `tls.key` and `ca.crt`.
 
     If omitted, the shovel uses its own certificate, or plain text if it runs without TLS.
     """
 
 
 class StoreDestination(Model):
-    """An address, an exchange or a queue of a Store."""
+    """A Store, to which messages are published by routing key, to an exchange, or to one queue."""
 
     kind: ClassVar[str] = "Store"
     rules: ClassVar[tuple[Rule, ...]] = (
@@ -142,11 +148,12 @@ class StoreDestination(Model):
     name: ServiceName | None = None
     """Name of the Store."""
     remote: RemoteStore | None = None
-    """A Store in another namespace or cluster, or on another host."""
+    """A Store in another namespace or cluster, or on another machine."""
     address: Address | None = None
-    """Address to publish to.
+    """Routing key to publish with.
 
-    Default: each message's own store address, router message name, or conduit URI with dots for slashes.
+    By default, each message keeps its own routing key. A router message uses its name, and a conduit sample uses its
+    URI with dots for slashes.
     """
     exchange: AmqpName | None = None
     """Exchange to publish to. It is in the virtual host of the source queue, unless it has the form `HOST::NAME`.
@@ -154,7 +161,10 @@ class StoreDestination(Model):
     Default: `amq.topic` in the virtual host `/`.
     """
     queue: AmqpName | None = None
-    """The only queue that gets the messages, named like `exchange`. Its name becomes their address."""
+    """The only queue that gets the messages. Its virtual host is chosen as for `exchange`.
+
+    The queue's name becomes the routing key of the messages.
+    """
 
     @property
     def target(self) -> str:
@@ -176,7 +186,7 @@ class DeadLetterDestination(StoreDestination):
     rules: ClassVar[tuple[Rule, ...]] = (*StoreDestination.rules, AtLeastOne(("address", "queue")))
 
     address: Address | None = None
-    """Address to publish to."""
+    """Routing key to publish with."""
 
 
 class ConduitDestination(Model):
@@ -217,7 +227,8 @@ class RouterDestination(Model):
     message_name: Annotated[str, Text(WORD, "a name without spaces")] | None = None
     """Name of the messages.
 
-    Default: each message's own store address, router message name, or conduit URI with dots for slashes.
+    By default, a Store's message uses its routing key, a router message keeps its name, and a conduit sample uses its
+    URI with dots for slashes.
     """
 
     @property
@@ -284,7 +295,7 @@ class ShovelDestination(Model):
     rules: ClassVar[tuple[Rule, ...]] = (ExactlyOne(("store", "conduit", "router", "outfeed")),)
 
     store: StoreDestination | None = None
-    """An address, an exchange or a queue of a Store."""
+    """A Store, to which messages are published by routing key, to an exchange, or to one queue."""
     conduit: ConduitDestination | None = None
     """A URI of a ConduitNode."""
     router: RouterDestination | None = None
@@ -334,7 +345,7 @@ class ShovelSpec(ServiceSpec):
     destination: ShovelDestination
     """Where messages go."""
     dead_letter: DeadLetterDestination | None = None
-    """The Store address or queue that receives undeliverable messages, with the reason in a header.
+    """The Store, and the routing key or queue, that receives undeliverable messages, with the reason in a header.
 
     If omitted, the shovel stops at such a message and retries it.
     """
@@ -342,7 +353,7 @@ class ShovelSpec(ServiceSpec):
     """Number of Shovels that a message may pass, including this one. Beyond it the message is undeliverable, which ends
     a cycle. The count travels in the header `x-shovel-hops`."""
     pause: Flag = False
-    """Whether to disconnect from the endpoints and move nothing. They need not exist then."""
+    """Whether to disconnect from the endpoints and move nothing. The endpoints of a paused shovel need not exist."""
     max_lag: Annotated[timedelta, Duration("1s", "30d")] = timedelta(minutes=5)
     """Time that a message may wait in the source before the shovel reports that it is lagging."""
     memory: Annotated[int, Size("128MiB", "1TiB")] = 256 * MEBIBYTE
@@ -355,7 +366,10 @@ class ShovelSpec(ServiceSpec):
     """Authorization rules for gRPC calls to the shovel over TLS. If empty, any client with a trusted certificate can
     call every method except `Apply` and `Plan`, which only the operator can call."""
     clients: Items[ClientName] = ()
-    """Client names. The operator issues a certificate for each and stores it in a Secret."""
+    """Names of the applications that call this service over gRPC.
+
+    The operator issues a client certificate for each name, and stores it in a Secret.
+    """
 
     def endpoints(self) -> dict[str, Endpoint]:
         """Return the source, the destination and any dead-letter destination, by their fields."""
@@ -364,7 +378,7 @@ class ShovelSpec(ServiceSpec):
 
 
 class Shovel(Resource):
-    """Moves messages from one service to another, at least once and in order."""
+    """A service that moves messages from one service to another, at least once and in order."""
 
     parents: ClassVar[dict[str, str]] = {
         "source.store": "Store",

@@ -86,7 +86,7 @@ class ManagedSpill(VolumeOptions):
     memory: Annotated[int, Size("64MiB", "1TiB")] = 512 * MEBIBYTE
     """Memory for spilled entries.
 
-    When it is full, appends fail and the services keep the entries on their own disks.
+    When it is full, the server refuses new entries. An Outfeed then keeps them on its own disk.
     """
     image: Annotated[str, Text(WORD, "a container image name", max_length=512)] | None = None
     """Container image of the server in Kubernetes. Defaults to Forebay's image."""
@@ -117,14 +117,18 @@ class SpillSpec(Model):
     managed: ManagedSpill | None = None
     """Runs a Valkey server for this Spill: a StatefulSet in Kubernetes, or an embedded server otherwise."""
     durability: Durability = Durability.EVERYSEC
-    """Point at which an append is complete.
+    """When a write to Redis counts as complete.
 
-    With `everysec`, when Redis acknowledges it; a power loss can lose the last second, which the service then queues
-    again. With `always`, when Redis has synced it to disk, which is slower.
+    With `everysec`, a service waits only for the reply of Redis. A power loss can then lose the last second of entries,
+    which the service queues again. With `always`, a service waits until Redis has synced the write to disk, which is
+    slower.
     """
     persistence: Persistence = Persistence.REQUIRED
-    """Set to `optional` to accept a server without an append-only file, such as a hosted Redis. If it restarts, an
-    Outfeed rebuilds its backlogs from disk, but other services lose what was stored only there."""
+    """Set to `optional` to accept a server without an append-only file, such as a hosted Redis.
+
+    If that server restarts, an Outfeed rebuilds its backlogs from disk, but other services lose what was stored only
+    there.
+    """
     tls: SpillTls | None = None
     """A private CA and a client certificate. Requires a URL whose scheme starts with `rediss`."""
     purge_pod: PodOptions | None = None
@@ -137,7 +141,7 @@ class SpillSpec(Model):
 
 
 class Spill(Resource):
-    """A Redis or Valkey server that stores the backlogs and overflow queues of services."""
+    """A Redis or Valkey server. Services move the backlogs that do not fit in their memory to its streams."""
 
     kind: Literal["Spill"] = "Spill"
     """Kind of the resource."""

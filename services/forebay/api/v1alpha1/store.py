@@ -130,8 +130,11 @@ class WsListener(Model):
     port: Port = 8083
     """Port to listen on."""
     allowed_origins: Annotated[Items[Origin], Field(max_length=64)] = ()
-    """Web pages that may connect. If empty, all may, but only pages from a loopback address can use a `loopbackOnly`
-    user or the browser's client certificate."""
+    """Origins of the web pages that may connect.
+
+    If empty, all pages may connect, but only pages from a loopback address can use a `loopbackOnly` user or the
+    browser's client certificate.
+    """
 
 
 class WssListener(WsListener):
@@ -197,7 +200,10 @@ class StoreListeners(Model):
     management: ManagementListener | None = None
     """HTTP listener for RabbitMQ's management API. Disabled if omitted."""
     relay: RelayListener = RelayListener()
-    """Listener through which mirrors relay the optional listeners to the primary. Only used with mirrors."""
+    """Listener through which mirrors pass their AMQP, MQTT and management connections to the primary.
+
+    Only used with mirrors.
+    """
 
     @property
     def serve_mqtt(self) -> bool:
@@ -237,15 +243,18 @@ class VirtualHostLimits(Model):
     """Limits of one virtual host. Without one, it may use all that is not reserved for other virtual hosts."""
 
     max_connections: Annotated[int, Integer(0, 10_000_000, "connections")] | None = None
-    """gRPC, AMQP and MQTT connections of users."""
+    """Maximum number of gRPC, AMQP and MQTT connections of logged-in users."""
     max_queues: Annotated[int, Integer(0, 10_000_000, "queues")] | None = None
-    """Queues that clients declare. StoreQueues are not counted."""
+    """Maximum number of queues that clients declare. StoreQueues are not counted."""
     max_stored_bytes: Annotated[int, Size("1MiB", "64TiB")] | None = None
-    """Size of its messages, counted once for each queue. Above it, its publishers are stopped."""
+    """Maximum total size of the stored messages. A message counts once for each queue that holds it.
+
+    Above this size, the publishers of the virtual host are stopped.
+    """
     max_sessions: Annotated[int, Integer(0, 10_000_000, "sessions")] | None = None
-    """MQTT sessions, connected or not."""
+    """Maximum number of MQTT sessions, whether connected or offline."""
     max_retained_messages: Annotated[int, Integer(0, 10_000_000, "messages")] | None = None
-    """Retained MQTT messages."""
+    """Maximum number of retained MQTT messages."""
 
 
 class QueueType(StrEnum):
@@ -256,14 +265,17 @@ class QueueType(StrEnum):
 
 
 class QueueDefaults(Model):
-    """Settings of the queues that get none from their own definition or from a policy."""
+    """Default settings of queues. A queue's own definition or a policy overrides them."""
 
     ack_timeout: Annotated[timedelta, Duration("1ms", "3650d")] | None = None
-    """Time that a consumer has to settle its oldest delivery. No timeout if omitted."""
+    """Time that a consumer has to acknowledge, requeue or reject its oldest delivery. No timeout if omitted."""
     quorum_delivery_limit: Annotated[int, Integer(1, 65_535, "deliveries")] | None = None
     """Maximum number of deliveries of a message in a quorum queue. No limit if omitted."""
     quorum_priorities: Flag = False
-    """Whether quorum queues that are declared from now on prefer messages with a priority above 4, two to one."""
+    """Whether newly declared quorum queues have two priority levels, as in RabbitMQ 4.
+
+    Such a queue delivers two messages with a priority above 4 for each other message.
+    """
 
 
 class VirtualHost(Model):
@@ -272,7 +284,7 @@ class VirtualHost(Model):
     name: VirtualHostName
     """Name of the virtual host."""
     limits: VirtualHostLimits = VirtualHostLimits()
-    """Limits on what its clients use."""
+    """Limits on what the clients of this virtual host can use."""
     default_queue_type: QueueType = QueueType.CLASSIC
     """Type of a new durable queue that is declared without `x-queue-type`, and is neither exclusive nor auto-delete."""
 
@@ -299,49 +311,59 @@ class MqttSettings(Model):
     """Logins and limits of MQTT clients."""
 
     anonymous_user: AmqpName | None = None
-    """Login name of the StoreUser that clients without credentials become. If omitted, they are refused."""
+    """Login name of the StoreUser to use for clients without credentials. If omitted, such clients are refused."""
     anonymous_listeners: Annotated[Items[MqttListenerName], Field(max_length=len(MqttListenerName))] | None = None
     """Listeners on which `anonymousUser` applies. Default: all."""
     ignore_unknown_logins: Flag = False
-    """Whether a client whose user name has no password in the Store counts as one without credentials."""
+    """Whether a client whose user name has no password in the Store is treated as a client without credentials."""
     username_as_client_id_listeners: Annotated[Items[MqttListenerName], Field(max_length=len(MqttListenerName))] = ()
     """Listeners on which a client's user name replaces its client ID, so that each login has one session."""
     max_session_expiry: Annotated[timedelta, Duration("1s", "365d")] = timedelta(days=7)
     """Time for which a persistent session is kept without a connection. An MQTT 5 client can ask for less."""
     max_subscriptions: Annotated[int, Integer(1, 100_000, "subscriptions")] = 10_000
-    """Subscriptions per session."""
+    """Maximum number of subscriptions per session."""
     max_session_messages: Annotated[int, Integer(1, 10_000_000, "messages")] = 100_000
-    """Unsent messages per session or shared subscription. Beyond it, the oldest are dropped."""
+    """Maximum number of unsent messages per session or shared subscription. Beyond it, the oldest are dropped."""
     max_session_bytes: Annotated[int, Size("1KiB", "1TiB")] = 128 * MEBIBYTE
-    """Size of the unsent messages of a session or shared subscription. Beyond it, the oldest are dropped."""
+    """Maximum size of the unsent messages of a session or shared subscription. Beyond it, the oldest are dropped."""
     max_inflight_messages: Annotated[int, Integer(1, 1000, "messages")] = 1000
-    """Unacknowledged messages of a client that states no Receive Maximum, as in MQTT 3. It applies to new connections.
+    """Maximum number of unacknowledged messages for a client that states no Receive Maximum, such as any MQTT 3 client.
+
+    A change applies to new connections.
 
     A low value, such as 20, spreads the backlog of a shared subscription among its members.
     """
     max_backlog_bytes: Annotated[int, Size("1MiB", "1TiB")] = GIBIBYTE
-    """Size of the messages that all sessions wait for, counting each once. Beyond it, `backlogOverflow` applies."""
+    """Maximum total size of the backlogs of all sessions. A message that several sessions wait for counts once.
+
+    Beyond it, `backlogOverflow` applies.
+    """
     backlog_overflow: BacklogOverflow = BacklogOverflow.BLOCK_PUBLISHERS
     """Action when the backlogs reach `maxBacklogBytes`, the memory limit, or the end of the disk space.
 
     `TrimOffline` drops the oldest messages of the offline sessions with the largest backlogs. `BlockPublishers` drops
-    nothing, so abandoned sessions can stop the messages between connected clients.
+    nothing and makes publishers wait, so abandoned sessions can hold up the messages between connected clients.
     """
     max_retained_bytes: Annotated[int, Size("1KiB", "1TiB")] = 256 * MEBIBYTE
-    """Size of all retained messages. A message that would exceed it is refused."""
+    """Maximum total size of all retained messages. A message that would exceed it is refused."""
     reconnect_grace_period: Annotated[timedelta, Duration("1s", "1h")] = timedelta(seconds=90)
     """Time that clients have to return after a restart or failover, before their wills are published.
 
-    A shared subscription outlasts its last member by the same time.
+    A shared subscription also keeps collecting messages for this long after its last member has left.
     """
     drop_refused_messages: bool = False
-    """Acknowledge, drop and count a message that can never be accepted, such as one to a forbidden topic. Otherwise
-    an MQTT 3 client is disconnected, and may send the same message again forever."""
+    """Whether to acknowledge, drop and count a message that can never be accepted, such as one to a forbidden topic.
+
+    Otherwise an MQTT 3 client is disconnected, and may send the same message again forever.
+    """
     keep_refused_messages: bool = False
-    """Like `dropRefusedMessages`, but first store an MQTT 3 message with QoS 1 or 2 whose topic is forbidden or invalid
-    in the queue `amq.mqtt.refused`."""
+    """Whether to keep refused messages in the queue `amq.mqtt.refused`.
+
+    This applies to MQTT 3 messages with QoS 1 or 2 whose topic is forbidden or invalid. In all other respects, it acts
+    like `dropRefusedMessages`.
+    """
     publish_presence: bool = False
-    """Publish a message below the topic `$presence` whenever a client connects or disconnects."""
+    """Whether to publish a message below the topic `$presence` whenever a client connects or disconnects."""
 
     @property
     def acknowledges_refused(self) -> bool:
@@ -395,13 +417,13 @@ class StoreMemory(Model):
     limit: Annotated[int, Size("128MiB", "1TiB")] = GIBIBYTE
     """Memory available to each pod's process. In Kubernetes it is also the container's memory limit.
 
-    64 MiB of it are set aside for the program. A twelfth of the rest is the largest message that the Store accepts.
+    The program itself needs 64 MiB. The largest message that the Store accepts is a twelfth of the rest.
     """
     high_watermark: Annotated[float, Number(0.1, 0.9, "")] = 0.4
     """Fraction of `limit` that messages may use.
 
-    Above it, an alarm is raised and publishers are blocked. Queues page messages out to disk at half of this fraction
-    of (`limit` - 64 MiB).
+    Above it, an alarm is raised and publishers are blocked. Queues begin to move messages to disk earlier, at
+    `highWatermark` / 2 * (`limit` - 64 MiB).
     """
 
 
@@ -459,7 +481,7 @@ class StoreSpec(ServiceSpec):
     virtual_hosts: Items[VirtualHost] = ()
     """Virtual hosts in addition to `/`, which always exists. List `/` to give it limits."""
     queue_defaults: QueueDefaults = QueueDefaults()
-    """Settings of the queues that get none from their own definition or from a policy."""
+    """Default settings of queues. A queue's own definition or a policy overrides them."""
     mqtt: MqttSettings = MqttSettings()
     """Logins and limits of MQTT clients."""
     tls: ServerTls | None = None
@@ -468,8 +490,10 @@ class StoreSpec(ServiceSpec):
     storage: StoreStorage = StoreStorage()
     """Disk storage settings."""
     restore_from: RestoreSource | None = None
-    """Backup to start from if the service has no data; it never replaces any. Requires Kubernetes. A change restarts
-    the pods."""
+    """Backup to start from if the service has no data. Existing data is never replaced. Requires Kubernetes.
+
+    A change restarts the pods.
+    """
     fsync: Fsync = Fsync()
     """Disk sync policy, which determines when a message is confirmed."""
     memory: StoreMemory = StoreMemory()
@@ -477,7 +501,7 @@ class StoreSpec(ServiceSpec):
     messages: MessageLimits = MessageLimits()
     """Size limits of messages."""
     index: IndexStorage = IndexStorage.MEMORY
-    """Storage of the message location index.
+    """Where the Store keeps the index of its message files.
 
     `disk` is slower than `memory` but supports more messages than fit in memory. A change requires a restart, which the
     operator performs.
@@ -486,7 +510,7 @@ class StoreSpec(ServiceSpec):
     """Additional pods that replicate the Store, one of which takes over when the primary stops. A message is confirmed
     once every in-sync replica has stored it. Requires Kubernetes."""
     min_in_sync_replicas: Annotated[int, Integer(1, 5, "replicas")] = 1
-    """Replicas, including the primary, that must store a message before it is confirmed.
+    """Number of replicas, including the primary, that must store a message before it is confirmed.
 
     While fewer are in sync, publishers are blocked and consumers continue. With 2 and two mirrors, no confirmed message
     depends on a single volume, and any one pod can be down. Like `mirrors`, it has no effect outside Kubernetes.
@@ -498,11 +522,17 @@ class StoreSpec(ServiceSpec):
     """Authorization rules for gRPC calls over TLS. If empty, any client with a trusted certificate can call every
     method except `Apply` and `Plan`, which only the operator can call."""
     clients: Items[ClientName] = ()
-    """Client names. The operator issues a certificate for each and stores it in a Secret."""
+    """Names of the applications that call this service over gRPC.
+
+    The operator issues a client certificate for each name, and stores it in a Secret.
+    """
     grants: Annotated[Items[Grant], Field(max_length=MAX_GRANTS)] = ()
     """Other namespaces that may create queues, exchanges and users in this Store. Only used in Kubernetes."""
     external_service: StoreExternalService | None = None
-    """Creates the Service `NAME-store-external` in a cluster, for some listeners. `service` exposes all of them."""
+    """Creates the Service `NAME-store-external` in a cluster, which exposes only the selected listeners.
+
+    In contrast, `service` exposes all listeners.
+    """
 
 
 class Store(Resource):

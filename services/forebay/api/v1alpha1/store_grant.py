@@ -33,15 +33,18 @@ class Grant(Model):
     namespace: NamespaceName
     """Namespace whose StoreQueues, StoreExchanges, StorePolicies and StoreUsers are admitted."""
     virtual_host: VirtualHostName = DEFAULT_HOST
-    """The only virtual host that they may use."""
+    """The only virtual host that the namespace's resources may use."""
     names: NamePatterns = ()
-    """Queues, exchanges and addresses that the namespace may create and use, e.g. `shop.*`."""
+    """Names of the queues, exchanges and routing keys that the namespace may create and use, e.g. `shop.*`."""
     read: NamePatterns = ()
-    """Further names that it may consume from, purge and bind to."""
+    """Further names that the namespace may consume from, purge and bind to."""
     write: NamePatterns = ()
-    """Further names that it may publish to."""
+    """Further names that the namespace may publish to."""
     max_resources: Annotated[int, Integer(1, 5000, "resources")] = 100
-    """Number of resources that are admitted. Their specs may take 2 KiB each on average."""
+    """Maximum number of resources that the namespace may create in this Store.
+
+    Their specs may take 2 KiB each on average.
+    """
 
 
 def covers(patterns: Iterable[str], name: str) -> bool:

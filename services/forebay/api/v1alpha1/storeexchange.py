@@ -100,7 +100,7 @@ class StoreExchangeSpec(Model):
 
 
 class StoreExchange(Resource):
-    """An exchange of a Store."""
+    """An exchange of a Store, which routes published messages to queues."""
 
     parents: ClassVar[dict[str, str]] = {"storeRef": "Store"}
 

@@ -21,9 +21,9 @@ class ImportedQueue(Model):
     name: UnreservedName
     """Name that clients use."""
     durable: Flag = True
-    """Whether it survives a restart."""
+    """Whether the queue survives a restart."""
     auto_delete: Flag = False
-    """Whether it is deleted when its last consumer leaves."""
+    """Whether the queue is deleted when its last consumer leaves."""
     arguments: Arguments = "{}"
     """Arguments of the declaration: a JSON object, as text."""
 
@@ -36,11 +36,11 @@ class ImportedExchange(Model):
     type: AmqpName = "direct"
     """`direct`, `fanout`, `topic`, `headers`, `x-consistent-hash` or `x-delayed-message`."""
     durable: Flag = True
-    """Whether it survives a restart even without a binding to a durable queue or another exchange."""
+    """Whether the exchange survives a restart even without a binding to a durable queue or another exchange."""
     auto_delete: Flag = False
-    """Whether it is deleted with its last binding."""
+    """Whether the exchange is deleted when its last binding is removed."""
     internal: Flag = False
-    """Whether it receives messages only from other exchanges."""
+    """Whether the exchange receives messages only from other exchanges."""
     arguments: Arguments = "{}"
     """Arguments of the declaration: a JSON object, as text."""
 
@@ -85,7 +85,7 @@ class StoreImportSpec(Model):
 
 
 class StoreImport(Resource):
-    """Queues, exchanges and bindings that a Store declares once. From then on they belong to its clients."""
+    """Queues, exchanges and bindings that a Store declares once. Clients can then change or delete them."""
 
     parents: ClassVar[dict[str, str]] = {"storeRef": "Store"}
 

@@ -67,17 +67,26 @@ class StorePolicySpec(Model):
     virtual_host: VirtualHostName = DEFAULT_HOST
     """Virtual host of the queues and exchanges: `/`, or one of the Store's `virtualHosts`."""
     pattern: Annotated[str, RegularExpression()]
-    """Names to which the policy applies. It matches anywhere in a name unless it is anchored with `^` and `$`."""
+    """Regular expression for the names to which the policy applies.
+
+    It matches anywhere in a name unless it is anchored with `^` and `$`.
+    """
     exclude: Annotated[str, RegularExpression()] | None = None
-    """Names to which it does not apply although they match `pattern`. If empty, none."""
+    """Regular expression for the names that the policy skips although they match `pattern`. If empty, none."""
     apply_to: PolicyTarget = PolicyTarget.ALL
-    """Kinds of objects to which it applies. A StoreQueue with `alwaysPersistent` is a quorum queue."""
+    """Kinds of objects to which the policy applies. A StoreQueue with `alwaysPersistent` counts as a quorum queue."""
     priority: Annotated[int, Integer(MIN_PRIORITY, 2**31 - 1, "")] = 0
-    """Of the policies that match, only the one with the highest priority applies; then the first by name."""
+    """If several policies match, only the one with the highest priority applies.
+
+    In a tie, the first by name applies.
+    """
     operator: Flag = False
-    """Whether it is an operator policy. One of those applies beside the ordinary policy, and caps its limits."""
+    """Whether this is an operator policy, as in RabbitMQ.
+
+    An operator policy applies in addition to the ordinary policy, and caps its limits.
+    """
     ttl: Annotated[timedelta, Duration("0s", "3650d")] | None = None
-    """Time to live of the messages that arrive from now on."""
+    """Time to live of a message in the queue. A change applies only to the messages that arrive afterward."""
     expires: Annotated[timedelta, Duration("1ms", "3650d")] | None = None
     """Time without use after which a declared queue is deleted, and a StoreQueue is emptied."""
     max_length: Annotated[int, Integer(0, 10**12, "messages")] | None = None
@@ -95,15 +104,15 @@ class StorePolicySpec(Model):
     delivery_limit: Annotated[int, Integer(0, 65_535, "deliveries")] | None = None
     """Maximum number of deliveries of a message. 0 lifts the Store's `queueDefaults.quorumDeliveryLimit`."""
     ack_timeout: Annotated[timedelta, Duration("1ms", "3650d")] | None = None
-    """Time that a consumer has to settle its oldest delivery."""
+    """Time that a consumer has to acknowledge, requeue or reject its oldest delivery."""
     redelivery: Redelivery | None = None
-    """Delays a message that was requeued or whose consumer failed."""
+    """Growing delay before a message is delivered again, after it was requeued or its consumer failed."""
     requeue_delay: Annotated[timedelta, Duration("0s", "3650d")] | None = None
-    """Delay of a message that a consumer requeues. It takes the place of `redelivery`."""
+    """Fixed delay of a message that a consumer requeues. It replaces `redelivery`."""
     ordering_key: OrderingKeySource | None = None
-    """What a message's key is, as in a StoreQueue: its `address`, or `header:NAME`."""
+    """Source of each message's ordering key: `address` for its routing key, or `header:NAME` for a header."""
     deduplication_window: DeduplicationWindow | None = None
-    """Time in which a second message with the same ID is confirmed and not stored."""
+    """Time for which a queue remembers message IDs. A second message with the same ID is confirmed, but not stored."""
     alternate_exchange: ShortText | None = None
     """Exchange that receives the messages that match no binding of an exchange."""
 

@@ -78,9 +78,9 @@ class DeadLetterAddress(Model):
     )
 
     address: ShortText | None = None
-    """Address to which dead letters are published. Queues of the same Store that are bound to it receive them.
+    """Routing key with which dead letters are published. The Store's queues that are bound to this key receive them.
 
-    With `exchange` it is optional, and replaces the routing key of the message.
+    If you set `exchange` and omit this field, each dead letter keeps its own routing key.
     """
     exchange: ShortText | None = None
     """Exchange of the same virtual host for dead letters. `""` is the default exchange. Default: `amq.topic`."""
@@ -123,14 +123,19 @@ class StoreQueueSpec(Model):
     virtual_host: VirtualHostName = DEFAULT_HOST
     """Virtual host of the queue: `/`, or one of the Store's `virtualHosts`."""
     durable: Flag = True
-    """Whether messages survive a restart. Messages published as transient do only with `alwaysPersistent`."""
+    """Whether messages survive a restart.
+
+    A message that is published as transient survives only with `alwaysPersistent`.
+    """
     always_persistent: Flag = False
     """Whether every message is stored durably, whatever its delivery mode, as in a quorum queue of RabbitMQ.
 
-    That also applies once a client has declared the queue with `x-queue-type: quorum`.
+    The queue also behaves this way once a client has declared it with `x-queue-type: quorum`.
     """
     bindings: Items[Binding] = ()
-    """Address patterns whose messages the queue receives: bindings to `amq.topic` of its virtual host.
+    """Routing key patterns whose messages the queue receives, e.g. `orders.#`.
+
+    Each is a binding to the exchange `amq.topic` of the queue's virtual host.
 
     `*` matches one word and `#` any number of words. Without `bindings`, `exchangeBindings` and `queueName`, the
     queue is bound to its own name.
@@ -144,7 +149,7 @@ class StoreQueueSpec(Model):
     immediately. No limit if omitted.
     """
     expires: Annotated[timedelta, Duration("1ms", "3650d")] | None = None
-    """Time without a consumer or a Get call after which the queue is emptied. If omitted, it never is."""
+    """Time without a consumer or a Get call after which the queue's messages are deleted. No limit if omitted."""
     max_length: Annotated[int, Integer(0, 10**12, "messages")] | None = None
     """Maximum number of messages. No limit if omitted; 0 allows no backlog at all."""
     max_length_bytes: Annotated[int, Size("0B", "64TiB")] | None = None
@@ -167,7 +172,8 @@ class StoreQueueSpec(Model):
     dead_letter_strategy: DeadLetterStrategy | None = None
     """What happens to a dead letter whose target is missing or full. If omitted, `AtLeastOnce`.
 
-    With `AtLeastOnce` it waits until all targets take it. With `AtMostOnce` it is set aside for an administrator.
+    With `AtLeastOnce`, the dead letter waits until all targets take it. With `AtMostOnce`, it is moved to the queue
+    `amq.set-aside`, from which an administrator can resend it.
     """
     delivery_limit: Annotated[int, Integer(1, 65_535, "deliveries")] | None = None
     """Maximum number of deliveries of a message, after which it is dead-lettered instead of redelivered.
@@ -175,27 +181,37 @@ class StoreQueueSpec(Model):
     No limit if omitted.
     """
     ack_timeout: Annotated[timedelta, Duration("1ms", "3650d")] | None = None
-    """Time that a consumer has to settle its oldest delivery. After that it is disconnected and its messages return to
-    the queue. Default: no timeout."""
+    """Time that a consumer has to acknowledge, requeue or reject its oldest delivery.
+
+    After that time, the consumer is disconnected and its messages return to the queue. Default: no timeout.
+    """
     redelivery: Redelivery | None = None
-    """Delays a message that was requeued or whose consumer failed. Default: it is redelivered immediately."""
+    """Growing delay before a message is delivered again, after it was requeued or its consumer failed.
+
+    If omitted, the message is redelivered immediately, unless its consumer asks for a back-off, as Python workers do.
+    """
     requeue_delay: Annotated[timedelta, Duration("0s", "3650d")] | None = None
-    """Delay of a message that a consumer requeues. It takes the place of `redelivery`, and outlasts a restart."""
+    """Fixed delay of a message that a consumer requeues. It replaces `redelivery`, and continues across a restart."""
     single_active_consumer: Flag = False
     """Whether one consumer at a time receives all messages, in order. Another takes over when it disconnects."""
     ordering_key: OrderingKeySource | None = None
-    """What a message's key is: its `address`, or `header:NAME`. Default: messages have no key.
+    """Source of each message's ordering key: `address` for its routing key, or `header:NAME` for a header.
+
+    If omitted, messages have no ordering key.
 
     Messages with the same key are handled one after another, and different keys in parallel.
     """
     deduplication_window: DeduplicationWindow | None = None
-    """Time in which a second message with the same ID is confirmed and not stored. Default: IDs are not compared."""
+    """Time for which a queue remembers message IDs. A second message with the same ID is confirmed, but not stored.
+
+    Default: IDs are not compared.
+    """
     implementation: Implementation = "variable"
     """Storage backend of the queue: the name of an entry point in the group `forebay.backing_queues`."""
 
 
 class StoreQueue(Resource):
-    """A queue of a Store."""
+    """A queue of a Store, with the routing keys that it receives, its limits and its handling of failed messages."""
 
     parents: ClassVar[dict[str, str]] = {"storeRef": "Store"}
 

@@ -35,13 +35,16 @@ class MqttRule(Model):
     """Topics as MQTT filters. `{username}` stands for the login or device name, and `{clientId}` for the client ID."""
 
     usernames: Annotated[Items[LoginName], Field(max_length=MAX_MQTT_RULES)] | None = None
-    """Login or device names to which the rule applies, before the rules without names. Default: all."""
+    """Login or device names to which the rule applies. Such a rule is checked before the rules without names.
+
+    Default: all names.
+    """
     publish: MqttFilters = ()
     """Topics that the client may publish to."""
     subscribe: MqttFilters = ()
     """Topics that the client may receive. A wider subscription is accepted, and delivers only these."""
     deny: MqttFilters = ()
-    """Exceptions from `publish` and `subscribe`."""
+    """Topics that are denied although `publish` or `subscribe` matches them."""
 
 
 class TopicPermission(Model):
@@ -50,9 +53,9 @@ class TopicPermission(Model):
     exchange: AmqpName
     """Name of the topic exchange."""
     write: Pattern = ""
-    """Routing keys that the user may publish with. If empty, none."""
+    """Regular expression for the routing keys that the user may publish with. If empty, none."""
     read: Pattern = ""
-    """Routing keys that the user may bind or subscribe with. If empty, none."""
+    """Regular expression for the routing keys that the user may bind or subscribe with. If empty, none."""
 
 
 class Permission(Model):
@@ -63,15 +66,25 @@ class Permission(Model):
     virtual_host: VirtualHostName = DEFAULT_HOST
     """Virtual host that the user may connect to."""
     configure: Pattern = ""
-    """Queues and exchanges that the user may declare and delete. If empty, none."""
+    """Regular expression for the queues and exchanges that the user may declare and delete. If empty, none."""
     write: Pattern = ""
-    """Exchanges that the user may publish to, and destinations of its bindings. If empty, none."""
+    """Regular expression for the exchanges that the user may publish to.
+
+    It must also match the destination of each binding that the user creates. If empty, none.
+    """
     read: Pattern = ""
-    """Queues that the user may consume from and purge, and sources of its bindings. If empty, none."""
+    """Regular expression for the queues that the user may consume from and purge.
+
+    It must also match the source exchange of each binding that the user creates. If empty, none.
+    """
     topics: Annotated[Items[TopicPermission], Field(max_length=MAX_TOPIC_PERMISSIONS)] = ()
     """Restrictions on routing keys. Topic exchanges that are not listed allow every key."""
     mqtt: Annotated[Items[MqttRule], Field(max_length=MAX_MQTT_RULES)] = ()
-    """If not empty, the user may write to and read from `amq.topic`, with these topics only, over every protocol."""
+    """Permissions as MQTT topic filters.
+
+    If the list is not empty, the user may write to and read from `amq.topic` with these topics only. The rules apply to
+    every protocol.
+    """
 
 
 class AuthoritySource(Model):
@@ -96,8 +109,10 @@ class Devices(Model):
     passwords_from: Annotated[Items[PasswordFileSource], Field(max_length=64)] | None = None
     """Password files. Each name in them is a device. A changed line affects only its own device."""
     ca_from: AuthoritySource | None = None
-    """Source of the authority. The common name of a client's certificate is the device's name,
-    for which `{device}` stands in topic patterns."""
+    """Source of the CA that issues the devices' certificates. The common name of a certificate is the device's name.
+
+    In topic patterns, `{device}` stands for that name.
+    """
     revoked: Annotated[Items[AmqpName], Field(max_length=MAX_REVOKED)] = ()
     """Names of the devices that may not connect. A change does not affect the other devices."""
 
@@ -106,9 +121,9 @@ class UserLimits(Model):
     """Limits of one user, in all virtual hosts together. The devices of a fleet share them."""
 
     max_connections: Annotated[int, Integer(0, 10_000_000, "connections")] | None = None
-    """gRPC, AMQP and MQTT connections."""
+    """Maximum number of gRPC, AMQP and MQTT connections together."""
     max_channels: Annotated[int, Integer(0, 10_000_000, "channels")] | None = None
-    """AMQP channels on all connections."""
+    """Maximum number of AMQP channels on all connections together."""
 
 
 class UserTag(StrEnum):
@@ -158,14 +173,19 @@ class StoreUserSpec(Model):
     permissions: Annotated[Items[Permission], Field(max_length=MAX_PERMISSIONS)] = ()
     """Permissions by virtual host. The user has no access to other virtual hosts."""
     tags: Annotated[Items[UserTag], Field(max_length=len(UserTag))] = ()
-    """`management` and `policymaker` list all objects of the user's virtual hosts, and `monitoring` also their
-    connections. `administrator` can also close those. None gives access to messages. `impersonator` may state another
-    sender in the messages that it publishes, as a Shovel or a replay does."""
+    """Administrative rights. With `management` or `policymaker`, the user can list all objects of its virtual hosts.
+
+    With `monitoring`, it can also list their connections, and with `administrator` close them. These tags give no
+    access to messages. With `impersonator`, the user may name another sender in the messages that it publishes, as a
+    Shovel or a replay does.
+    """
     rabbitmq_tags: Flag = False
-    """Whether tags apply as in RabbitMQ: the management API requires one, and `monitoring` and `administrator` cover
-    all virtual hosts."""
+    """Whether tags apply as in RabbitMQ.
+
+    The management API then requires a tag, and `monitoring` and `administrator` cover all virtual hosts.
+    """
     limits: UserLimits = UserLimits()
-    """Limits on connections and channels. A change ends none of them."""
+    """Limits on connections and channels. Lowering a limit does not close open connections or channels."""
 
     @property
     def has_credentials(self) -> bool:
@@ -174,7 +194,7 @@ class StoreUserSpec(Model):
 
 
 class StoreUser(Resource):
-    """A user of a Store."""
+    """An account for the gRPC, AMQP and MQTT clients of a Store, with its permissions."""
 
     parents: ClassVar[dict[str, str]] = {"storeRef": "Store"}
 

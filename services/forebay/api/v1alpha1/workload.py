@@ -46,7 +46,7 @@ class ResourceAmounts(Model):
     cpu: Annotated[int, Cpu()] | None = None
     """CPU time."""
     memory: Annotated[int, Size("128MiB", "1TiB")] | None = None
-    """Memory. Not for the kinds that have a memory setting of their own."""
+    """Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`."""
 
 
 class ContainerResources(Model):
@@ -73,18 +73,18 @@ class EnvironmentVariable(Model):
     """A variable of a container."""
 
     name: Annotated[str, Text("^[A-Za-z_][A-Za-z0-9_]*$", "a variable name, e.g. HTTPS_PROXY", max_length=128)]
-    """Its name."""
+    """Name of the variable."""
     value: Annotated[str, Text("^.*$", "one line of text", max_length=4096)] = ""
-    """Its value, as in a Pod."""
+    """Value of the variable, as in a Pod."""
 
 
 class CaReference(Model):
     """Reference to PEM certificates in an object of the same namespace."""
 
     name: Name
-    """Name of the object."""
+    """Name of the Secret or ConfigMap."""
     key: DataKey = CA_KEY
-    """Key within its data."""
+    """Key that contains the PEM certificates."""
 
 
 class CaSource(Model):
@@ -132,7 +132,7 @@ class PodOptions(Model):
     security_context: PodSecurityContext | None = None
     """Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift requires."""
     resources: ContainerResources | None = None
-    """Requests and limits. Each amount replaces that of the chart."""
+    """Requests and limits. Each amount replaces the chart's default."""
     service_account_name: Name | None = None
     """An existing ServiceAccount to run as, e.g. one with a cloud role."""
     env: Annotated[Items[EnvironmentVariable], MaxLen(32)] = ()

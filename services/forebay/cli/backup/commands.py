@@ -27,7 +27,11 @@ NewArchiveArgument = Annotated[
     Path, typer.Argument(metavar="FILE", help="The tar archive to create, or - for standard output.")
 ]
 LocationArgument = Annotated[
-    str, typer.Argument(metavar="LOCATION", help="s3://BUCKET/PATH. The AWS environment variables give the access.")
+    str,
+    typer.Argument(
+        metavar="LOCATION",
+        help="s3://BUCKET/PATH. The endpoint and credentials come from the AWS environment variables.",
+    ),
 ]
 BackupOption = Annotated[str, typer.Option("--backup", metavar="NAME", help="The backup. Default: the latest.")]
 OptionalCaOption = Annotated[Path | None, typer.Option(hidden=True, help="The S3 server's CA, if the file exists.")]
@@ -78,11 +82,16 @@ def upload(
     keep_last: Annotated[int | None, typer.Option(min=1, help="Keep this many of the newest backups.")] = None,
     keep_for: Annotated[
         float | None,
-        duration_option("--keep-for", "Keep the backups of this period.", low=1, high=MAX_RETENTION.total_seconds()),
+        duration_option(
+            "--keep-for", "Keep the backups that are younger than this.", low=1, high=MAX_RETENTION.total_seconds()
+        ),
     ] = None,
     keep: Annotated[str, typer.Option(metavar="NAME", help="Never delete this backup.")] = "",
     writer: Annotated[
-        str, typer.Option(metavar="ID", help="Reserve the location for this identity. Fails if it has another.")
+        str,
+        typer.Option(
+            metavar="ID", help="Reserve the location for this identity. Fails if the location is reserved for another."
+        ),
     ] = "",
     take_over_from: Annotated[str, typer.Option(metavar="ID", help="With --writer: the identity to replace.")] = "",
     report: ReportOption = None,
@@ -91,7 +100,7 @@ def upload(
 ) -> None:
     """Back up a Store or an Outfeed to object storage, and verify the stored copy.
 
-    With --keep-last or --keep-for, the backups that neither keeps are then deleted.
+    With --keep-last or --keep-for, it then deletes the older backups that neither option keeps.
     """
     from forebay.backup.repository import Reservation
     from forebay.cli.async_runner import run_call
@@ -128,7 +137,7 @@ def download(
 
 @group.command(epilog="Example: `forebay backup bootstrap Store shop/main s3://backups/main --config etc --data data`")
 def bootstrap(
-    kind: Annotated[str, typer.Argument(help="Store or Outfeed.")],
+    kind: Annotated[str, typer.Argument(metavar="KIND", help="Store or Outfeed.")],
     name: Annotated[str, typer.Argument(metavar="NAMESPACE/NAME", help="The service.")],
     location: LocationArgument,
     config: Annotated[Path, typer.Option(help="The pod's mounted configuration.")],

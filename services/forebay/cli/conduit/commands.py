@@ -236,7 +236,8 @@ def pub(
     """Publish samples and print the outcome. Exits with status 1 if any were not accepted or were lost.
 
     Unless samples were spilled, it waits up to 30 seconds for the subscribers to acknowledge them. Samples without
-    subscribers count as accepted and as unmatched. Those that miss a durable subscription whose node is away are lost.
+    subscribers count as accepted and as unmatched. Samples count as lost if they miss a durable subscription because
+    its node is unreachable.
     """
     from forebay.cli.conduit.publish import PublishOptions, publish_by_service
 
@@ -374,7 +375,7 @@ def close(
 ) -> None:
     """Close the session with a peer. A peer that is still looking for nodes reconnects soon afterwards.
 
-    With the ID of a peer that is gone for good, publishers stop waiting for its durable subscriptions.
+    If a peer is gone for good, pass its ID so that publishers stop waiting for its durable subscriptions.
     """
     from forebay.cli.conduit.views import close_session
 
@@ -392,21 +393,23 @@ def create_subscription(
             metavar="NUMBER",
             min=1,
             max=10_000_000,
-            help="Maximum unacknowledged samples. Default: 100000, or unchanged.",
+            help="Maximum unacknowledged samples. Default for a new subscription: 100000.",
         ),
     ] = None,
     max_bytes: Annotated[
         str,
         typer.Option(
-            "--max-bytes", metavar="SIZE", help="Maximum size of their payloads. Default: 32MiB, or unchanged."
+            "--max-bytes",
+            metavar="SIZE",
+            help="Maximum size of the unacknowledged payloads. Default for a new subscription: 32MiB.",
         ),
     ] = "",
     overflow: Annotated[
         OverflowChoice | None,
         typer.Option(
             "--overflow",
-            help="Policy when a limit is reached. `block`: apply backpressure to the senders. `drop-oldest`: drop and "
-            "count the oldest samples. Default: block, or unchanged.",
+            help="Policy when a limit is reached. `block`: apply backpressure to the senders. `drop-oldest`: "
+            "drop and count the oldest samples. Default for a new subscription: block.",
         ),
     ] = None,
     address: ConduitAddressOption = DEFAULT_CONDUIT,

@@ -46,7 +46,7 @@ def reattach(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Attach detached data to a StoreQueue or Peerfeed. A target that does not exist yet adopts it when applied."""
+    """Attach detached data to a StoreQueue or Peerfeed. The target can also be created afterward."""
     from forebay.cli import async_runner
     from forebay.cli.detached import views
 

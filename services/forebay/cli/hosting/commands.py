@@ -37,8 +37,8 @@ RequireLoginOption = Annotated[
     typer.Option(
         "--require-login",
         envvar="FOREBAY_REQUIRE_LOGIN",
-        help="Make the gRPC clients of a Store log in on loopback too, as a proxy on this machine requires. Only a "
-        "Unix socket in the data directory then needs no login.",
+        help="Make the gRPC clients of a Store log in on loopback too. Use this if a proxy runs on this "
+        "machine. Only a Unix socket in the data directory then needs no login.",
     ),
 ]
 
@@ -50,8 +50,8 @@ def up(
         typer.Option(
             "--listen",
             metavar="IP",
-            help="Address for gRPC, AMQP, MQTT, the management API and the console, instead of 127.0.0.1. "
-            "Beyond loopback, it requires FOREBAY_USERNAME and FOREBAY_PASSWORD.",
+            help="Address for gRPC, AMQP, MQTT, the management API and the console, instead of 127.0.0.1. An "
+            "address other than loopback requires FOREBAY_USERNAME and FOREBAY_PASSWORD.",
             rich_help_panel=BROKER_PANEL,
         ),
     ] = "",
@@ -60,8 +60,8 @@ def up(
         typer.Option(
             "--port",
             metavar="NAME=PORT",
-            help="Port of grpc, health, amqp, mqtt, management or ws (MQTT over WebSocket). The last four can be "
-            "`off`, as ws is by default. May be repeated.",
+            help="Port of grpc, health, amqp, mqtt, management or ws (MQTT over WebSocket). The last four accept "
+            "`off`, and ws is off by default. May be repeated.",
             rich_help_panel=BROKER_PANEL,
         ),
     ] = None,
@@ -190,7 +190,10 @@ CallsOption = Annotated[
 ]
 TotalOption = Annotated[
     float,
-    duration_option("--drain-total", "Timeout for the shutdown. Whatever hangs, the process exits at most 4 s later."),
+    duration_option(
+        "--drain-total",
+        "Timeout for the shutdown. The process exits at most 4 s after this timeout, even if a step hangs.",
+    ),
 ]
 
 

@@ -24,9 +24,10 @@ def init(
         list[str],
         typer.Argument(
             metavar="[SERVICE]... DIR",
-            help="Any of store, outfeed, announcer, router, conduit and shovel (default: all), or one of: broker for "
-            "what `forebay up` runs without a file, worker for a job queue, amqp for Kombu and Celery, mqtt for "
-            "devices, and telemetry for a pipeline from devices to a table. Then the directory to write to.",
+            help="The examples to write, and then the directory. You can combine store, outfeed, announcer, "
+            "router, conduit and shovel (default: all six). Each of these needs its own directory: broker "
+            "(what `forebay up` runs without a file), worker (a job queue), amqp (Kombu and Celery), mqtt "
+            "(devices) and telemetry (a pipeline from devices to a table).",
         ),
     ],
 ) -> None:
@@ -103,8 +104,8 @@ def import_(
 ) -> None:
     """Convert RabbitMQ, Mosquitto or INN configuration or tracker lists to manifests, and list what was skipped.
 
-    A broker is added to the Store in the directory, or updated there, and your edits are kept. The other imports
-    overwrite no file. Passwords are written to a separate file that only you can read.
+    If the directory already has a Store, a RabbitMQ or Mosquitto import is merged into it, and your edits are kept. The
+    other imports overwrite no file. Passwords are written to a separate file that only you can read.
     """
     from forebay.cli.manifests.importers import import_files
 

@@ -75,7 +75,7 @@ CaFileOption = Annotated[
         metavar="FILE",
         exists=True,
         dir_okay=False,
-        help="Authority of RabbitMQ's certificate. Default: those of the system.",
+        help="CA of RabbitMQ's certificate. Default: the system's CAs.",
         rich_help_panel=SOURCE,
     ),
 ]
@@ -124,8 +124,8 @@ def rabbitmq(
 
     Run it with --to, start the Store with those manifests, and then run it with --move or --follow. A queue moves once
     it has no consumers in RabbitMQ, and is declared if the Store lacks it. A message leaves RabbitMQ only after the
-    Store has confirmed it, so you can repeat the command after any failure. The exit status is 1 if messages were to
-    move, and some are left.
+    Store has confirmed it, so you can repeat the command after any failure. With --move or --follow, the exit status is
+    1 if messages are left in RabbitMQ.
     """
     if not (dry_run or to or move or follow):
         raise InputError("there is nothing to do", "Add --dry-run, --to DIR, --move or --follow.")
@@ -196,13 +196,13 @@ def to_rabbitmq(
             metavar="FILE",
             exists=True,
             dir_okay=False,
-            help="Authority of the Store's certificate. Default: those of the system.",
+            help="CA of the Store's certificate. Default: the system's CAs.",
             rich_help_panel=STORE,
         ),
     ] = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Move the waiting messages of a Store back into the same queues of RabbitMQ, with their keys and properties.
+    """Move the waiting messages of a Store back into the same queues of RabbitMQ, with their properties.
 
     A queue moves once it has no consumers in the Store, and is declared if RabbitMQ lacks it. A message leaves the
     Store only after RabbitMQ has confirmed it, so you can repeat the command after any failure. The exit status is 1 if
@@ -249,7 +249,11 @@ def mosquitto(
         ),
     ] = None,
     allow_snapshot: Annotated[
-        bool, typer.Option("--allow-snapshot", help="Accept a file that Mosquitto did not write while it stopped.")
+        bool,
+        typer.Option(
+            "--allow-snapshot",
+            help="Accept a periodic snapshot, instead of the file that Mosquitto writes when it stops.",
+        ),
     ] = False,
     virtual_host: Annotated[
         str, typer.Option("--virtual-host", metavar="NAME", help="The virtual host of the devices. Default: /.")

@@ -49,7 +49,7 @@ def archive(job: list[str], output: ShortOutputOption = Output.TABLE) -> None:
 @group.command(epilog="Example: `forebay spark preview --store 127.0.0.1:7672 --queue orders`")
 @runs_job("preview", common=())
 def preview(job: list[str], output: OutputOption = Output.TABLE) -> None:
-    """Propose a schema for the bodies in a queue or table, or try one, and show the rows and misfits that it gives.
+    """Propose or try a schema for the bodies in a queue or table, and show the rows and the values that do not fit.
 
     It reads a queue's first messages, or rows of all ages in a table. Nothing is claimed, removed or written.
     """
@@ -63,7 +63,7 @@ def preview(job: list[str], output: OutputOption = Output.TABLE) -> None:
 def backfill(job: list[str], output: ShortOutputOption = Output.TABLE) -> None:
     """Fill new or corrected columns of a table's earlier rows from their stored bodies.
 
-    `--schema` adds columns to the table's schema, corrects or widens them. The archive can keep running.
+    `--schema` adds columns to the table's schema, or corrects or widens existing columns. The archive can keep running.
     """
     _run(job, output)
 
@@ -117,8 +117,8 @@ def compact(
 ) -> None:
     """Compact backlogs in Redis: drop duplicates and entries over the limits, and merge small streams.
 
-    Redis may be full, and the service can keep running. Entries that it is sending are skipped.
-    Exits with status 1 if any peer's backlog could not be compacted.
+    Redis may be full, and the service can keep running. Entries that the service is sending are skipped. Exits with
+    status 1 if any peer's backlog could not be compacted.
     """
     from forebay.cli.spill.location import location_from_manifests, location_from_options
 

@@ -38,10 +38,11 @@ group = typer.Typer(
 )
 FORMER_LIMIT = "Former name of --limit."
 QueueArgument = Annotated[
-    str, typer.Argument(metavar="QUEUE", help="Name of the queue; HOST::NAME outside the virtual host /.")
+    str, typer.Argument(metavar="QUEUE", help="Name of the queue. For a virtual host other than /, write HOST::NAME.")
 ]
 ExchangeArgument = Annotated[
-    str, typer.Argument(metavar="EXCHANGE", help="Name of the exchange; HOST::NAME outside the virtual host /.")
+    str,
+    typer.Argument(metavar="EXCHANGE", help="Name of the exchange. For a virtual host other than /, write HOST::NAME."),
 ]
 AcceptDataLossOption = Annotated[
     bool, typer.Option("--accept-data-loss", help="Promote the pod, although confirmed messages may be lost.")
@@ -67,7 +68,7 @@ def _login(
 
 @group.command(epilog="Example: `forebay store publish orders.eu.new --body 'one boat hook'`")
 def publish(
-    to: Annotated[str, typer.Argument(metavar="TO", help="Address to publish to, e.g. orders.eu.new.")],
+    to: Annotated[str, typer.Argument(metavar="TO", help="Routing key to publish with, e.g. orders.eu.new.")],
     paths: Annotated[
         list[Path] | None,
         typer.Argument(metavar="[PATH]...", allow_dash=True, help="Files to publish, one message each; - for stdin."),
@@ -232,8 +233,8 @@ def replay(
         str,
         typer.Option(
             "--to",
-            metavar="ADDRESS",
-            help="Publish to this address, on amq.topic unless --to-exchange is given.",
+            metavar="KEY",
+            help="Publish with this routing key, to amq.topic unless --to-exchange is given.",
         ),
     ] = "",
     limit: Annotated[
@@ -245,14 +246,15 @@ def replay(
     to_exchange: Annotated[str, typer.Option("--to-exchange", metavar="NAME", help="Publish to this exchange.")] = "",
     to_queue: Annotated[str, typer.Option("--to-queue", metavar="NAME", help="Publish only to this queue.")] = "",
     all_queues: Annotated[
-        bool, typer.Option("--all-queues", help="Publish to every queue that is bound to a message's former address.")
+        bool,
+        typer.Option("--all-queues", help="Publish to every queue that is bound to a message's former routing key."),
     ] = False,
 ) -> None:
-    """Return a queue's dead letters to the queues where they died, and remove each once it is confirmed.
+    """Return a queue's dead letters to the queues that they came from, and remove each once it is confirmed.
 
-    A message gets its former exchange, address and TTL back. It stays in its virtual host, unless a target has the
-    form HOST::NAME. The command stops at a message that is not stored, which stays in the queue. It needs exclusive
-    access, and replays no more messages than the queue held at its start.
+    A message gets its former exchange, routing key and TTL back. It stays in its virtual host, unless a target has the
+    form HOST::NAME. If a message cannot be stored, the command stops and leaves that message in the queue. The command
+    needs exclusive access to the queue, and replays no more messages than the queue held at its start.
     """
     from forebay.cli.store.replay import replay_messages
     from forebay.client.store.target import PublishTarget
@@ -278,9 +280,10 @@ def resend(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Send the dead letters that were set aside to the present targets of the queues that they came from.
+    """Resend the dead letters in amq.set-aside, each to the current dead-letter target of its original queue.
 
-    A letter that some targets have already received goes only to the others. What no target takes stays in the queue.
+    A dead letter that some targets have already received goes only to the other targets. A dead letter that no target
+    takes stays set aside.
     """
     from forebay.cli.store.views import resend_letters
 
@@ -455,8 +458,9 @@ def declare_queue(
         typer.Option(
             "--bind",
             metavar="PATTERN",
-            help="Addresses that the queue receives: `*` matches one word, and `#` any number. The MQTT topic "
-            "plant/oven has the address plant.oven. May be repeated. Default: the queue's name.",
+            help="Routing keys that the queue receives: `*` matches one word, and `#` any number of words. The "
+            "MQTT topic plant/oven has the routing key plant.oven. May be repeated. Default: the queue's "
+            "name.",
         ),
     ] = None,
     address: StoreAddressOption = DEFAULT_STORE,
@@ -480,7 +484,7 @@ def delete_queue(
 ) -> None:
     """Delete a queue that a client has declared, with its bindings.
 
-    The messages of a durable queue are detached while there is space for them; see `forebay detached`.
+    The Store keeps an undo copy of a durable queue's messages while it has space; see `forebay detached`.
     """
     from forebay.cli.store import repairs
 
@@ -524,7 +528,9 @@ def delete_retained(
     virtual_host: Annotated[
         str,
         typer.Option(
-            "--virtual-host", metavar="NAME", help="Host of the topics. Default: that of `forebay store`, or /."
+            "--virtual-host",
+            metavar="NAME",
+            help="Virtual host of the topics. Default: the virtual host given to `forebay store`, or /.",
         ),
     ] = "",
     address: StoreAddressOption = DEFAULT_STORE,

@@ -161,7 +161,7 @@ class Store(TopologyCalls, Closing):
         return self._route.channel.problem
 
     async def close(self) -> None:
-        """Close all calls and connections. Messages that `publish` has not sent yet never are."""
+        """Close all calls and connections. Messages that `publish` has not sent yet are discarded."""
         if self._publisher and self._publisher._is_usable():
             await self._publisher.close()
         for requester in list(self._requesters.values()):
@@ -189,20 +189,21 @@ class Store(TopologyCalls, Closing):
         retain: bool = False,
         timeout: Seconds | None = None,
     ) -> None:
-        """Publish one message, and wait until every queue bound to its address has stored it.
+        """Publish one message, and wait until every queue that is bound to its routing key has stored it.
 
-        Concurrent calls share requests and syncs. To send many messages from one task, use `publisher`. A message that
-        is given up before it was sent never is. An error's `may_arrive` says whether it may be stored all the same.
+        Concurrent calls share requests and syncs. To send many messages from one task, use `publisher`. If the call
+        times out or is cancelled before the message was sent, the message is discarded. After an error, its
+        `may_arrive` says whether the message may still be stored.
 
         Args:
-            address: Routing address, e.g. `orders.eu.new`.
+            address: The routing key, e.g. `orders.eu.new`.
             body: The payload. Text is encoded as UTF-8.
             headers: Application headers, which headers exchanges match.
             ttl: Time to live in seconds. The queue's TTL also applies, and the shorter one wins.
             priority: Priority; 0 is the lowest.
             transient: If true, the message is lost when the store restarts.
-            exchange: Exchange that routes the message by its address. Default: `amq.topic`. With `""`, the address is
-                the name of a queue.
+            exchange: Exchange that routes the message. Default: `amq.topic`. With `""`, the routing key is the name of
+                a queue.
             delay: Seconds for which the store holds the message before it routes it; at most 10 years.
             content_type: MIME type of the body.
             content_encoding: MIME content encoding of the body.
@@ -210,10 +211,10 @@ class Store(TopologyCalls, Closing):
             reply_to: Name of the queue for replies.
             message_id: The application's identifier, which a queue with a `deduplicationWindow` compares.
             retain: If true, MQTT clients that subscribe later receive it too. An empty body deletes the retained one.
-            timeout: Seconds to wait. None means no limit of its own.
+            timeout: Seconds to wait. With None, only the retry timeout applies.
 
         Raises:
-            NotStoredError: No queue is bound to the address, or the message was refused.
+            NotStoredError: No queue is bound to the routing key, or the message was refused.
             DeadlineExceededError: The timeout passed.
             UnavailableError: The store stayed unavailable for the whole retry timeout.
         """
@@ -240,10 +241,10 @@ class Store(TopologyCalls, Closing):
 
         Args:
             message: A message from `make_message` or from a delivery. Its `exchange` and `address` route it.
-            timeout: Seconds to wait. None means no limit of its own.
+            timeout: Seconds to wait. With None, only the retry timeout applies.
 
         Raises:
-            NotStoredError: No queue is bound to the address, or the message was refused.
+            NotStoredError: No queue is bound to the routing key, or the message was refused.
             DeadlineExceededError: The timeout passed.
             UnavailableError: The store stayed unavailable for the whole retry timeout.
         """
@@ -275,7 +276,7 @@ class Store(TopologyCalls, Closing):
         The reply queue needs no declaration and no permission. Concurrent calls share it.
 
         Args:
-            address: Routing address, e.g. `prices.quote`.
+            address: The routing key, e.g. `prices.quote`.
             body: The payload. Text is encoded as UTF-8.
             timeout: Seconds to wait for the reply. It is also the request's time to live.
             headers: Application headers.
@@ -290,8 +291,8 @@ class Store(TopologyCalls, Closing):
             The first reply. It needs no acknowledgement.
 
         Raises:
-            NotStoredError: No queue is bound to the address, or the request was refused.
-            DeadlineExceededError: No reply came in time. With `may_arrive`, the request may be handled all the same.
+            NotStoredError: No queue is bound to the routing key, or the request was refused.
+            DeadlineExceededError: No reply came in time. With `may_arrive`, the request may still be handled.
             UnimplementedError: The store is older than 0.5.0.
         """
         seconds = as_seconds("timeout", timeout)
@@ -452,8 +453,8 @@ class Store(TopologyCalls, Closing):
                 this one waits for the retry timeout.
             first: Sequence number of the first message; 1 by default.
             settings: Batch, window and retry settings.
-            exclusive: False if all publishers with this name mean the same message by a number. They may then run at
-                once, and the store compares only the numbers.
+            exclusive: Pass False if all publishers with this name send the same message under each number. They may
+                then run at the same time, and the store compares only the numbers.
 
         Returns:
             The publisher, to be used with `async with`.
@@ -473,7 +474,7 @@ class Store(TopologyCalls, Closing):
         return (await self._inspect(lambda stub: stub.GetPublisher(request, timeout=TIMEOUT))).last_number
 
     async def resume_publisher(self, name: str, settings: PublishSettings | None = None) -> Publisher:
-        """Create a named publisher that continues after its `last_number`. It waits while another has the name.
+        """Create a named publisher that continues after its `last_number`. It waits while the name is in use.
 
         Args:
             name: The publisher's name.
@@ -627,19 +628,19 @@ class Store(TopologyCalls, Closing):
         return (await self._call(lambda stub: stub.Purge(pb.PurgeRequest(queue=queue), timeout=TIMEOUT))).removed
 
     async def resend(self, queue: str = "amq.set-aside", *, source: str = "") -> int:
-        """Send the dead letters that were set aside to the present targets of the queues that they came from.
+        """Resend the dead letters that were set aside, each to the current target of its original queue.
 
-        Each is tried once. Those that no target takes stay in the queue, in their order.
+        Each dead letter is tried once. A dead letter that no target takes stays set aside, and keeps its order.
 
         Args:
             queue: `amq.set-aside` or `amq.set-aside.kept` of a virtual host.
             source: Name of the only queue whose dead letters are resent. Default: all.
 
         Returns:
-            The number of letters that have left the queue.
+            The number of dead letters that have left the queue.
 
         Raises:
-            NotFoundError: No letter has been set aside in the queue.
+            NotFoundError: No dead letter has been set aside in the queue.
             PermissionDeniedError: The client's user is not an administrator with full access to the virtual host.
         """
         request = pb.ResendRequest(queue=queue, source_queue=source)
@@ -701,7 +702,7 @@ class Store(TopologyCalls, Closing):
             token: Token from `claim`. Only positions that were returned for a token can be committed.
             incarnation: Incarnation from an earlier call, to detect a queue that was created again or restored.
             reached: The reader's position in each level, to detect a return to a volume snapshot as well.
-            period: The `period` of the response that `reached` came from, in case another reader has come between.
+            period: The `period` of the response that `reached` came from, in case another reader has read since.
             observe: For a reader without a claim: never assign the returned positions to other messages.
 
         Returns:

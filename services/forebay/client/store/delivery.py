@@ -225,7 +225,7 @@ class Delivery:
 
     @property
     def address(self) -> str:
-        """The address that the message was published to."""
+        """The routing key that the message was published with."""
         return self._delivery.message.address
 
     @property
@@ -267,7 +267,7 @@ class Delivery:
     def mqtt(self) -> pb.MqttOrigin | None:
         """The MQTT publisher, or None for other protocols.
 
-        The store has authenticated its `user` and `device` or, if it is `forwarded`, trusts the caller that said so.
+        The store has authenticated its `user` and `device`. If it is `forwarded`, they come from a trusted caller.
         """
         message = self._delivery.message
         return message.mqtt if message.HasField("mqtt") else None
@@ -341,7 +341,7 @@ class Delivery:
         self._settled().requeue(self._delivery.number, delay_ms)
 
     def reject(self) -> None:
-        """Dead-letter the message, or drop it if the queue has no dead-letter address.
+        """Dead-letter the message, or drop it if the queue has no dead-letter target.
 
         Raises:
             SettledError: It is already settled, or the consumer uses `no_ack`.

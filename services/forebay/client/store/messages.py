@@ -36,14 +36,14 @@ def make_message(
     """Build a message for `Publisher.send` or `Publisher.publish`.
 
     Args:
-        address: Routing address, e.g. `orders.eu.new`.
+        address: The routing key, e.g. `orders.eu.new`.
         body: The payload. Text is encoded as UTF-8.
         headers: Application headers, which headers exchanges match.
         ttl: Time to live in seconds. The queue's TTL also applies, and the shorter one wins.
         priority: Priority; 0 is the lowest.
         transient: If true, the message is lost when the store restarts.
-        exchange: Exchange that routes the message by its address. Default: `amq.topic`. With `""`, the address is
-            the name of a queue.
+        exchange: Exchange that routes the message. Default: `amq.topic`. With `""`, the routing key is the name of a
+            queue.
         delay: Seconds for which the store holds the message before it routes it; at most 10 years.
         content_type: MIME type of the body.
         content_encoding: MIME content encoding of the body.
@@ -163,7 +163,7 @@ def exchange_of(message: pb.Message | pb.Death) -> str:
 
 
 def original_message(letter: pb.Message, to: str) -> pb.Message:
-    """Return a dead letter as it was before its last death, or for the address `to` on `amq.topic` if that is given."""
+    """Return a dead letter as it was before its last death, or with the key `to` on `amq.topic` if that is given."""
     message = pb.Message()
     message.CopyFrom(letter)
     for name in ("exchange", "delay_ms", "ttl_ms", "deaths", "taken_ms", "publisher", "number"):

@@ -53,7 +53,7 @@ class Publisher:
     """A stream of numbered messages. Create it with `Store.publisher` and use it with `async with`.
 
     After a lost connection, unconfirmed messages are resent with the same name and numbers, so the store deduplicates
-    them. A refused message fails no other. Leaving the context calls `flush`, unless an exception is propagating.
+    them. A refusal affects only its own message. Leaving the context calls `flush`, unless an exception is propagating.
     """
 
     def __init__(
@@ -197,11 +197,11 @@ class Publisher:
         return number
 
     async def publish(self, message: pb.Message, *, timeout: Seconds | None = None) -> pb.Outcome:
-        """Publish one message and wait for its outcome. If it is given up before it was sent, it never is.
+        """Publish one message and wait for its outcome. Cancelling the call discards a message that is still unsent.
 
         Args:
             message: The message.
-            timeout: Seconds to wait. None means no limit of its own.
+            timeout: Seconds to wait. With None, only the retry timeout applies.
 
         Returns:
             `OUTCOME_CONFIRMED`, or `OUTCOME_DUPLICATE` if the store already has it under this name and number.

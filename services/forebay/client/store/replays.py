@@ -27,8 +27,8 @@ def replayed_message(
 ) -> pb.Message:
     """Return the copy of a message from the queue `source`, with its durability, properties and virtual host.
 
-    Without a target, it has its former exchange and routing keys. It then goes only to the queue where it died, unless
-    `all_queues` is set. `chosen_host` is the `virtual_host` of the client that has read it and will publish it.
+    Without a target, it has its former exchange and routing keys. It then goes only to the queue that it came from,
+    unless `all_queues` is set. `chosen_host` is the `virtual_host` of the client that has read it and will publish it.
     """
     message = original_message(letter, "")
     message.ClearField("only_queue")

@@ -59,7 +59,7 @@ class TopologyCalls(ABC):
             must_exist: Raise `NotFoundError` if it is missing.
 
         Returns:
-            The number of ready messages that it had. Those of a durable queue are detached, and can be reattached.
+            The number of ready messages that it had. A durable queue's messages can be reattached.
 
         Raises:
             FailedPreconditionError: It is in use or not empty.

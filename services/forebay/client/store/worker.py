@@ -27,7 +27,7 @@ log = LibraryLogger(__name__)
 
 
 class ForcedExit(SystemExit):
-    """Raised by a signal handler, to end the program without waiting for the jobs in hand."""
+    """Raised by a signal handler, to end the program without waiting for the running jobs."""
 
 
 class Worker:
@@ -81,11 +81,11 @@ class Worker:
         await self._background
 
     async def run(self) -> None:
-        """Handle messages until `stop`. Cancelling this call cancels async handlers, and requeues all jobs in hand.
+        """Handle messages until `stop`. Cancelling this call cancels async handlers, and requeues all running jobs.
 
         Raises:
-            ServiceError: The queue does not exist, access is denied, or the store stayed unavailable. The jobs in
-                hand are finished first.
+            ServiceError: The queue does not exist, access is denied, or the store stayed unavailable. The running jobs
+                are finished first.
         """
         if self._loop is not None:
             raise ClosedError("a worker runs only once: create another")
@@ -104,7 +104,7 @@ class Worker:
             raise self._exit
 
     def stop(self) -> None:
-        """Take no more messages, and let `run` return once the jobs in hand are done. Any thread may call it."""
+        """Take no more messages, and let `run` return once the running jobs are done. Any thread may call it."""
         self._stopped = True
         self._consumer.stop()
         if self._loop is not None and not self._loop.is_closed():
@@ -112,7 +112,7 @@ class Worker:
 
     @property
     def _abandoned(self) -> bool:
-        """Whether the jobs in hand are given up, so that closing the consumer requeues them."""
+        """Whether the running jobs are given up, so that closing the consumer requeues them."""
         return self._ended or bool(self._running and self._running.cancelling() > self._earlier_cancellations)
 
     async def _run_logged(self) -> None:

@@ -101,7 +101,7 @@ class SyncClient(ABC, Generic[C]):
         Args:
             address: `host:port` or `unix:/path`.
             tls: Directory with tls.crt, tls.key and ca.crt. If None, the connection is not encrypted.
-            timeout: Seconds after which a call raises `DeadlineExceededError`. None means no limit of its own.
+            timeout: Seconds after which a call raises `DeadlineExceededError`. None disables this limit.
 
         Raises:
             AddressError: The address is malformed.

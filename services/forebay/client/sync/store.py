@@ -159,7 +159,7 @@ class SyncStore(SyncClient[Store]):
             username: Login name of a StoreUser. With it, `tls` needs only ca.crt.
             password: That user's password.
             virtual_host: The virtual host of all names that do not have the form `HOST::NAME`.
-            timeout: Seconds after which a call raises `DeadlineExceededError`. None means no limit of its own.
+            timeout: Seconds after which a call raises `DeadlineExceededError`. None disables this limit.
             retry_timeout: Seconds that publishing and consuming wait for an unavailable store. See `Store.connect`.
             publish_settings: Settings of `publish`, and the default of `publish_many`.
             consume_settings: The default settings of `consume`.
@@ -323,8 +323,8 @@ class SyncStore(SyncClient[Store]):
             settings: Batch, window and retry settings.
 
         Raises:
-            NotStoredError: A message was unrouted or refused. The others are stored, unless it exceeds 64 MiB: that
-                ends the call at once.
+            NotStoredError: A message was unrouted or refused. The other messages are stored. Only a message above
+                64 MiB ends the call at once.
         """
         publisher = self._call(lambda store: store.publisher(name, first, settings).__aenter__())
         try:

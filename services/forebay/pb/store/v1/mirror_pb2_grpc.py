@@ -8,7 +8,7 @@ from forebay.pb.store.v1 import mirror_pb2 as forebay_dot_store_dot_v1_dot_mirro
 
 
 class MirrorServiceStub:
-    """Served by every pod of a Store with mirrors. Only `Promote` may be called by anyone but those pods.
+    """Served by every pod of a Store with mirrors. Only those pods may call its methods, except for `Promote`.
     """
 
     def __init__(self, channel):
@@ -40,7 +40,7 @@ class MirrorServiceStub:
 
 
 class MirrorServiceServicer:
-    """Served by every pod of a Store with mirrors. Only `Promote` may be called by anyone but those pods.
+    """Served by every pod of a Store with mirrors. Only those pods may call its methods, except for `Promote`.
     """
 
     def Follow(self, request_iterator, context):
@@ -109,7 +109,7 @@ def add_MirrorServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class MirrorService:
-    """Served by every pod of a Store with mirrors. Only `Promote` may be called by anyone but those pods.
+    """Served by every pod of a Store with mirrors. Only those pods may call its methods, except for `Promote`.
     """
 
     @staticmethod

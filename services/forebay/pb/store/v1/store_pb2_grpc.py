@@ -206,9 +206,10 @@ class StoreServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def Send(self, request, context):
-        """Publishes messages in one call, and returns the outcome of each once it is durable. One message's fault fails no
-        other. While an alarm blocks publishing, the call fails with UNAVAILABLE (`PUBLISHING_BLOCKED`) and stores nothing.
-        After a timeout or a lost connection, the messages may have been stored: see `SendRequest.publisher`.
+        """Publishes messages in one call, and returns the outcome of each once it is durable. An invalid message does not
+        fail the others. While an alarm blocks publishing, the call fails with UNAVAILABLE (`PUBLISHING_BLOCKED`) and
+        stores nothing. After a timeout or a lost connection, the messages may have been stored: see
+        `SendRequest.publisher`.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -245,8 +246,9 @@ class StoreServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def Resend(self, request, context):
-        """Sends dead letters that were set aside to the present target of the queue that they came from, atomically. Those
-        that it still does not take go to the end of the queue. A StoreUser must be an administrator with full access.
+        """Resends dead letters from `amq.set-aside`, each to the current dead-letter target of its original queue. The move
+        is atomic. A dead letter that the target still does not take goes to the end of `amq.set-aside`. A StoreUser must
+        be an administrator with full access.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -291,7 +293,8 @@ class StoreServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ReleaseQueue(self, request, context):
-        """Ends the claim on a queue. A StoreUser needs `configure` to end that of another. The messages remain.
+        """Ends the claim on a queue. The messages remain. To end another user's claim, a StoreUser needs `configure`
+        permission.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -320,7 +323,7 @@ class StoreServiceServicer:
 
     def DeclareQueue(self, request, context):
         """Creates a queue, unless it exists with the same settings. Other settings fail with FAILED_PRECONDITION
-        (`INEQUIVALENT`). A durable queue is stored on the in-sync mirrors on return.
+        (`INEQUIVALENT`). When the call returns, the in-sync mirrors have stored a durable queue too.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
