@@ -19,6 +19,7 @@ from forebay.util.command_errors import (
 __all__ = [
     "FAILED",
     "INTERRUPTED",
+    "START_SERVICES",
     "TRACEBACK",
     "UNREACHABLE",
     "USAGE_ERROR",
@@ -37,6 +38,7 @@ TRACEBACK = "FOREBAY_TRACEBACK"
 """Environment variable that makes errors print a traceback."""
 INTERRUPTED = 130
 """Exit status: interrupted by Ctrl-C."""
+START_SERVICES = "`forebay up -f DIRECTORY` starts the services in your manifests; without -f, it starts only a Store."
 
 
 class ErrorReport(NamedTuple):
@@ -74,7 +76,7 @@ def _describe_forebay_error(error: Exception) -> ErrorReport | None:
         many = len(error.problems) > 1
         return ErrorReport("\n".join(["the manifests are invalid", *error.problems]) if many else error.problems[0])
     if isinstance(error, UnavailableError):
-        remedy = "Check that the service is running. Start it with `forebay up`, or set --address."
+        remedy = f"Check that the service is running, or set --address. {START_SERVICES}"
         return ErrorReport(error.message, remedy, UNREACHABLE)
     if isinstance(error, ServiceError):
         lines = [error.message, *(f"  {field}: {description}" for field, description in error.violations)]

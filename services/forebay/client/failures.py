@@ -38,6 +38,8 @@ CAUSES = (
 """Patterns in gRPC's description of a connection failure, each with a reason and an explanation."""
 HUNG_UP = re.compile(r"last error.*(Socket closed|Connection reset|Broken pipe|End of TCP|TSI_)", re.I | re.S)
 """A TLS server closes the connection without saying why."""
+METHOD_NOT_FOUND = "Method not found"
+"""gRPC's own text, from an older service or from a server that is not Forebay."""
 PROXY_SIZE_REMEDY = "raise the proxy's limit, in nginx with `client_max_body_size 0`"
 TOO_LARGE, RESET = "PROXY_REQUEST_TOO_LARGE", "PROXY_RESET"
 PROXY_CAUSES = (
@@ -76,6 +78,9 @@ def explain(error: AioRpcError, channel: ClientChannel | None) -> ServiceError:
     reason, cause = _proxy_cause(error)
     if cause:
         _set_cause(failure, reason, f"the call to {failure.address} failed: {cause}", error.details() or "")
+    elif error.code() is StatusCode.UNIMPLEMENTED and failure.message.startswith(METHOD_NOT_FOUND):
+        cause = "does not have this method: check the address and its port, or upgrade the service"
+        _set_cause(failure, "METHOD_NOT_FOUND", f"the service at {failure.address} {cause}", failure.message)
     elif error.code() is StatusCode.UNAVAILABLE and not details_of(error).message:
         reason, cause = _connection_cause(failure.message, channel.secure)
         if cause:

@@ -188,6 +188,10 @@ class DeadlineExceededError(ServiceError):
     code = StatusCode.DEADLINE_EXCEEDED
 
 
+WRONG_SERVICE = "WRONG_SERVICE"
+"""The reason of an `UnimplementedError` from another kind of service than the call was meant for."""
+
+
 class UnimplementedError(ServiceError):
     """The service or peer does not support the operation."""
 

@@ -35,6 +35,7 @@ from forebay.runtime.grpc.refusals import Refusals
 from forebay.runtime.grpc.server import GrpcSettings, bind, make_server
 from forebay.runtime.grpc.socket_context import GrpcServerInfo, SocketService
 from forebay.runtime.grpc.stream_monitor import StreamMonitor
+from forebay.runtime.grpc.wrong_service import WrongService
 from forebay.runtime.monitoring.host_metrics import host_metrics
 from forebay.runtime.monitoring.metrics import LoopCollector, make_registry
 from forebay.runtime.monitoring.server import MonitoringServer
@@ -115,7 +116,8 @@ class Host:
         self._monitor = StreamMonitor(guard, service.memory_limit)
         self.state.runtime_degradations = lambda: [*self._refusals.degradations(), *self._monitor.degradations()]
         route = service.route if isinstance(service, ResourceService) else None
-        self._server = make_server(self.settings.grpc, [Interceptor(guard, route)], fixed_window=service.fixed_window)
+        self._interceptor = Interceptor(guard, route)
+        self._server = make_server(self.settings.grpc, [self._interceptor], fixed_window=service.fixed_window)
         guard.overload = Overload(self.settings.grpc.pending_calls, partial(count_arrived, self._server))
 
     async def _apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
@@ -171,6 +173,7 @@ class Host:
     async def _listen(self) -> list[str]:
         """Start the gRPC server, which answers only health checks until ready. Returns the full service names."""
         names = [*self.service.register(self._server), CONFIG_SERVICE]
+        self._interceptor.wrong_service = WrongService(names).handler_for
         add_ConfigServiceServicer_to_server(ConfigServicer(self.configuration, self.state), self._server)
         add_HealthServicer_to_server(self._health, self._server)
         if self.settings.grpc.reflection:

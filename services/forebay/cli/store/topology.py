@@ -14,6 +14,7 @@ from forebay.cli.store.login import connect
 from forebay.cli.terminal import echo, echo_line
 from forebay.client import UnimplementedError
 from forebay.client.store import tables
+from forebay.runtime.errors import WRONG_SERVICE
 from forebay.util.qualified_names import qualify, split
 from forebay.util.topics import swap_separators
 
@@ -135,6 +136,8 @@ def explaining_unimplemented() -> Iterator[None]:
     try:
         yield
     except UnimplementedError as error:
+        if error.reason == WRONG_SERVICE:
+            raise
         raise IncompleteError(
             "the service does not support this command", "Check that it is a Store, and upgrade it."
         ) from error

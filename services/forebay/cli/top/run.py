@@ -9,7 +9,7 @@ from pathlib import Path
 
 from rich.live import Live
 
-from forebay.cli.errors import CliError, UnreachableError
+from forebay.cli.errors import START_SERVICES, CliError, UnreachableError
 from forebay.cli.options import Output
 from forebay.cli.outfeed.top_view import TopOptions, watch_peers
 from forebay.cli.output import print_json_line, stdout
@@ -17,7 +17,7 @@ from forebay.cli.status.report import default_addresses, is_refused
 from forebay.cli.top.sampler import Sampler
 from forebay.cli.top.view import as_json, as_tables, select_rows
 
-REMEDY = "Start the services with `forebay up`, or use --data or --address."
+REMEDY = f"Use --data or --address to find the services. {START_SERVICES}"
 
 
 async def show_top(

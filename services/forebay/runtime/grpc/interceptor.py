@@ -340,6 +340,8 @@ class Interceptor(grpc.aio.ServerInterceptor):
         """`route` may replace the handler of a call."""
         self._guard = guard
         self._route = route
+        self.wrong_service: Callable[[str], Handler | None] = lambda _: None
+        """Returns the handler that refuses a method of another kind of service."""
         self._guarded: dict[str, tuple[Handler, Handler]] = {}
         """The latest handler of each method, and its wrapper."""
 
@@ -352,7 +354,7 @@ class Interceptor(grpc.aio.ServerInterceptor):
         self._guard.count_accepted()
         handler = await continuation(handler_call_details)
         if handler is None:
-            return None
+            return self.wrong_service(handler_call_details.method)
         if self._route:
             handler = await self._route(handler_call_details, handler)
         path = handler_call_details.method

@@ -1,0 +1,53 @@
+"""Answers a call that was meant for another kind of Forebay service, and names the service that received it."""
+
+from collections.abc import Collection
+
+import grpc
+
+from forebay.runtime.errors import WRONG_SERVICE, UnimplementedError
+from forebay.runtime.grpc.handlers import Context, Handler
+from forebay.runtime.grpc.interceptor import as_status
+
+OWNERS = {
+    "forebay.store.v1.StoreService": "a Store",
+    "forebay.outfeed.v1.OutfeedService": "an Outfeed",
+    "forebay.announcer.v1.AnnouncerService": "an Announcer",
+    "forebay.router.v1.RouterService": "a Router",
+    "forebay.conduit.v1.ConduitService": "a ConduitNode",
+    "forebay.shovel.v1.ShovelService": "a Shovel",
+}
+"""The main gRPC service of each kind. Only that kind has services in the same package."""
+
+
+class WrongService:
+    """The handlers for the methods of all other kinds of service."""
+
+    def __init__(self, served: Collection[str]) -> None:
+        """`served` holds the full names of the server's own gRPC services."""
+        own = next((kind for name, kind in OWNERS.items() if name in served), None)
+        others = {name: kind for name, kind in OWNERS.items() if name not in served}
+        self._handlers = {_package_of(name): _refusing(own, kind) for name, kind in others.items()} if own else {}
+
+    def handler_for(self, method: str) -> "Handler | None":
+        """Return the handler that refuses `/package.Service/Method`; None unless another kind has that package."""
+        return self._handlers.get(_package_of(method))
+
+
+def _package_of(name: str) -> str:
+    """Return the package of `package.Service` or `/package.Service/Method`."""
+    return name.removeprefix("/").rpartition(".")[0]
+
+
+def _refusing(own: str, wanted: str) -> Handler:
+    error = UnimplementedError(
+        f"the service at this address is {own}, not {wanted}: check the address and its port",
+        reason=WRONG_SERVICE,
+        facts={"kind": own.split()[1]},
+    )
+    status = as_status(error, "")
+
+    async def refuse(_requests: object, context: Context) -> None:
+        await context.abort_with_status(status)
+
+    # A stream handler fits every kind of method, and reads no request.
+    return grpc.stream_stream_rpc_method_handler(refuse)
