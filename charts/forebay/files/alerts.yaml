@@ -33,7 +33,7 @@ groups:
             A service is ready once it has read its own disk, regardless of Redis and its peers. Check `kubectl logs` of
             the pod, and the resource's conditions with `kubectl describe`.
       - alert: ForebayServiceDegraded
-        expr: forebay_degraded{reason!~"ArticlesDropped|SpillUnavailable|FeedLogFull|DiskFull|MemoryAlarm|DiskAlarm|ReplicasAlarm|DiskStalled|QueueCrashed|ForwarderDisabled|MessagesLost|DataMissing|SpillDataLost|MessagesDeadLettered|SessionBacklogFull"} == 1
+        expr: forebay_degraded{reason!~"ArticlesDropped|SpillUnavailable|FeedLogFull|DiskFull|MemoryAlarm|DiskAlarm|ReplicasAlarm|DiskStalled|QueueCrashed|ForwarderDisabled|MessagesLost|DataMissing|SpillDataLost|MessagesDeadLettered|SessionBacklogFull|NotReached|LoginRefused|Behind"} == 1
         for: 15m
         labels:
           severity: warning
@@ -47,6 +47,7 @@ groups:
             purge the Store's unreadable queue, and restart. SnapshotFailed: the volume is full or faulty, and a
             restart would lose peers. NotListening: a port is in use, or a listener's Secret is unusable.
             DetachedData: reattach or purge it with `kubectl forebay detached` before its retention ends.
+            PeerUnreachable: start the conduit peer, or correct spec.peers.
       - alert: ForebayDataLost
         expr: forebay_degraded{reason=~"MessagesLost|DataMissing|SpillDataLost"} == 1
         for: 1m

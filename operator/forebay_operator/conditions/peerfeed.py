@@ -96,7 +96,8 @@ def connected(before: ConditionState | None, peers: Sequence[pb.PeerStatus], is_
         return ConditionState(FALSE, "NotReached", f"{peer.reason or peer.last_error}; retrying")
     if peer.state == pb.PEER_STATE_PAUSED:
         return ConditionState(FALSE, "PeerPaused", f"sending is paused: {peer.reason}")
-    if peer.state == pb.PEER_STATE_CONNECTED:
+    has_recovered = peer.state == pb.PEER_STATE_IDLE and peer.last_error and not peer.error_reason
+    if peer.state == pb.PEER_STATE_CONNECTED or has_recovered:
         return ConditionState(TRUE, "Reached", "the peer is reachable; connections are opened on demand")
     if before and before.reason in CONCLUSIVE_REASONS:
         return before

@@ -5,12 +5,14 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING
 
 import structlog
 
 from forebay.api.v1alpha1 import ConduitNode
 from forebay.conduit.configuration import ConduitEnvironment, Selection, select
+from forebay.conduit.configured_peers import ConfiguredPeers
 from forebay.conduit.degradations import degradations
 from forebay.conduit.durable.recovery import Recovered, recover
 from forebay.conduit.node import ServiceNode
@@ -20,6 +22,7 @@ from forebay.conduit.specs import client_settings, restart_only_fields
 from forebay.pb.conduit.v1.conduit_pb2_grpc import add_ConduitServiceServicer_to_server
 from forebay.protocols.conduit.errors import ConduitError
 from forebay.runtime.base_service import NOT_CONFIGURED, BaseService
+from forebay.runtime.degradation_log import log_degradations
 from forebay.runtime.errors import FieldViolation
 from forebay.spill import Spill, SpillError
 from forebay.spill.binding import SpillBinding
@@ -38,6 +41,7 @@ if TYPE_CHECKING:
     from forebay.runtime.config.document import ConfigDocument
     from forebay.runtime.config.revisions import ResourceResult
     from forebay.runtime.service import Degradation
+    from forebay.runtime.tasks import Supervisor
 
 RECOVERY_TIMEOUT = 3.0
 """Seconds that a starting node waits for Redis. After that it starts without its durable state, and loads it later."""
@@ -62,6 +66,7 @@ class ConduitNodeService(BaseService[ConduitNode, Selection]):
         self._startup_spec: dict[str, object] = {}
         """Values of the restart-only fields when the node started."""
         self._spill = SpillBinding(self.name, directory, "/".join(identity))
+        self._peers = ConfiguredPeers(self._clock, environment.aliases)
         self.node: ServiceNode | None = None
         """None until the first valid configuration."""
 
@@ -69,6 +74,11 @@ class ConduitNodeService(BaseService[ConduitNode, Selection]):
         """Register ConduitService with the gRPC server."""
         add_ConduitServiceServicer_to_server(self._servicer, server)
         return [SERVICE]
+
+    async def start(self, tasks: Supervisor) -> None:
+        """Lock the data directory. Raises `SettingsError` if another process is using it."""
+        await super().start(tasks)
+        tasks.spawn("peer log", partial(log_degradations, self._unreachable_peers))
 
     def _select(self, document: ConfigDocument, *, dry_run: bool) -> Selection:
         environment = self._environment
@@ -154,7 +164,12 @@ class ConduitNodeService(BaseService[ConduitNode, Selection]):
         """Return the service's current degradations."""
         if self.node is None or self._applied is None:
             return [NOT_CONFIGURED]
-        return degradations(self.node, self._applied)
+        return [*degradations(self.node, self._applied), *self._unreachable_peers()]
+
+    def _unreachable_peers(self) -> list[Degradation]:
+        if self.node is None or self._applied is None:
+            return []
+        return self._peers.degradations(self.node.runtime, self._applied.spec)
 
 
 async def _recover_promptly(spill: Spill, name: str) -> Recovered | None:

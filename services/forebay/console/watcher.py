@@ -22,7 +22,7 @@ POLL_TIMEOUT = 8.0
 OUTAGES = frozenset(
     {"SpillUnavailable", "NoPrimary", "DiskFull", "FeedLogFull", "DiskAlarm", "MemoryAlarm", "NotListening"}
     | {"LinkDown", "PeerMisconfigured", "QueueCrashed", "SubscriptionBlocked", "ReplicasAlarm"}
-    | {"ForwarderDisabled", "ForwarderUnavailable"}
+    | {"ForwarderDisabled", "ForwarderUnavailable", "NotReached", "LoginRefused", "PeerUnreachable"}
 )
 """Degradations that stop messages. The others are warnings."""
 REMEDIES = {

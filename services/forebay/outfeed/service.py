@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from itertools import chain
 from pathlib import Path
 
@@ -30,6 +31,7 @@ from forebay.outfeed.log.outcome_servicer import OutcomeLogServicer
 from forebay.outfeed.masterfeed import Masterfeed
 from forebay.outfeed.pages.status_page import PATH, StatusPage
 from forebay.outfeed.peer_manager import PeerManager
+from forebay.outfeed.peering.peer_degradations import connection_failure, peer_degradations
 from forebay.outfeed.peering.peer_status import backlog_sample
 from forebay.outfeed.revocation import restricted_access
 from forebay.outfeed.service_metrics import service_metrics
@@ -41,6 +43,7 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.config.changes import Plan
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult
+from forebay.runtime.degradation_log import log_degradations
 from forebay.runtime.errors import FieldViolation
 from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor
@@ -104,6 +107,11 @@ class OutfeedService(BaseService[Outfeed, Selection]):
         await super().start(tasks)
         await self._lifecycle.start(tasks)
         await self._backups.start()
+        tasks.spawn("peer log", partial(log_degradations, self._connection_failures))
+
+    def _connection_failures(self) -> list[Degradation]:
+        peers = self._components.peers if self._components else ()
+        return [failure for peer in peers if (failure := connection_failure(peer))]
 
     def _select(self, document: ConfigDocument, *, dry_run: bool) -> Selection:
         if not dry_run:
@@ -286,7 +294,8 @@ class OutfeedService(BaseService[Outfeed, Selection]):
                 if (refusal := self._listener and self._listener.refusal)
                 else ()
             ),
-            *peer_degradations(self._components),
+            *(each for peer in self._components.peers for each in peer_degradations(peer, self._clock.wall())),
+            *routing_degradations(self._components),
             *self._lifecycle.report.degradations(),
         ]
 
@@ -310,20 +319,11 @@ def spill_degradations(components: OutfeedComponents, name: str) -> list[Degrada
     return found
 
 
-def peer_degradations(components: OutfeedComponents) -> list[Degradation]:
-    """Return a degradation for each peer that loses articles, or whose Peerfeed is invalid or missing."""
-    found = [
-        Degradation("PeerMisconfigured", f"sending is paused: {peer.options.problem}", "Peerfeed", peer.options.name)
-        for peer in components.peers
-        if peer.options.problem
-    ]
-    for peer in components.peers:
-        if reasons := ", ".join(sorted(peer.losses.reasons)):
-            problem = f"articles for {peer.options.name} were dropped ({reasons}): restore the peer or raise the limit"
-            found.append(Degradation("ArticlesDropped", problem, "Peerfeed", peer.options.name))
+def routing_degradations(components: OutfeedComponents) -> list[Degradation]:
+    """Return a degradation if articles were addressed to peers that have no Peerfeed."""
     if names := ", ".join(sorted(components.masterfeed.unknown_peers)):
-        found.append(Degradation("UnknownPeer", f"articles for {names} were dropped: create a Peerfeed for each"))
-    return found
+        return [Degradation("UnknownPeer", f"articles for {names} were dropped: create a Peerfeed for each")]
+    return []
 
 
 def disk_degradations(components: OutfeedComponents) -> list[Degradation]:

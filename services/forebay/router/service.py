@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING
 
 from forebay.api.v1alpha1 import Router
@@ -14,6 +15,7 @@ from forebay.router.servicer import SERVICE, RouterServicer, add_to_server
 from forebay.router.socket_listeners import SocketListeners
 from forebay.router.specs import domain_rules, retry_settings, router_settings
 from forebay.runtime.base_service import NOT_CONFIGURED, BaseService
+from forebay.runtime.degradation_log import log_degradations
 from forebay.runtime.errors import CertificateError, FieldViolation
 from forebay.runtime.network.address import Address, with_alias
 from forebay.runtime.service import Degradation
@@ -32,6 +34,7 @@ if TYPE_CHECKING:
     from forebay.runtime.config.document import ConfigDocument
     from forebay.runtime.config.revisions import ResourceResult
     from forebay.runtime.grpc.socket_context import GrpcServerInfo
+    from forebay.runtime.tasks import Supervisor
 
 GROUP_LOSS_SECONDS = 300.0
 """Time for which the router stays degraded after a group message was lost."""
@@ -68,6 +71,14 @@ class RouterService(BaseService[Router, Selection]):
     def listening(self, server: GrpcServerInfo) -> None:
         """Prepare the sockets, which share the gRPC server's certificates and rules."""
         self._servicer.sockets = SocketListeners(server, self._servicer.attach_socket)
+
+    async def start(self, tasks: Supervisor) -> None:
+        """Lock the data directory. Raises `SettingsError` if another process is using it."""
+        await super().start(tasks)
+        tasks.spawn("link log", partial(log_degradations, self._failed_links))
+
+    def _failed_links(self) -> list[Degradation]:
+        return [_link_degradation(name, problem) for name, problem in self.node.problems()] if self.node else []
 
     def _select(self, document: ConfigDocument, *, dry_run: bool) -> Selection:
         environment = self._environment

@@ -19,6 +19,9 @@ if TYPE_CHECKING:  # Spark workers reach this module through `Degradation`, and 
     from forebay.runtime.grpc.handlers import Handler as RpcHandler
     from forebay.runtime.tasks import Supervisor
 
+GRACE_SECONDS = 10.0
+"""Time for which a peer or an endpoint may fail before that is a degradation. A restart or failover is quicker."""
+
 
 class Degradation(NamedTuple):
     """A problem that reduces a service's function but does not affect its readiness."""

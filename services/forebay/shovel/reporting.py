@@ -7,13 +7,11 @@ from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamil
 
 from forebay.api.v1alpha1 import Shovel
 from forebay.pb.shovel.v1 import shovel_pb2 as pb
-from forebay.runtime.service import Degradation
+from forebay.runtime.service import GRACE_SECONDS, Degradation
 from forebay.shovel.configuration import ResolvedEndpoint
 from forebay.shovel.progress import Progress
 
 PREFIX = "forebay_shovel"
-GRACE_SECONDS = 10.0
-"""Time for which an endpoint may fail before the shovel is degraded. A restart or failover is quicker."""
 STALL_SECONDS = 60.0
 """Time after which a destination that neither confirms nor fails is reported."""
 DEAD_LETTER_SECONDS = 900.0
@@ -33,7 +31,6 @@ def status(shovel: Shovel, endpoints: Mapping[str, ResolvedEndpoint], progress: 
         )
         for role, each in endpoints.items()
     }
-    lag = timedelta(seconds=progress.lag)
     return pb.GetShovelResponse(
         name=shovel.metadata.name,
         state=_state(shovel, progress),
@@ -48,9 +45,13 @@ def status(shovel: Shovel, endpoints: Mapping[str, ResolvedEndpoint], progress: 
         expired=progress.expired,
         hop_limited=progress.hop_limited,
         backlog=progress.backlog,
-        lag=lag,
-        lagging=lag > shovel.spec.max_lag,
+        lag=timedelta(seconds=progress.lag),
+        lagging=_is_lagging(shovel, progress),
     )
+
+
+def _is_lagging(shovel: Shovel, progress: Progress) -> bool:
+    return progress.lag > shovel.spec.max_lag.total_seconds()
 
 
 def _state(shovel: Shovel, progress: Progress) -> pb.ShovelState:
@@ -81,6 +82,8 @@ def degradations(shovel: Shovel, progress: Progress, now: float, busy_since: flo
     if busy_since is not None and now - busy_since > STALL_SECONDS and not is_explained:
         problem = f"nothing was confirmed for over {STALL_SECONDS:g} s: look for a stuck recipient or subscriber"
         yield Degradation("DestinationFailing", problem)
+    elif _state(shovel, progress) == pb.SHOVEL_STATE_RUNNING and _is_lagging(shovel, progress):
+        yield Degradation("Behind", "messages have waited in the source for over spec.maxLag: speed up the destination")
     if progress.dead_lettered_at is not None and now - progress.dead_lettered_at < DEAD_LETTER_SECONDS:
         problem = f"messages were dead-lettered, most recently because {progress.dead_letter_reason}"
         yield Degradation("MessagesDeadLettered", problem)

@@ -28,6 +28,7 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.config.changes import Plan
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult, with_violations
+from forebay.runtime.degradation_log import log_degradations
 from forebay.runtime.errors import FieldViolation, UnavailableError
 from forebay.runtime.grpc.connections import CONNECTION_BYTES, TLS_CONNECTION_BYTES, disconnect_sockets
 from forebay.runtime.grpc.handlers import Handler
@@ -46,7 +47,6 @@ from forebay.store.budgets.memory_shares import STREAM_BYTES, MemoryShares
 from forebay.store.budgets.quotas import Quotas
 from forebay.store.catalog_backend import KIND, QueueBackend, desired_queues
 from forebay.store.configuration import Selection, select
-from forebay.store.degradation_log import log_degradations
 from forebay.store.errors import DeposedError
 from forebay.store.grpc.host_names import with_chosen_host
 from forebay.store.grpc.servicer import RETRY_SECONDS, SERVICE, StoreServicer, add_to_server

@@ -200,6 +200,12 @@ def test_status_lists_degradations_and_refused_resources():
     assert row.problems == ["the disk is full", "StoreQueue jobs was not applied: spec.ttl: is bad"]
 
 
+def test_status_lists_a_warning_without_calling_the_service_degraded():
+    resources = [{"kind": "Store", "name": "main", "applied": True, "warnings": ["spec.x is unknown"]}]
+    row = summarize("Store main", "host:1", config_pb2.GetStatusResponse(ready=True, resources=resources))
+    assert (row.state, row.problems, row.warnings) == ("ready", [], ["Store main: spec.x is unknown"])
+
+
 def test_status_does_not_guess_the_name_among_several_stores():
     resources = [{"kind": "Store", "name": name} for name in ("branch", "main")]
     assert (

@@ -100,7 +100,7 @@ async def test_the_overview_starts_with_problems_and_their_remedies(page):
     await page.goto("/")
     assert "token" not in page.url
     failed = page.locator("#problems .failed.callout")
-    await expect(failed.filter(has_text="Peerfeed south")).to_contain_text("Check that the peer is running")
+    await expect(failed.filter(has_text="Peerfeed south")).to_contain_text("check that the peer is running")
     await expect(failed.filter(has_text="Store late")).to_contain_text("--start-later")
     assert (await page.locator("#problems").bounding_box())["y"] < (await page.locator("#topology").bounding_box())["y"]
 

@@ -2,6 +2,9 @@
 
 import shutil
 from dataclasses import replace
+from datetime import timedelta
+from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pika
 import pytest
@@ -89,6 +92,17 @@ async def test_a_full_destination_holds_messages_in_the_source_and_keeps_their_o
                 delivery.ack()
     assert received == numbered(0, 200)
     await shovel.until(lambda view: not (view.backlog or view.lagging or view.destination.problem))
+
+
+@pytest.mark.parametrize(("pause", "expected"), [(False, ["Behind"]), (True, [])])
+def test_a_running_shovel_that_lags_reports_it(pause, expected):
+    spec = SimpleNamespace(pause=pause, max_lag=timedelta(minutes=1), endpoints=dict)
+    healthy = SimpleNamespace(problem="")
+    progress = Mock(
+        lag=61.0, health={}, destination=healthy, dead_letter=healthy, dead_lettered_at=None, expired_at=None
+    )
+    found = reporting.degradations(SimpleNamespace(spec=spec), progress, 0.0, None)
+    assert [each.reason for each in found] == expected
 
 
 async def test_large_messages_are_not_read_far_ahead(deployment, source, monkeypatch):

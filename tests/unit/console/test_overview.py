@@ -55,10 +55,9 @@ def test_out_of_sync_replica_is_shown_as_failed():
     ]
 
 
-def test_a_shovel_that_lags_is_a_problem_and_a_paused_one_has_no_backlog():
+def test_a_shovel_shows_its_lag_and_a_paused_one_has_no_backlog():
     status = shovel_pb2.GetShovelResponse(state=shovel_pb2.SHOVEL_STATE_RUNNING, lag=timedelta(hours=3), lagging=True)
-    [problem] = build_snapshot(KINDS, [], [shovel_item(SHOVEL, status)], []).problems
-    assert (problem.reason, "3 h" in problem.message) == ("Behind", True)
+    assert shovel_item(SHOVEL, status).values["lag"] == 3 * 3600
     assert "backlog" not in shovel_item(SHOVEL, shovel_pb2.GetShovelResponse(state="SHOVEL_STATE_PAUSED")).values
 
 

@@ -11,7 +11,7 @@ from forebay.cli.kubectl.credentials import client_principal, private_directory
 from forebay.cli.kubectl.kubectl import LOOPBACK, Kubectl
 from forebay.cli.kubectl.objects import FALSE, TRUE
 from forebay.cli.kubectl.port_forward import tunnel
-from forebay.cli.kubectl.problems import pod_step, resource_step, unhealthy_conditions
+from forebay.cli.kubectl.problems import distinct_conditions, pod_step, resource_step
 from forebay.cli.kubectl.service_connection import cancel_on_signal, prepare_connection
 from forebay.cli.kubectl.tree import Branch, trees
 from forebay.cli.terminal import echo
@@ -72,7 +72,7 @@ def _resources(branch: Branch) -> Iterator[Resource]:
         for pod in branch.pods
         if pod.ready.status != TRUE
     ]
-    for each in unhealthy_conditions(found):
+    for each in distinct_conditions(branch):
         health = Health.FAILED if (each.type, each.status) == ("Ready", FALSE) else Health.WARNING
         problems.append(Problem(ref, health, each.reason, each.message, NEXT_STEP, resource_step(found, each)))
     pods = [Pod(pod.name, pod.phase, pod.ready.status == TRUE, pod.restarts) for pod in branch.pods]

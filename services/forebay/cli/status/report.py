@@ -7,7 +7,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
 from forebay.cli import options
-from forebay.cli.errors import IncompleteError, UnreachableError
+from forebay.cli.errors import START_SERVICES, IncompleteError, UnreachableError
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo_line
 from forebay.client import ConfigClient, ServiceError, UnavailableError
@@ -37,6 +37,8 @@ class ServiceStatus:
     state: str
     version: str = ""
     problems: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+    """Remarks about the configuration. They affect neither the state nor the exit status."""
 
 
 async def show_status(
@@ -52,7 +54,7 @@ async def show_status(
     if not rows:
         raise UnreachableError(
             "no service is running at a default address",
-            "Start them with `forebay up`, or use --data, -f or --address.",
+            f"Use --data, -f or --address to find them. {START_SERVICES}",
         )
     if unreachable := sum(row.state == UNREACHABLE for row in rows):
         raise UnreachableError(f"{unreachable} of {len(rows)} services cannot be reached")
@@ -101,7 +103,8 @@ def summarize(name: str, address: str, status: pb.GetStatusResponse) -> ServiceS
         for violation in result.violations
     ]
     state = NOT_READY if not status.ready else DEGRADED if problems else READY
-    return ServiceStatus(name or _own_name(status), address, state, status.version, problems)
+    warnings = [f"{each.kind} {each.name}: {text}" for each in status.resources for text in each.warnings]
+    return ServiceStatus(name or _own_name(status), address, state, status.version, problems, warnings)
 
 
 def _own_name(status: pb.GetStatusResponse) -> str:
@@ -119,3 +122,6 @@ def _print(rows: Sequence[ServiceStatus], output: options.Output) -> None:
         for row in rows:
             for problem in row.problems:
                 echo_line(f"{row.service or row.address}: {problem}")
+        # Services of one process report each other's resources too.
+        for warning in dict.fromkeys(warning for row in rows for warning in row.warnings):
+            echo_line(f"Warning: {warning}")

@@ -35,10 +35,7 @@ def forwarder_item(announcer: Ref, status: pb.Forwarder) -> Item:
     is_enabled = status.condition == pb.FORWARDER_CONDITION_ENABLED
     health = Health.OK if is_enabled else BLOCKED.get(status.condition, Health.IDLE)
     state = enum_label(pb.ForwarderCondition, status.condition)
-    item = Item(announcer.sibling(FORWARDER.name, status.name), health, state, values, status)
-    if is_enabled and status.failures:
-        item.report(Health.WARNING, "RequestsFailing", status.last_error, "Check the tracker and spec.url.")
-    return item
+    return Item(announcer.sibling(FORWARDER.name, status.name), health, state, values, status)
 
 
 def announcer_facts(item: Item) -> dict[str, Cell]:

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from forebay.client.outfeed.client import OutfeedClient
-from forebay.console.formats import enum_label, format_number, format_time
+from forebay.console.formats import enum_label, format_time
 from forebay.console.forms import Field
 from forebay.console.kind import Action, Call, Kind
 from forebay.console.metrics import Metric
@@ -14,23 +14,14 @@ from forebay.console.widgets import Cell, Code, Number, Table, counter_facts
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.runtime.monitoring.status_page import Health
 
-BEHIND_SECONDS = 60
-"""Age of the oldest article at which a peer with a backlog counts as behind, as for the Backlogged condition."""
 MAX_DEAD_LETTERS = 1000
 TOTALS = ("offered", "accepted", "refused", "rejected", "requeued", "expired", "dropped", "dead_lettered")
-REMEDIES = {
-    "AUTH_FAILED": "Correct spec.auth or the password in its Secret.",
-    "TLS_FAILED": "Check spec.tls and the peer's certificate.",
-    "REFUSED": "Ask the peer's operator to allow this host.",
-    "ARTICLES_FAILED": "See the peer's replies under Refusals.",
-}
-DEFAULT_REMEDY = "Check that the peer is running, and that its address and port in the Peerfeed are right."
 REASON = Field("reason", "Reason contains", "Default: any reason.")
 MESSAGE_IDS = Field("ids", "Message IDs", "One per line, in angle brackets. Default: all.", multiline=True)
 
 
 def peer_item(outfeed: Ref, status: pb.PeerStatus) -> Item:
-    """Convert a peer's status, and find its problems."""
+    """Convert a peer's status. Its problems arrive as degradations of the Outfeed."""
     counters, oldest = status.counters, status.oldest_queued_age.ToSeconds()
     values = {
         "offered": counters.offered,
@@ -45,14 +36,6 @@ def peer_item(outfeed: Ref, status: pb.PeerStatus) -> Item:
     # A failing peer passes through CONNECTING at every retry.
     if status.state == pb.PEER_STATE_BACKING_OFF or (status.state == pb.PEER_STATE_CONNECTING and status.error_reason):
         item.health = Health.FAILED
-        remedy = f"{REMEDIES.get(status.error_reason, DEFAULT_REMEDY)} Its articles wait in the backlog."
-        item.report(Health.FAILED, "NotReached", status.last_error or status.reason, remedy)
-    elif status.state != pb.PEER_STATE_PAUSED and status.backlog.entries and oldest >= BEHIND_SECONDS:
-        message = f"the oldest waiting article is {format_number(oldest, 'seconds')} old"
-        item.report(Health.WARNING, "Behind", message, "Check its deferrals under Refusals, or allow more connections.")
-    if lost := counters.dropped + counters.expired:
-        message = f"articles dropped or expired since the Outfeed started: {lost:,}"
-        item.report(Health.WARNING, "ArticlesDropped", message, "See the reasons under Details, and spec.backlog.")
     return item
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from forebay.client.shovel import BACKLOG_UNKNOWN, ShovelClient
-from forebay.console.formats import enum_label, format_number
+from forebay.console.formats import enum_label
 from forebay.console.kind import Kind
 from forebay.console.metrics import Metric
 from forebay.console.model import Edge, Item, Snapshot
@@ -26,17 +26,13 @@ async def observe(session: Session) -> list[Item]:
 
 
 def shovel_item(ref: Ref, status: pb.GetShovelResponse) -> Item:
-    """Convert a shovel's status. Its problems other than lag arrive as degradations."""
+    """Convert a shovel's status. Its problems arrive as degradations."""
     values: dict[str, float] = {"delivered": status.delivered, "dead_lettered": status.dead_lettered}
     lag = status.lag.ToMilliseconds() / 1000
     if status.state not in BACKLOG_UNKNOWN:
         values |= {"backlog": status.backlog, "lag": lag}
     health, state = HEALTH.get(status.state, Health.IDLE), enum_label(pb.ShovelState, status.state)
-    item = Item(ref, health, state, values, status)
-    if status.lagging:
-        message = f"a message has waited in the source for {format_number(lag, 'seconds')}, which exceeds spec.maxLag"
-        item.report(Health.WARNING, "Behind", message, "Fix a failing endpoint, or speed up the destination.")
-    return item
+    return Item(ref, health, state, values, status)
 
 
 def facts(item: Item) -> dict[str, Cell]:

@@ -93,6 +93,11 @@ class PooledConnection:
         self._taken = 0
         """Number of articles that are neither settled nor requeued."""
 
+    @property
+    def is_idle(self) -> bool:
+        """Whether the connection is established and has no article in flight."""
+        return self.is_up and not self._taken
+
     def take(self, limit: int) -> list[Token]:  # noqa: D102
         if self._pool.disconnects.isolating:
             limit = min(limit, 1 - self._taken)
@@ -147,6 +152,9 @@ class ConnectionPool:
         self._numbers = count(1)
         self._host = 0
         self._cause: CloseCause | None = None
+        self._failing_since: float | None = None
+        self._failure: CloseReason | None = None
+        """The latest failure since `_failing_since`. A handshake alone does not end it, unlike `error_cause`."""
         self._dial: asyncio.Task[None] | None = None
         self._initial = settings.initial
         """Initial connections that remain to be opened."""
@@ -170,6 +178,11 @@ class ConnectionPool:
     def error_cause(self) -> CloseCause | None:
         """The cause of `last_error`; None while connected or if there was no error."""
         return None if self.is_up else self._cause
+
+    def lasting_failure(self, seconds: float) -> CloseReason | None:
+        """Return the latest failure if the peer has not worked for at least `seconds`."""
+        since = self._failing_since
+        return self._failure if since is not None and self._clock.monotonic() - since >= seconds else None
 
     @property
     def dialing(self) -> bool:
@@ -211,6 +224,14 @@ class ConnectionPool:
         if (self._initial or (busy and self._was_busy)) and self._may_add(limit):
             self._open()
         self._was_busy = busy
+        if self._failure and not waiting and self._needs_nothing():
+            self._cause = None
+            self._end_failure()
+
+    def _needs_nothing(self) -> bool:
+        """Return whether no attempt and no article is outstanding, as after a peer has closed an idle connection."""
+        is_retrying = bool(self._initial) and not self.is_up
+        return not is_retrying and all(pooled.is_idle for pooled in self._connections)
 
     def _shrink(self, limit: int) -> None:
         active = [pooled for pooled in self._connections if not pooled.connection.close_requested]
@@ -231,6 +252,7 @@ class ConnectionPool:
     def hold(self, reason: str, grace: float) -> None:
         """Close all connections and open none until `release`."""
         self.held = reason
+        self._failing_since = None
         for pooled in list(self._connections):
             pooled.connection.close(reason, grace)
 
@@ -260,7 +282,9 @@ class ConnectionPool:
 
     def fail(self, reason: str) -> None:
         """Record that the peer is failing on every article, close all connections and back off."""
-        self._record_error(CloseReason(CloseCause.ARTICLES_FAILED, reason))
+        failure = CloseReason(CloseCause.ARTICLES_FAILED, reason)
+        self._record_error(failure)
+        self._record_failure(failure)
         self._backoff.fail()
         for pooled in list(self._connections):
             pooled.connection.close(reason)
@@ -268,6 +292,7 @@ class ConnectionPool:
     def first_reply(self, pooled: PooledConnection) -> None:
         """Reset the backoff when a connection receives its first valid reply to an article."""
         pooled.has_replied = True
+        self._end_failure()
         self._backoff.reset()
         log.debug("first valid reply from peer", peer=self._peer, line=pooled.number, address=pooled.address)
 
@@ -291,6 +316,11 @@ class ConnectionPool:
             self._backoff.fail()
             if close_reason.cause is not CloseCause.INTERNAL_ERROR:
                 self._host += 1
+            if not self.is_up:
+                self._record_failure(close_reason)
+                if not pooled.is_up:
+                    # Retry even if no article waits. Nothing else would show that the peer has recovered.
+                    self._initial = max(self._initial, 1)
         log.info(
             "connection closed",
             peer=self._peer,
@@ -305,6 +335,15 @@ class ConnectionPool:
         self.last_error = close_reason.reason
         self._cause = close_reason.cause
         self.last_error_at = self._clock.wall()
+
+    def _record_failure(self, failure: CloseReason) -> None:
+        self._failure = failure
+        if self._failing_since is None and not self.held:
+            self._failing_since = self._clock.monotonic()
+
+    def _end_failure(self) -> None:
+        self._failure = None
+        self._failing_since = None
 
     def _open(self) -> None:
         self._initial = max(0, self._initial - 1)

@@ -152,11 +152,16 @@ async def test_publishing_node_reports_the_wait_and_its_remedy(gateway, device):
     await create(gateway)
     await until_obstacle(device, "", durable=True)
     peer_id = await stop(gateway, device)
-    [found] = device.server.service.degradations()
+
+    def reported():
+        # On a slow machine, the stopped gateway is also reported as an entry of spec.peers.
+        return [each for each in device.server.service.degradations() if each.reason != "PeerUnreachable"]
+
+    [found] = reported()
     assert found.reason == "SubscriptionUnreachable"
     assert f"forebay conduit close {peer_id.hex()}" in found.message
     await device.close_session(peer_id=peer_id)
-    assert not device.server.service.degradations()
+    assert not reported()
 
 
 async def test_replacement_takes_over_from_a_gateway(gateway, device, make_node, valkey):

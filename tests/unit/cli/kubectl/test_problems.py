@@ -43,6 +43,30 @@ def test_unhealthy_peerfeed_suggests_the_peers_command(reported):
     ]
 
 
+def test_refused_login_is_one_problem_and_other_problems_of_the_outfeed_remain():
+    west = peerfeed(
+        "west",
+        READY,
+        condition("Connected", "False", "NotReached", "481 no; retrying"),
+        condition("AuthFailed", "True", "LoginRefused", "481 no; fix spec.auth"),
+        condition("Backlogged"),
+    )
+    message = "LoginRefused: west: 481 no; correct spec.auth; DiskFull: new articles are refused"
+    hub = outfeed("hub", READY, condition("Degraded", "True", "LoginRefused", message))
+    found = problems([Branch(hub, children=[Branch(west)])])
+    assert [(each.title, each.condition.reason, each.condition.message) for each in found] == [
+        ("Outfeed/hub", "DiskFull", "DiskFull: new articles are refused"),
+        ("Peerfeed/west", "LoginRefused", "481 no; fix spec.auth"),
+    ]
+
+
+def test_unavailable_spill_is_one_problem_and_is_shown_even_if_the_spill_is_not_listed():
+    spill = Branch(resource("Spill", "main", condition("Ready", "False", "SpillUnavailable")))
+    hub = Branch(outfeed("hub", READY, condition("Degraded", "True", "SpillUnavailable", "SpillUnavailable: down")))
+    assert [each.title for each in problems([spill, hub])] == ["Spill/main"]
+    assert [each.title for each in problems([hub])] == ["Outfeed/hub"]
+
+
 def test_disabled_forwarder_suggests_the_forwarders_command():
     disabled = condition("Disabled", "True", "NameUnknown")
     assert problems_of(forwarder("west", READY, disabled)) == [

@@ -25,6 +25,10 @@ def test_connected_is_false_with_the_last_error_while_the_peer_is_unreachable():
     assert evaluate(pb.PEER_STATE_BACKING_OFF, REACHED, reason="connection refused") == LOST
 
 
+def test_connected_is_true_for_an_idle_peer_whose_last_error_is_over():
+    assert evaluate(pb.PEER_STATE_IDLE, LOST, last_error="400 idle timeout") == REACHED
+
+
 def test_connected_is_false_while_the_peer_is_paused():
     verdict = evaluate(pb.PEER_STATE_PAUSED, REACHED, reason="spec.pause is set")
     assert verdict == ("False", "PeerPaused", "sending is paused: spec.pause is set")

@@ -63,12 +63,16 @@ async def test_connect_if_needed_dials_the_first_host_immediately(pool, fake_con
     assert (pool.dialing, pool.is_up) == (True, False)
 
 
-async def test_new_pool_dials_once_even_with_an_empty_queue(pool, fake_connections):
+async def test_new_pool_dials_until_it_has_connected_once_even_with_an_empty_queue(pool, fake_connections):
     pool.poll(0, 0.0)
-    fake_connections.last.end()
+    fake_connections.last.end("cannot connect")
     wait(pool, 60)
     pool.poll(0, 0.0)
-    assert len(fake_connections.created) == 1
+    fake_connections.last.open()
+    fake_connections.last.end("400 idle timeout")
+    wait(pool, 60)
+    pool.poll(0, 0.0)
+    assert len(fake_connections.created) == 2
 
 
 async def test_pool_dials_one_connection_at_a_time(pool, fake_connections):
@@ -300,6 +304,49 @@ async def test_backoff_grows_while_the_peer_replies_only_with_errors(pool, fake_
         waits.append(pool.next_try_in)
         wait(pool, waits[-1])
     assert waits == [2, 4, 8]
+
+
+async def test_failure_lasts_across_retries_until_the_peer_is_connected(pool, fake_connections):
+    pool.poll(0, 0.0)
+    fake_connections.last.end("cannot connect")
+    wait(pool, 9)
+    pool.poll(0, 0.0)
+    assert pool.lasting_failure(10) is None
+    wait(pool, 1)
+    assert pool.lasting_failure(10).reason == "cannot connect"
+    fake_connections.last.open()
+    pool.poll(0, 0.0)
+    assert pool.lasting_failure(0) is None
+
+
+async def test_failure_with_articles_in_flight_lasts_until_the_peer_answers_one(pool, fake_connections):
+    pool.source.waiting = tokens(1)
+    pool.poll(1, 0.0)
+    fake_connections.last.open()
+    fake_connections.last.end("480 login required", CloseCause.AUTH_FAILED)
+    wait(pool, 10)
+    pool.poll(1, 0.0)
+    fake_connections.last.open()
+    sent = fake_connections.last.feed.take(1)
+    pool.poll(0, 0.0)
+    assert pool.lasting_failure(10).cause is CloseCause.AUTH_FAILED
+    fake_connections.last.feed.settle(Outcome.ACCEPTED, sent, "239")
+    assert pool.lasting_failure(0) is None
+
+
+async def test_peer_that_closes_an_idle_connection_is_not_failing(pool, fake_connections):
+    pool.poll(0, 0.0)
+    fake_connections.last.open()
+    fake_connections.last.end("400 idle timeout")
+    pool.poll(0, 0.0)
+    assert (pool.lasting_failure(0), pool.error_cause) == (None, None)
+
+
+async def test_paused_peer_is_not_failing(pool, fake_connections):
+    pool.poll(1, 0.0)
+    fake_connections.last.end("cannot connect")
+    pool.hold("paused", 0)
+    assert pool.lasting_failure(0) is None
 
 
 # Pool size and start delay

@@ -171,6 +171,11 @@ class SessionManager:
         peer = self.peers.by_address(source)
         return peer if peer and peer.state is PeerState.ESTABLISHED else None
 
+    def reaches(self, address: Hashable) -> bool:
+        """Return whether an address has a connected peer, or belongs to this node."""
+        peer = self.peers.by_address(address)
+        return address in self._own_addresses or (peer is not None and peer.connected)
+
     def on_scout(self, scout: Scout, source: Hashable, now: float) -> list[AddressedMessage]:
         """Reply to a SCOUT with HELLO, or with a keepalive if its sender may have missed that it has a session."""
         scouter = read_peer_id(scout.properties)

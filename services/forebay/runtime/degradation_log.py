@@ -12,6 +12,8 @@ log = structlog.stdlib.get_logger(__name__)
 CHECK_SECONDS = 2.0
 REPEAT_SECONDS = 60.0
 """Minimum interval between warnings for one reason."""
+MAX_LISTED = 5
+"""Maximum number of problems in one warning."""
 
 
 async def log_degradations(current: Callable[[], Iterable[Degradation]]) -> None:
@@ -21,12 +23,15 @@ async def log_degradations(current: Callable[[], Iterable[Degradation]]) -> None
     reported: set[str] = set()
     while True:
         await asyncio.sleep(CHECK_SECONDS)
-        found = {each.reason: each.message for each in current()}
+        found: dict[str, list[str]] = {}
+        for each in current():
+            text = f"{each.kind} {each.name}: {each.message}" if each.kind else each.message
+            found.setdefault(each.reason, []).append(text)
         for reason in sorted(reported.difference(found)):
             log.info("no longer degraded", reason=reason)
             reported.remove(reason)
-        for reason, message in found.items():
+        for reason, problems in found.items():
             if loop.time() >= quiet_until.get(reason, 0.0):
-                log.warning("degraded", reason=reason, problem=message)
+                log.warning("degraded", reason=reason, problem="; ".join(problems[:MAX_LISTED]), count=len(problems))
                 quiet_until[reason] = loop.time() + REPEAT_SECONDS
                 reported.add(reason)

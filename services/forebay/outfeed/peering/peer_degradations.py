@@ -1,0 +1,54 @@
+"""Decides which problems of a peer the Outfeed reports. Every view shows this list."""
+
+from collections.abc import Iterator
+
+from forebay.outfeed.peering.peer import Peer
+from forebay.outfeed.peering.peer_status import waiting_ages
+from forebay.outfeed.sending.close_reason import CloseCause
+from forebay.runtime.service import GRACE_SECONDS, Degradation
+
+KIND = "Peerfeed"
+BEHIND_SECONDS = 60.0
+"""Time that the oldest article must have waited for a peer with a backlog in Redis to count as behind."""
+REMEDIES = {
+    CloseCause.TLS_FAILED: "check spec.tls and the peer's certificate",
+    CloseCause.REFUSED: "ask the peer's administrator to accept this feed",
+    CloseCause.ARTICLES_FAILED: "see the peer's replies with `forebay outfeed refusals`",
+    CloseCause.INTERNAL_ERROR: "check the Outfeed's disk",
+}
+DEFAULT_REMEDY = "check that the peer is running, and that the Peerfeed has its address and port"
+
+
+def peer_degradations(peer: Peer, now: float) -> Iterator[Degradation]:
+    """Yield why a peer's articles wait, unless that is intended, and its recent losses. `now` is the Unix time."""
+    name = peer.options.name
+    if peer.options.problem:
+        yield Degradation("PeerMisconfigured", f"sending is paused: {peer.options.problem}", KIND, name)
+    elif failure := connection_failure(peer):
+        yield failure
+    elif not peer.pool.held and _is_behind(peer, now):
+        problem = "articles have waited for over a minute: check the peer's deferrals, or raise spec.connections.max"
+        yield Degradation("Behind", problem, KIND, name)
+    if reasons := ", ".join(sorted(peer.losses.reasons)):
+        problem = f"articles for {name} were dropped ({reasons}): restore the peer or raise the limit"
+        yield Degradation("ArticlesDropped", problem, KIND, name)
+
+
+def connection_failure(peer: Peer) -> Degradation | None:
+    """Return the degradation of a peer that has been failing for longer than a restart takes."""
+    failure = peer.pool.lasting_failure(GRACE_SECONDS)
+    if failure is None:
+        return None
+    if failure.cause is CloseCause.AUTH_FAILED:
+        problem = f"{failure.reason}; correct spec.auth or the password in its Secret"
+        return Degradation("LoginRefused", problem, KIND, peer.options.name)
+    remedy = REMEDIES.get(failure.cause, DEFAULT_REMEDY)
+    return Degradation("NotReached", f"{failure.reason}; {remedy}", KIND, peer.options.name)
+
+
+def _is_behind(peer: Peer, now: float) -> bool:
+    state = peer.spool.state
+    if not (state.backlog + state.deferred + state.resend).entries:
+        return False
+    oldest_seconds = max(waiting_ages(peer.feed, now).values(), default=0) / 1000
+    return oldest_seconds - peer.options.flow.delay >= BEHIND_SECONDS
