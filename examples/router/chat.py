@@ -29,7 +29,7 @@ def say(member: Thread, domains: str, line: str) -> None:
 
 async def main(name: str, domains: str, *routers: str) -> None:
     async with Process.connect(routers, name) as process:
-        member = await process.thread(name, on_message, on_event=on_event)
+        member = await process.thread(name, on_message, on_event=on_event, on_error="reject")
         member.join(HALL)
         print(f"you are {member.address}", flush=True)
         while line := await asyncio.to_thread(sys.stdin.readline):

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import pytest
 
-from forebay.client.router import DroppedError, OutcomeUnknownError, Process, ProcessSettings
+from forebay.client.router import DroppedError, OutcomeUnknownError, Process, ProcessSettings, QueueLimits
 from forebay.router.links.settings import LinkSettings, LinksSettings
 from forebay.router.settings import RouterSettings
 from support.common.environment import CHECKOUT
@@ -136,3 +136,20 @@ async def test_confirmed_and_balanced_sends_work_through_a_released_router(relea
         assert len(inbox.messages) == 11
         with pytest.raises(DroppedError, match="skal-drop-no-members"):
             await bob.send_confirmed("nobody@new", "job", balanced=True)
+
+        # The probes that end a mutual wait pass a router that does not know them.
+        async def ask(thread, message):
+            await eventually(lambda: alice.gate.blockers or replies)
+            replies.append(await thread.request(message.sender, "question", timeout=120))
+
+        async def answer(thread, message):
+            thread.reply(message, "answer")
+
+        replies = []
+        await there.thread("asker", ask, queue=QueueLimits(high=2, low=1))
+        alice = await here.thread("answerer", answer)
+        for _ in range(4):
+            alice.send("asker@old", "job")
+        await eventually(lambda: len(replies) == 4)
+        [alarm] = await eventually(router.switch.alarms.raised)
+        assert "wait for each other" in alarm.comment

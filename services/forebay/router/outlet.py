@@ -68,8 +68,8 @@ class Outlet:
         self.spilling = False
         """Whether the overflow holds parcels, so that new ones must queue behind them."""
         self._parcels: deque[pb.Parcel] = deque()
-        self._signals: dict[tuple[str, str, pb.SignalKind], pb.Signal] = {}
-        """In order. One signal per pair of threads and kind suffices, because waiting senders repeat theirs."""
+        self._signals: dict[tuple[str, str, pb.SignalKind, str, int], pb.Signal] = {}
+        """In order. One copy of each signal suffices, because waiting senders repeat theirs."""
         self._receipts: list[pb.Receipt] = []
         self._obituaries: list[pb.Obituary] = []
         self._waiters: dict[Waiter, None] = {}
@@ -120,7 +120,7 @@ class Outlet:
 
     def signal(self, signal: pb.Signal) -> None:
         """Queue a signal."""
-        key = (signal.sender, signal.recipient, signal.kind)
+        key = (signal.sender, signal.recipient, signal.kind, signal.probe.origin, signal.probe.wait)
         self._signals.pop(key, None)
         self._signals[key] = signal
         self.wake()

@@ -1,6 +1,7 @@
 """xoff, xon and ntf-xon between processes of one router."""
 
 import asyncio
+import threading
 
 import pytest
 
@@ -249,3 +250,22 @@ async def test_a_process_that_reads_nothing_makes_its_senders_wait_and_nothing_i
     await alice.drain()
     await inbox.wait_for_messages(sent)
     assert len(inbox.messages) == sent
+
+
+async def test_blocking_handler_gets_replies_from_the_sender_that_it_has_paused(attach):
+    replies = []
+    is_paused = threading.Event()
+
+    async def answer(thread, message):
+        thread.reply(message, "answer")
+
+    def ask(thread, message):
+        is_paused.wait(60)
+        replies.append(thread.request(message.sender, "question", timeout=600))
+
+    flow = FlowSettings(max_probe_interval=0.05, block_limit=600.0)
+    await (await attach("two", settings(flow))).thread("bob", ask)
+    alice = await (await attach("one", settings(flow))).thread("alice", answer)
+    await fill(alice, 6)
+    is_paused.set()
+    await eventually(lambda: len(replies) == 6)

@@ -134,14 +134,14 @@ async def test_request_within_a_process_receives_its_reply(process):
     assert (reply.name, reply.body, reply.fields, reply.sender) == ("answer", b"xx", {"asked": "ask"}, "bob@local")
 
 
-async def test_replying_to_a_non_request_raises_value_error(process):
+async def test_reply_to_a_plain_message_is_discarded(process):
     inbox = Inbox()
     bob = await process.thread("bob", inbox)
     alice = await process.thread("alice")
     alice.send("bob", "m")
     [message] = await inbox.wait_for_messages(1)
-    with pytest.raises(ValueError, match="not a request"):
-        bob.reply(message, "answer")
+    bob.reply(message, "answer")
+    assert len(alice.queue) == 0
 
 
 async def test_local_message_to_a_stopping_thread_is_dropped_and_reported(process):

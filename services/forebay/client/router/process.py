@@ -20,7 +20,7 @@ class Process(BaseProcess):
             async def greet(thread: Thread, message: Message) -> None:
                 thread.reply(message, "greeting", b"hello " + message.body)
 
-            greeter = await process.thread("greeter", greet)
+            greeter = await process.thread("greeter", greet, on_error="reject")
             await greeter.wait()
 
     If the connection fails, the process attaches again, to another router if it has several. It then retransmits

@@ -20,18 +20,17 @@ class FlowSettings:
     repeat: float = 0.05
     """Delay before a paused sender first repeats ntf-xon. The delay then doubles."""
     max_probe_interval: float = 1.0
-    """Maximum delay between repeats."""
+    """Maximum delay between repeats, and the interval at which a paused sender probes its recipients."""
     block_limit: float = 30.0
-    """Time without progress after which a paused sender resumes anyway and raises an alarm.
-
-    This breaks the deadlock of two threads that have filled each other's queues.
-    """
+    """Time after which a paused sender resumes anyway and raises an alarm, unless its recipient is working."""
+    handler_limit: float = field(default=900.0, kw_only=True)
+    """Time for one message after which a handler counts as stuck, so that its thread is no longer working."""
 
     if TYPE_CHECKING:
         longest_repeat: float = field(default=0, kw_only=True)
 
     def __post_init__(self) -> None:
-        check_fields(self, as_seconds, "repeat", "max_probe_interval", "block_limit")
+        check_fields(self, as_seconds, "repeat", "max_probe_interval", "block_limit", "handler_limit")
 
 
 @dataclass(slots=True)
@@ -50,27 +49,27 @@ class Throttle:
         self._settings = settings
         self._blocks: dict[str, _Block] = {}
 
-    @property
-    def blocked(self) -> bool:
-        """Whether any recipient has sent xoff and no xon since."""
-        return bool(self._blocks)
+    def __len__(self) -> int:
+        return len(self._blocks)
 
     @property
     def blockers(self) -> list[str]:
-        """The addresses of those recipients."""
+        """The addresses of the recipients that have sent xoff and no xon since."""
         return list(self._blocks)
 
-    def xoff(self, blocker: str, now: float) -> None:
-        """Start waiting for a recipient. A repeated xoff changes nothing."""
-        if blocker not in self._blocks:
-            self._blocks[blocker] = _Block(now, now + self._settings.repeat, self._settings.repeat)
+    def xoff(self, blocker: str, now: float) -> bool:
+        """Start waiting for a recipient, and return whether that wait is new. A repeated xoff changes nothing."""
+        if blocker in self._blocks:
+            return False
+        self._blocks[blocker] = _Block(now, now + self._settings.repeat, self._settings.repeat)
+        return True
 
     def xon(self, blocker: str) -> bool:
         """Stop waiting for a recipient, and return whether it was being waited for."""
         return self._blocks.pop(blocker, None) is not None
 
     def progress(self, blocker: str, now: float) -> None:
-        """Restart the block limit, because a recipient is still receiving."""
+        """Restart the block limit, because a recipient is still receiving or working."""
         if block := self._blocks.get(blocker):
             block.since = now
 

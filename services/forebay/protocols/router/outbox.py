@@ -71,6 +71,8 @@ class Chunk:
 class Outbox:
     """Numbers messages, groups them into chunks, and retains each chunk until its receipt arrives."""
 
+    awaits_handler = False
+
     def __init__(
         self, sender: str, recipient: str, incarnation: int, settings: OutboxSettings, group: str = ""
     ) -> None:
@@ -116,6 +118,10 @@ class Outbox:
         self._rewound: tuple[int, float] = (0, 0.0)
         self._probed = -1.0
         """Monotonic time of the last probe."""
+
+    def threads(self) -> list[str]:
+        """Return the address of the recipient, unless it is a group."""
+        return [] if self.multicast else [self.recipient]
 
     @property
     def multicast(self) -> bool:

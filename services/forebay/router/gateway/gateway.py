@@ -146,7 +146,9 @@ class Gateway:
         self._swept = now
         for principals, caller in list(self._callers.items()):
             for key, sender in list(caller.senders.items()):
-                if not sender.calls and sender.thread.done() and now - sender.used > IDLE_SECONDS:
+                is_idle = not sender.calls and sender.thread.done() and now - sender.used > IDLE_SECONDS
+                # The successor of a paused thread would send to the full recipient.
+                if is_idle and (sender.thread.result().ending or not sender.thread.result().gate.blockers):
                     del caller.senders[key]
                     sender.thread.result().stop()
             if not caller.senders:

@@ -74,7 +74,7 @@ async def send(thread: Thread, request: pb.SendRequest) -> pb.SendResponse:
     receipts: list[asyncio.Future[None]] = []
     try:
         for message in request.messages:
-            if thread.gate.held:
+            if thread.gate.paused:
                 await thread.drain()
             receipt = thread.send_confirmed(
                 request.recipient,
@@ -98,7 +98,7 @@ async def send(thread: Thread, request: pb.SendRequest) -> pb.SendResponse:
 
 async def request_reply(thread: Thread, request: pb.RequestRequest) -> pb.RequestResponse:
     """Send a request, and wait for its reply until the call ends. Raises `ServiceError` if it is lost."""
-    if thread.gate.held:
+    if thread.gate.paused:
         await thread.drain()
     message = request.message
     try:

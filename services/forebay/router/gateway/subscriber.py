@@ -166,7 +166,7 @@ class Subscriber:
                 continue
             if ack.HasField("reply") and message.head.flags & REQUEST:
                 check_message(f"acks[{index}].reply", ack.reply)
-                if thread.gate.held:
+                if thread.gate.paused:
                     await thread.drain()
                 thread.reply(message, ack.reply.name, ack.reply.body, read_fields(ack.reply.fields))
             thread.ack(message)

@@ -8,10 +8,10 @@ def test_a_sender_waits_until_every_xoff_is_cancelled():
     throttle.xoff("b@x", 0.0)
     throttle.xoff("c@x", 0.0)
     assert throttle.xon("b@x")
-    assert throttle.blocked
+    assert len(throttle) == 1
     assert throttle.blockers == ["c@x"]
     assert throttle.xon("c@x")
-    assert not throttle.blocked
+    assert len(throttle) == 0
 
 
 def test_one_xon_cancels_all_xoffs_of_a_recipient():
@@ -19,14 +19,14 @@ def test_one_xon_cancels_all_xoffs_of_a_recipient():
     for now in range(3):
         throttle.xoff("b@x", float(now))
     assert throttle.xon("b@x")
-    assert not throttle.blocked
+    assert len(throttle) == 0
 
 
 def test_xon_from_another_recipient_does_not_unblock_the_sender():
     throttle = Throttle(SETTINGS)
     throttle.xoff("b@x", 0.0)
     assert not throttle.xon("c@x")
-    assert throttle.blocked
+    assert len(throttle) == 1
 
 
 def test_ntf_xon_is_resent_with_backoff_until_xon():

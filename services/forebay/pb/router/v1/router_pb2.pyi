@@ -37,6 +37,8 @@ class SignalKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     SIGNAL_KIND_XOFF: _ClassVar[SignalKind]
     SIGNAL_KIND_NTF_XON: _ClassVar[SignalKind]
     SIGNAL_KIND_XON: _ClassVar[SignalKind]
+    SIGNAL_KIND_PROBE: _ClassVar[SignalKind]
+    SIGNAL_KIND_WORKING: _ClassVar[SignalKind]
 
 class Outcome(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -84,6 +86,8 @@ SIGNAL_KIND_UNSPECIFIED: SignalKind
 SIGNAL_KIND_XOFF: SignalKind
 SIGNAL_KIND_NTF_XON: SignalKind
 SIGNAL_KIND_XON: SignalKind
+SIGNAL_KIND_PROBE: SignalKind
+SIGNAL_KIND_WORKING: SignalKind
 OUTCOME_UNSPECIFIED: Outcome
 OUTCOME_RECEIVED: Outcome
 OUTCOME_GAP: Outcome
@@ -277,17 +281,31 @@ class Parcel(_message.Message):
     held_ticket: int
     def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., incarnation: _Optional[int] = ..., first: _Optional[int] = ..., count: _Optional[int] = ..., floor: _Optional[int] = ..., ttl: _Optional[int] = ..., flags: _Optional[int] = ..., messages: _Optional[bytes] = ..., group: _Optional[str] = ..., probe_name: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., queued_ms: _Optional[int] = ..., held_for: _Optional[str] = ..., except_threads: _Optional[_Iterable[str]] = ..., held_ticket: _Optional[int] = ...) -> None: ...
 
+class WaitProbe(_message.Message):
+    __slots__ = ("origin", "wait", "has_producer", "awaits_handler")
+    ORIGIN_FIELD_NUMBER: _ClassVar[int]
+    WAIT_FIELD_NUMBER: _ClassVar[int]
+    HAS_PRODUCER_FIELD_NUMBER: _ClassVar[int]
+    AWAITS_HANDLER_FIELD_NUMBER: _ClassVar[int]
+    origin: str
+    wait: int
+    has_producer: bool
+    awaits_handler: bool
+    def __init__(self, origin: _Optional[str] = ..., wait: _Optional[int] = ..., has_producer: _Optional[bool] = ..., awaits_handler: _Optional[bool] = ...) -> None: ...
+
 class Signal(_message.Message):
-    __slots__ = ("sender", "recipient", "kind", "ttl")
+    __slots__ = ("sender", "recipient", "kind", "ttl", "probe")
     SENDER_FIELD_NUMBER: _ClassVar[int]
     RECIPIENT_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     TTL_FIELD_NUMBER: _ClassVar[int]
+    PROBE_FIELD_NUMBER: _ClassVar[int]
     sender: str
     recipient: str
     kind: SignalKind
     ttl: int
-    def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., kind: _Optional[_Union[SignalKind, str]] = ..., ttl: _Optional[int] = ...) -> None: ...
+    probe: WaitProbe
+    def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., kind: _Optional[_Union[SignalKind, str]] = ..., ttl: _Optional[int] = ..., probe: _Optional[_Union[WaitProbe, _Mapping]] = ...) -> None: ...
 
 class Receipt(_message.Message):
     __slots__ = ("sender", "recipient", "incarnation", "first", "count", "outcome", "flags", "extra", "ttl", "notice", "load", "prefetch", "concurrent")

@@ -101,6 +101,8 @@ class _Member:
 class Balancer:
     """The messages of one name from one thread to one group. Members' filters can differ by message name."""
 
+    awaits_handler = True
+
     def __init__(
         self, probe: pb.Parcel, pool: OutboxPool, outgoing: RequestBuffer, settings: ProcessSettings, now: float
     ) -> None:
@@ -144,6 +146,10 @@ class Balancer:
     def empty(self) -> bool:
         """Whether every message has its outcome."""
         return not (self._backlog or any(member.unhandled for member in self._members.values()))
+
+    def threads(self) -> list[str]:
+        """Return the addresses of the members that have unhandled messages of this balancer."""
+        return [address for address, member in self._members.items() if member.unhandled]
 
     def put(
         self,

@@ -1,11 +1,9 @@
 """Asks a router that has a Spill to keep the broadcasts for threads that have fallen behind."""
 
 from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.protocols.router.endpoint.flow_gate import ROUTER
 from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
 from forebay.protocols.router.endpoint.thread import Thread
-
-ROUTER = ""
-"""Stands for the router among the senders that wait for a thread's xon."""
 
 
 class BroadcastFlow:

@@ -10,7 +10,8 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import split
 from forebay.protocols.router.endpoint.broadcast_flow import BroadcastFlow
 from forebay.protocols.router.endpoint.broadcast_gaps import BroadcastGaps
-from forebay.protocols.router.endpoint.thread import Thread, ThreadHost
+from forebay.protocols.router.endpoint.thread import Thread
+from forebay.protocols.router.endpoint.wait_probes import ProbeHost, WaitProbes
 from forebay.protocols.router.events import Crashed, Failure
 from forebay.protocols.router.flags import CONFIRM, MAY_DECLINE, MULTICAST, REPLY, REQUEST, URGENT
 from forebay.protocols.router.groups import GroupFilters
@@ -35,7 +36,7 @@ MAX_RECEIPT_COUNT = 2**32 - 1
 log = LibraryLogger(__name__)
 
 
-class DispatchHost(ThreadHost, Protocol):
+class DispatchHost(ProbeHost, Protocol):
     """The part of a process that its dispatcher uses."""
 
     name: str
@@ -49,6 +50,7 @@ class InboundDispatcher:
     def __init__(self, process: DispatchHost) -> None:
         self.broadcasts = BroadcastFlow(process.outgoing)
         self.gaps = BroadcastGaps()
+        self.wait_probes = WaitProbes(process)
         self._process = process
         self._sequences = SequenceTracker()
         self._overflowing: set[Thread] = set()
@@ -91,7 +93,7 @@ class InboundDispatcher:
 
     def _signals(self, signals: Iterable[pb.Signal]) -> None:
         for signal in signals:
-            self._signal(signal)
+            self.signal(signal)
 
     def _obituaries(self, obituaries: Iterable[pb.Obituary]) -> None:
         for obituary in obituaries:
@@ -249,10 +251,11 @@ class InboundDispatcher:
             self._overflowing.discard(thread)
             thread.clear_alarm(ALARM_GROUP_OVERFLOW)
 
-    def _signal(self, signal: pb.Signal) -> None:
+    def signal(self, signal: pb.Signal) -> None:
+        """Handle a flow control signal."""
         thread = self._process.local(signal.recipient)
         if signal.kind == pb.SIGNAL_KIND_NTF_XON:
-            if thread is None or thread.ending or thread.queue.low:
+            if thread is None or thread.admits(signal.sender):
                 self._process.outgoing.signal(signal.recipient, signal.sender, pb.SIGNAL_KIND_XON)
             else:
                 thread.gate.waiters.add(signal.sender)
@@ -262,6 +265,10 @@ class InboundDispatcher:
             thread.gate.xoff(signal.sender)
         elif signal.kind == pb.SIGNAL_KIND_XON:
             thread.gate.xon(signal.sender)
+        elif signal.kind == pb.SIGNAL_KIND_PROBE:
+            self.wait_probes.received(thread, signal)
+        elif signal.kind == pb.SIGNAL_KIND_WORKING:
+            thread.gate.working(signal.sender)
 
     def _receipts(self, receipts: Iterable[pb.Receipt]) -> None:
         outboxes = self._process.outboxes

@@ -2,10 +2,16 @@
 
 import asyncio
 from collections.abc import Callable
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
+from forebay.protocols.router.endpoint.turn import Destination, current_turn, note_wait
 from forebay.protocols.router.flow_control import FlowSettings, Throttle, Waiters
 from forebay.runtime import Clock
+
+ROUTER = ""
+"""Stands for the router among the senders that wait for a thread's xon."""
+PROBES_PER_BLOCK_LIMIT = 4
+"""Minimum number of chances that a working recipient gets to answer."""
 
 
 class SendWindow(Protocol):
@@ -14,10 +20,28 @@ class SendWindow(Protocol):
     recipient: str
     nbytes: int
     full: bool
+    awaits_handler: bool
+    """Whether the window reopens only when messages are handled."""
+
+    def threads(self) -> list[str]:
+        """Return the addresses of the threads whose receipts reopen the window."""
+
+
+class Wait(NamedTuple):
+    """One cause of a pause: an xoff, or a full send window."""
+
+    id: int
+    threads: list[str]
+    awaits_handler: bool
+    is_cyclic: bool
 
 
 class FlowGate:
-    """Tracks what a thread is waiting for, and wakes its handler loop and `drain` callers."""
+    """Tracks what a thread is waiting for, and wakes its handler loop and `drain` callers.
+
+    A wait that is part of a cycle does not stop the handler. It stops the sources of new work instead: producers, which
+    call `drain` from outside a handler, and senders that are not part of the cycle.
+    """
 
     def __init__(
         self,
@@ -25,20 +49,31 @@ class FlowGate:
         clock: Clock,
         request_xon: Callable[[str], None],
         on_overdue: Callable[[str], None],
+        send_probes: Callable[[], None],
     ) -> None:
         """`request_xon` sends ntf-xon to a recipient. `on_overdue` is called when a wait reaches the block limit."""
+        self.paused = False
+        """Whether producers must wait."""
         self.held = False
         """Whether the thread must pause before it handles more messages."""
         self.waiters = Waiters()
         """Senders that are waiting for this thread's xon."""
+        self.cycle_senders: set[str] = set()
+        """The threads that wait for this one in a cycle. Empty unless a wait is cyclic."""
         self._throttle = Throttle(settings)
         self._full: set[SendWindow] = set()
+        self._cyclic: set[str | SendWindow] = set()
         self._clock = clock
         self._request_xon = request_xon
         self._on_overdue = on_overdue
-        self._draining: list[asyncio.Future[None]] = []
+        self._send_probes = send_probes
+        self._probe_interval = min(settings.max_probe_interval, settings.block_limit / PROBES_PER_BLOCK_LIMIT)
+        self._producers: list[asyncio.Future[None]] = []
+        self._handlers: list[asyncio.Future[None]] = []
+        """Like `_producers`, for calls of `drain` from a handler."""
         self._sleeping: asyncio.Future[None] | None = None
         self._timer: asyncio.TimerHandle | None = None
+        self._probe_timer: asyncio.TimerHandle | None = None
         self._closed = False
 
     @property
@@ -46,52 +81,102 @@ class FlowGate:
         """Recipients that the thread is waiting for."""
         return self._throttle.blockers
 
+    @property
+    def has_producer(self) -> bool:
+        """Whether code outside a handler is waiting in `drain`."""
+        return bool(self._producers)
+
+    def waits(self) -> list[Wait]:
+        """Return the causes of the pause."""
+        cyclic = self._cyclic
+        xoffs = [Wait(hash(each), [each], awaits_handler=False, is_cyclic=each in cyclic) for each in self.blockers]
+        return xoffs + [Wait(hash(each), each.threads(), each.awaits_handler, each in cyclic) for each in self._full]
+
+    def holds_back(self, sender: str) -> bool:
+        """Return whether a sender must pause in place of this thread, whose handler runs only to end a cycle."""
+        return bool(self.cycle_senders) and sender != ROUTER and sender not in self.cycle_senders
+
     def xoff(self, blocker: str) -> None:
         """Pause, because a recipient is full."""
-        self._throttle.xoff(blocker, self._clock.monotonic())
-        self.held = True
-        self._arm()
+        if self._throttle.xoff(blocker, self._clock.monotonic()):
+            self._pause()
+            self._arm()
 
     def xon(self, blocker: str) -> None:
         """Stop waiting for a recipient that has capacity again or no longer exists."""
         if self._throttle.xon(blocker):
-            self._update()
+            self._end_wait(blocker)
+
+    def working(self, blocker: str) -> None:
+        """Go on waiting for a recipient that works through its queue."""
+        self._throttle.progress(blocker, self._clock.monotonic())
 
     def window_full(self, window: SendWindow) -> None:
         """Pause, because a send window is full."""
-        self._full.add(window)
-        self.held = True
+        if window not in self._full:
+            self._full.add(window)
+            self._pause()
 
     def received(self, window: SendWindow) -> None:
         """Note that a recipient makes progress, and resume if that has reopened its window."""
-        if not self.held:
+        if not self.paused:
             return
-        self._throttle.progress(window.recipient, self._clock.monotonic())
+        self.working(window.recipient)
         if not window.full and window in self._full:
             self._full.discard(window)
-            self._update()
+            self._end_wait(window)
+
+    def break_cycle(self, wait_id: int, sender: str) -> bool:
+        """Let the handler run despite a wait that leads back here through `sender`. Return whether that is new."""
+        causes: list[str | SendWindow] = [*self.blockers, *self._full]
+        cause = next((each for each in causes if hash(each) == wait_id), None)
+        if cause is None:
+            return False
+        is_new = cause not in self._cyclic
+        self._cyclic.add(cause)
+        self.cycle_senders.add(sender)
+        self._update()
+        return is_new
+
+    def _pause(self) -> None:
+        self.paused = self.held = True
+        self._arm_probes()
+
+    def _end_wait(self, cause: str | SendWindow) -> None:
+        self._cyclic.discard(cause)
+        if not self._cyclic:
+            self.cycle_senders.clear()
+        self._update()
 
     def _update(self) -> None:
-        self.held = self._throttle.blocked or bool(self._full)
+        waits = len(self._throttle) + len(self._full)
+        self.paused, self.held = waits > 0, waits > len(self._cyclic)
         if not self.held:
             self.wake()
-            self._drained()
+            _release(self._handlers)
+        if not self.paused:
+            _release(self._producers)
 
-    def _drained(self) -> None:
-        draining, self._draining = self._draining, []
-        for waiter in draining:
-            if not waiter.done():
-                waiter.set_result(None)
-
-    async def drain(self) -> None:
-        """Wait until the thread may send again or has ended."""
-        if not self.held:
+    async def drain(self, thread: Destination) -> None:
+        """Wait until the gate's thread may send again or has ended."""
+        if not self._stops_caller():
             # Yield, so that a tight send loop does not starve other tasks.
             await asyncio.sleep(0)
-        while self.held and not self._closed:
+        while self._stops_caller():
             waiter: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-            self._draining.append(waiter)
-            await waiter
+            waiters = self._handlers if current_turn() else self._producers
+            waiters.append(waiter)
+            note_wait(thread, waiter)
+            try:
+                await waiter
+            except asyncio.CancelledError:
+                # A pause can last for hours, during which callers with a timeout come and go.
+                if waiter in waiters:
+                    waiters.remove(waiter)
+                raise
+
+    def _stops_caller(self) -> bool:
+        return self.paused and not self._closed and (self.held or current_turn() is None)
 
     def wake(self) -> None:
         """Wake the handler loop."""
@@ -119,14 +204,33 @@ class FlowGate:
         now = self._clock.monotonic()
         for blocker in self._throttle.overdue(now):
             self._on_overdue(blocker)
-            self._update()
+            self._end_wait(blocker)
         for blocker in self._throttle.repeats(now):
             self._request_xon(blocker)
         self._arm()
 
+    def _arm_probes(self) -> None:
+        if self._probe_timer is None and not self._closed and self._probe_interval:
+            self._probe_timer = asyncio.get_running_loop().call_later(self._probe_interval, self._on_probe_timer)
+
+    def _on_probe_timer(self) -> None:
+        self._probe_timer = None
+        if self.paused:
+            self._arm_probes()
+            self._send_probes()
+
     def close(self) -> None:
-        """Cancel the timer and release all `drain` callers."""
+        """Cancel the timers and release all `drain` callers."""
         self._closed = True
-        if self._timer is not None:
-            self._timer.cancel()
-        self._drained()
+        for timer in (self._timer, self._probe_timer):
+            if timer is not None:
+                timer.cancel()
+        _release(self._handlers)
+        _release(self._producers)
+
+
+def _release(waiters: list[asyncio.Future[None]]) -> None:
+    for waiter in waiters:
+        if not waiter.done():
+            waiter.set_result(None)
+    waiters.clear()

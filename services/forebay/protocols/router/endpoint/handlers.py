@@ -11,6 +11,7 @@ from inspect import isawaitable
 from typing import Any, TypeAlias, TypeVar
 
 from forebay.protocols.router.endpoint.thread import Thread
+from forebay.protocols.router.endpoint.turn import CURRENT_TURN
 from forebay.protocols.router.events import Event
 from forebay.protocols.router.flags import NOTIFY_DROP
 from forebay.protocols.router.message import Fields, Marker, Message
@@ -27,7 +28,7 @@ class BlockingThread:
     """The `Thread` interface for a blocking handler, which runs in an OS thread.
 
     `send`, `multicast`, `reply`, `ack`, `reject` and `stop` are queued, and run on the event loop when the handler
-    returns or calls a method that blocks. Their errors are raised there, and end the thread unless they are caught.
+    returns or calls a method that blocks. Their errors are raised there, and count as errors of the handler.
     """
 
     def __init__(self, thread: Thread, loop: asyncio.AbstractEventLoop) -> None:
@@ -184,6 +185,11 @@ class BlockingThread:
         """Queue the disposal of a request that nobody waits for any more. Internal."""
         self._calls.append(partial(self._thread.drop_expired, message))
 
+    def fail(self, message: Message, reason: str) -> None:
+        """Replace the queued calls with the rejection of a message whose handler has failed. Internal."""
+        self._calls.clear()
+        self._calls.append(partial(self._thread.fail, message, reason))
+
     def drain(self) -> None:
         """Block until no recipient is full and no send window is exhausted."""
         self.flush()
@@ -219,7 +225,9 @@ async def run(thread: Thread, handler: Handler | None, on_event: OnEvent | None)
         if thread.queue.internal:
             await _handle_events(thread, on_event)
         if handler is not None and not thread.gate.held and len(thread.queue):
+            thread.begin_turn()
             await _take_turn(thread, handler)
+            thread.end_turn()
             if len(thread.queue):
                 await asyncio.sleep(0)
         elif not thread.ending and not thread.queue.internal:
@@ -229,9 +237,11 @@ async def run(thread: Thread, handler: Handler | None, on_event: OnEvent | None)
 async def _handle_events(thread: Thread, on_event: OnEvent | None) -> None:
     while not thread.ending and (event := thread.queue.take_internal()) is not None:
         if on_event is not None:
+            thread.begin_turn()
             result = on_event(thread, event)
             if isawaitable(result):
                 await result
+            thread.end_turn()
 
 
 async def _take_turn(thread: Thread, handler: Handler) -> None:
@@ -268,7 +278,9 @@ async def run_blocking(thread: Thread, handler: BlockingHandler, on_event: OnEve
         while not thread.ending:
             await _handle_events(thread, on_event)
             if not thread.gate.held and len(thread.queue):
+                thread.begin_turn()
                 await loop.run_in_executor(pool, _take_blocking_turn, thread, facade, handler)
+                thread.end_turn()
                 if thread.gate.waiters and thread.queue.low:
                     thread.release()
             elif not thread.ending and not thread.queue.internal:
@@ -279,6 +291,7 @@ async def run_blocking(thread: Thread, handler: BlockingHandler, on_event: OnEve
 
 
 def _take_blocking_turn(thread: Thread, facade: BlockingThread, handler: BlockingHandler) -> None:
+    CURRENT_TURN.set(thread.turn)  # The calls that this OS thread runs on the event loop inherit its context.
     queue, gate, end = thread.queue, thread.gate, time.monotonic() + TURN_SECONDS
     while not (gate.held or thread.ending or queue.internal):
         message = queue.take()

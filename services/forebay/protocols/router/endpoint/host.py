@@ -5,24 +5,25 @@ import secrets
 from collections.abc import Coroutine
 from inspect import iscoroutinefunction
 from types import TracebackType
-from typing import Any, Protocol, Self, cast
+from typing import Any, Protocol, Self, cast, get_args
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import DEFAULT_DOMAIN, check_name, split
-from forebay.protocols.router.endpoint.broadcast_flow import ROUTER
 from forebay.protocols.router.endpoint.dispatcher import InboundDispatcher
 from forebay.protocols.router.endpoint.errors import RegistrationError, ThreadEndedError
+from forebay.protocols.router.endpoint.flow_gate import ROUTER
+from forebay.protocols.router.endpoint.handler_errors import FailureLog, OnError, rejecting, rejecting_blocking
 from forebay.protocols.router.endpoint.handlers import BlockingHandler, Handler, OnEvent, run, run_blocking
 from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
 from forebay.protocols.router.endpoint.settings import ProcessSettings
 from forebay.protocols.router.endpoint.thread import MAX_INCARNATIONS, OutboxRegistry, Thread
 from forebay.protocols.router.events import Failure
-from forebay.protocols.router.flags import MULTICAST, REQUEST
+from forebay.protocols.router.flags import REQUEST
 from forebay.protocols.router.groups import GroupFilters
-from forebay.protocols.router.message import Message
 from forebay.protocols.router.skal import ALARM_THREAD_CRASHED, DROP_SHUTDOWN, OUTCOME_UNKNOWN
 from forebay.protocols.router.thread_queue import QueueLimits
 from forebay.runtime import Clock, ServiceError
+from forebay.runtime.errors import ArgumentError
 from forebay.util.library_log import LibraryLogger
 
 TICK_SECONDS = 0.5
@@ -164,28 +165,34 @@ class BaseProcess:
         on_event: OnEvent | None = None,
         queue: QueueLimits | None = None,
         manual_ack: bool = False,
+        on_error: OnError = "stop",
     ) -> Thread:
         """Register a thread with the router and start it.
 
         Args:
             name: Name of the thread, unique within the domain.
             handler: Called for each message, one at a time. A coroutine function runs on the event loop. Any other
-                function runs in an OS thread, may block, and receives a `BlockingThread`. An exception ends the thread.
-                Omit it for a thread that only sends.
+                function runs in an OS thread, may block, and receives a `BlockingThread`. Omit it for a thread that
+                only sends.
             on_event: Called with `Dropped`, `OutcomeUnknown` and `Crashed` events.
             queue: Queue limits. Defaults to `ProcessSettings.queue`.
             manual_ack: Withhold every receipt until `Thread.ack` or `Thread.reject` is called for the message, which
                 may be after the handler has returned.
+            on_error: What an exception in `handler` does. `"stop"` ends the thread. `"reject"` logs the exception and
+                fails only that message, with the notice `skal-drop-rejected`. Use it for a thread that serves others.
 
         Returns:
             The running thread.
 
         Raises:
+            ArgumentError: `on_error` is invalid.
             BadNameError: The name is invalid.
             RegistrationError: The name is in use or not allowed, or the domain is full.
             ThreadEndedError: The process has ended.
         """
         check_name("thread", name)
+        if on_error not in get_args(OnError):
+            raise ArgumentError("on_error", f"is {on_error!r}: use 'reject' or 'stop'")
         if self._running.done():
             raise ThreadEndedError(f"process {self.name} has ended and cannot start threads")
         if name in self.threads:
@@ -202,7 +209,7 @@ class BaseProcess:
         except BaseException:
             self.remove(thread)
             raise
-        self._supervisor.begin(thread, handler, on_event)
+        self._supervisor.begin(thread, handler, on_event, on_error)
         return thread
 
     def remove(self, thread: Thread) -> None:
@@ -298,10 +305,21 @@ class BaseProcess:
         if local is None:
             if self._stream.attached.is_set():
                 self.outgoing.signal(thread.address, blocker, pb.SIGNAL_KIND_NTF_XON)
-        elif local.ending or local.queue.low:
+        elif local.admits(thread.address):
             thread.gate.xon(blocker)
         else:
             local.gate.waiters.add(thread.address)
+
+    def send_probes(self, thread: Thread) -> None:
+        """Ask the threads that a paused thread is waiting for whether they are working. Internal."""
+        self.incoming.wait_probes.start(thread)
+
+    def send_signal(self, signal: pb.Signal) -> None:
+        """Send a signal that its sender repeats to a thread of this or another process. Internal."""
+        if self.local(signal.recipient):
+            asyncio.get_running_loop().call_soon(self.incoming.signal, signal)
+        elif self._stream.attached.is_set():
+            self.outgoing.add_signal(signal)
 
     tell_xon = send_xon
     ask_xon = request_xon
@@ -338,6 +356,7 @@ class BaseProcess:
                     for thread in self.threads.values():
                         thread.probe_requests()
             self._abandon_refused()
+            self.incoming.wait_probes.tick()
             self.incoming.clear_overflows()
             self._log_unknown()
             if now - pruned > self.settings.idle:
@@ -393,9 +412,12 @@ class ThreadSupervisor:
         self._tasks: dict[Thread, asyncio.Task[None]] = {}
         self._failure: Exception | None = None
 
-    def begin(self, thread: Thread, handler: Handler | BlockingHandler | None, on_event: OnEvent | None) -> None:
+    def begin(
+        self, thread: Thread, handler: Handler | BlockingHandler | None, on_event: OnEvent | None, on_error: OnError
+    ) -> None:
         """Start a thread's task."""
-        self._tasks[thread] = self._process.spawn(self._run(thread, handler, on_event))
+        thread.has_handler = handler is not None
+        self._tasks[thread] = self._process.spawn(self._run(thread, handler, on_event, on_error))
 
     async def stop(self, grace: float) -> None:
         """Stop all threads, and cancel those that still run after `grace` seconds."""
@@ -413,13 +435,20 @@ class ThreadSupervisor:
         for task in list(self._tasks.values()):
             task.cancel()
 
-    async def _run(self, thread: Thread, handler: Handler | BlockingHandler | None, on_event: OnEvent | None) -> None:
+    async def _run(
+        self, thread: Thread, handler: Handler | BlockingHandler | None, on_event: OnEvent | None, on_error: OnError
+    ) -> None:
         error: Exception | None = None
+        failures = FailureLog(self._process.clock.monotonic) if on_error == "reject" else None
         try:
-            if handler is None or iscoroutinefunction(handler) or iscoroutinefunction(type(handler).__call__):
-                await run(thread, cast("Handler | None", handler), on_event)
+            if handler is None:
+                await run(thread, None, on_event)
+            elif iscoroutinefunction(handler) or iscoroutinefunction(type(handler).__call__):
+                awaited = cast("Handler", handler)
+                await run(thread, rejecting(awaited, failures) if failures else awaited, on_event)
             else:
-                await run_blocking(thread, cast("BlockingHandler", handler), on_event)
+                blocking = cast("BlockingHandler", handler)
+                await run_blocking(thread, rejecting_blocking(blocking, failures) if failures else blocking, on_event)
         except Exception as problem:
             error = problem
             log.exception("thread crashed", thread=thread.address)
@@ -433,9 +462,9 @@ class ThreadSupervisor:
         del self._tasks[thread]
         thread.ending = True
         for message in thread.queue.clear():
-            self._drop(message, thread, _UNHANDLED)
+            thread.report_failure(message, _UNHANDLED)
         if thread.interrupted and thread.interrupted.head.flags & REQUEST:
-            self._drop(thread.interrupted, thread, _INTERRUPTED)
+            thread.report_failure(thread.interrupted, _INTERRUPTED)
         for message in list(thread.settlements.open):
             thread.settlements.settle(message, _INTERRUPTED)
         self._process.incoming.clear_overflows()
@@ -444,15 +473,6 @@ class ThreadSupervisor:
             self._process.incoming.gaps.forget(group)
         self._process.epoch += 1
         self._process.spawn(self._unregister(thread))
-
-    def _drop(self, message: Message, thread: Thread, failure: Failure) -> None:
-        head = message.head
-        if head.flags & MULTICAST or thread.settlements.settle(message, failure):
-            return
-        if sender := self._process.local(head.sender):
-            sender.settled_locally(message, failure)
-        else:
-            self._process.outgoing.settled(message, failure)
 
     async def _unregister(self, thread: Thread) -> None:
         """Free the thread's name once all its messages have receipts."""

@@ -141,7 +141,11 @@ class RequestBuffer:
 
     def signal(self, sender: str, recipient: str, kind: pb.SignalKind) -> None:
         """Queue a flow control signal."""
-        self._signals.append(pb.Signal(sender=sender, recipient=recipient, kind=kind, ttl=CONTROL_TTL))
+        self.add_signal(pb.Signal(sender=sender, recipient=recipient, kind=kind, ttl=CONTROL_TTL))
+
+    def add_signal(self, signal: pb.Signal) -> None:
+        """Queue a signal that has further fields."""
+        self._signals.append(signal)
         self.wake()
 
     def received(self, parcel: pb.Parcel) -> None:

@@ -17,6 +17,7 @@ from forebay.protocols.router.endpoint.pending_requests import PendingRequests
 from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
 from forebay.protocols.router.endpoint.settings import ProcessSettings
 from forebay.protocols.router.endpoint.settlements import Settlements
+from forebay.protocols.router.endpoint.turn import CURRENT_TURN, Turn, note_wait
 from forebay.protocols.router.errors import BadNameError
 from forebay.protocols.router.events import Event, Failure, Undelivered, undelivered
 from forebay.protocols.router.flags import (
@@ -94,13 +95,16 @@ class ThreadHost(Protocol):
     def request_xon(self, thread: "Thread", blocker: str) -> None:
         """Send ntf-xon to a recipient that the thread is waiting for."""
 
+    def send_probes(self, thread: "Thread") -> None:
+        """Ask the threads that a paused thread is waiting for whether they are working."""
+
 
 class Thread:
     """A named endpoint that sends and receives messages. Create it with `Process.thread`.
 
     Call all methods on the event loop of the process. While a recipient is full or a send window is exhausted, the
     thread handles no messages, but it still receives events. `send` never waits, so code that sends from outside a
-    handler must await `drain` regularly.
+    handler must await `drain` regularly. If threads wait for each other, one of them handles messages anyway.
     """
 
     def __init__(
@@ -113,7 +117,7 @@ class Thread:
         """`name@domain`."""
         self.queue: ThreadQueue[Event, Message] = ThreadQueue(limits)
         """Events and messages that have not been handled yet."""
-        self.gate = FlowGate(process.settings.flow, process.clock, self._request_xon, self._overdue)
+        self.gate = FlowGate(process.settings.flow, process.clock, self._request_xon, self._overdue, self._send_probes)
         """Flow control state."""
         member = MemberLoad(process.settings.prefetch, process.clock.monotonic)
         self.settlements = Settlements(process.outgoing, member, manual=manual_ack)
@@ -122,6 +126,10 @@ class Thread:
         """Whether the thread has stopped accepting messages."""
         self.draining = False
         """Whether the thread refuses new messages from other processes, but still handles those that it has."""
+        self.has_handler = False
+        """Whether the thread takes messages from its queue."""
+        self.turn: Turn | None = None
+        """Set while a handler runs."""
         self.interrupted: Message | None = None
         """The message whose handler raised an exception or was cancelled."""
         self.ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -208,7 +216,9 @@ class Thread:
         outcome: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         flags = int(flags) & ~NOTIFY_DROP
         if balanced:
-            self._balance(self._recipients.balancer(recipient, name), body, fields, flags, ttl, 0, outcome)
+            balancer = self._recipients.balancer(recipient, name)
+            self._balance(balancer, body, fields, flags, ttl, 0, outcome)
+            note_wait(balancer, outcome)
             return outcome
         multicast = bool(flags & MULTICAST)
         if flags & SENT_ONCE and not multicast:
@@ -217,6 +227,8 @@ class Thread:
         flags |= CONFIRM if handled or multicast else 0
         marker = Marker(self.address, *self._recipients.next_message_id(to))
         settle = partial(_complete, outcome, marker, to.address)
+        if handled and not multicast:
+            note_wait(to, outcome)
         if to.target is None:
             self._post(to, name, body, fields, flags if flags & CONFIRM else flags | PROMPT_RECEIPT, ttl, 0)
             self._recipients.outbox(to).confirmations.add(marker.sequence, settle, handled=handled and not multicast)
@@ -302,6 +314,7 @@ class Thread:
             message_id = self._recipients.next_message_id(to)
         # Register before sending, because a local recipient can drop the message synchronously.
         number, reply = self._requests.begin(message_id, seconds)
+        note_wait(balancer or to, reply)
         flags = NOTIFY_DROP | REQUEST | (URGENT if urgent else 0)
         deadline = self._process.clock.monotonic() + seconds if seconds < MAX_DEADLINE_SECONDS else 0.0
         try:
@@ -323,18 +336,16 @@ class Thread:
     def reply(self, request: Message, name: str, body: bytes = b"", fields: Fields | None = None) -> None:
         """Reply to a request. This also raises the errors of `send`.
 
+        A reply that nobody awaits is discarded: the message was not sent with `request`, or its sender stopped waiting.
+
         Args:
             request: The request that the handler received.
             name: Message name.
             body: Payload.
             fields: Typed values by name.
-
-        Raises:
-            ValueError: The message was not sent with `request`.
         """
-        if not request.head.flags & REQUEST:
-            raise ValueError(f"{request} is not a request: use send instead of reply")
-        self._emit(request.head.sender, name, body, fields, REPLY, DEFAULT_TTL, request.correlation)
+        if request.head.flags & REQUEST:
+            self._emit(request.head.sender, name, body, fields, REPLY, DEFAULT_TTL, request.correlation)
 
     def ack(self, message: Message) -> None:
         """Report a message as handled. Needed only with `manual_ack`; it has no effect on a settled message.
@@ -357,8 +368,8 @@ class Thread:
         self.settlements.settle(message, Failure(DROP_REJECTED, reason[:MAX_REASON_LENGTH]))
 
     async def drain(self) -> None:
-        """Wait until no recipient is full and no send window is exhausted."""
-        await self.gate.drain()
+        """Wait until no recipient is full and no send window is exhausted, however slowly the recipients work."""
+        await self.gate.drain(self)
 
     def _emit(
         self,
@@ -529,7 +540,7 @@ class Thread:
             if self.settlements.manual:
                 self.settlements.open[message] = partial(sender.settled_locally, message)
             self.gate.wake()
-            if full and sender is not self:
+            if (full or (self.gate.cycle_senders and self.gate.holds_back(sender.address))) and sender is not self:
                 sender.gate.xoff(self.address)
                 self.gate.waiters.add(sender.address)
 
@@ -552,10 +563,48 @@ class Thread:
             return False
         self.queue.extend(messages, urgent=flags & URGENT != 0, nbytes=nbytes)
         self.gate.wake()
-        full = self.queue.full
-        if full:
+        must_pause = self.queue.full or self.gate.holds_back(sender)
+        if must_pause:
             self.gate.waiters.add(sender)
-        return full
+        return must_pause
+
+    def admits(self, sender: str) -> bool:
+        """Return whether a paused sender may resume. Internal."""
+        return self.ending or (self.queue.low and not self.gate.holds_back(sender))
+
+    def threads(self) -> list[str]:
+        """Return the thread's address, for a handler that waits in its `drain`. Internal."""
+        return [self.address]
+
+    def fail(self, message: Message, reason: str) -> None:
+        """Reject a message whose handler has raised an exception. Internal."""
+        flags = message.head.flags
+        is_tracked = self.settlements.manual or flags & CONFIRM
+        # A handler that has settled its message has decided the outcome, but a requester may still wait for a reply.
+        if message in self.settlements.open or not is_tracked or flags & REQUEST:
+            self.report_failure(message, Failure(DROP_REJECTED, reason[:MAX_REASON_LENGTH]))
+
+    def report_failure(self, message: Message, failure: Failure) -> None:
+        """Report the failure of a received message to its sender, unless it is a broadcast. Internal."""
+        head = message.head
+        if head.flags & MULTICAST or self.settlements.settle(message, failure):
+            return
+        if sender := self._process.local(head.sender):
+            sender.settled_locally(message, failure)
+        else:
+            self._process.outgoing.settled(message, failure)
+
+    def begin_turn(self) -> None:
+        """Note that the calling task is about to run handlers. Internal."""
+        self.turn = Turn(self._process.clock.monotonic())
+        CURRENT_TURN.set(self.turn)
+
+    def end_turn(self) -> None:
+        """Note that no handler runs any more. Internal."""
+        if self.turn:
+            self.turn.is_over = True
+            self.turn.awaited.clear()
+            self.turn = None
 
     def is_expired(self, message: Message) -> bool:
         """Return whether the deadline of a request that has one has passed. Internal."""
@@ -643,9 +692,10 @@ class Thread:
             self.gate.wake()
 
     def release(self) -> None:
-        """Send xon to all waiting senders. Internal."""
+        """Send xon to the waiting senders. Those that are held back will ask again. Internal."""
         for sender in self.gate.waiters.release():
-            self._process.send_xon(self, sender)
+            if self.ending or not self.gate.holds_back(sender):
+                self._process.send_xon(self, sender)
 
     given_up = report_dropped
     tell = notify
@@ -653,8 +703,12 @@ class Thread:
     def _request_xon(self, blocker: str) -> None:
         self._process.request_xon(self, blocker)
 
+    def _send_probes(self) -> None:
+        self._process.send_probes(self)
+
     def _overdue(self, blocker: str) -> None:
-        self.raise_alarm(ALARM_BLOCK_LIMIT, f"{self.address} stopped waiting for {blocker}, whose queue stays full")
+        comment = f"{self.address} stopped waiting for {blocker}, which stays full and shows no progress"
+        self.raise_alarm(ALARM_BLOCK_LIMIT, comment)
 
     def is_flushed(self) -> bool:
         """Return whether every message that the thread has sent has a receipt. Internal."""
@@ -667,6 +721,7 @@ class Thread:
     def close(self, error: BaseException | None) -> None:
         """Mark the thread as ended, and release everything that waits for it. Internal."""
         self.ending = True
+        self.end_turn()
         self.release()
         self.gate.close()
         self._requests.close(self.name)
@@ -707,6 +762,10 @@ class Recipient:
         """Approximate time of the last send through the router."""
         self.head = Header(sender, address, number, DEFAULT_TTL, NOTIFY_DROP)
         """Header of the last locally delivered message, which the next one can usually share."""
+
+    def threads(self) -> list[str]:
+        """Return the recipient's address."""
+        return [self.address]
 
 
 class RecipientTable:

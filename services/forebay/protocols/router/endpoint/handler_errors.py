@@ -1,0 +1,71 @@
+"""Wraps a handler so that an exception rejects one message instead of ending the thread."""
+
+import asyncio
+from collections.abc import Callable
+from typing import Literal, TypeAlias
+
+from forebay.protocols.router.endpoint.handlers import BlockingHandler, BlockingThread, Handler
+from forebay.protocols.router.endpoint.thread import Thread
+from forebay.protocols.router.message import Message
+from forebay.runtime.grpc.cancellation import is_cancelled
+from forebay.util.library_log import LibraryLogger
+
+OnError: TypeAlias = Literal["stop", "reject"]
+
+LOG_SECONDS = 10.0
+"""Minimum time between two log entries for the failures of one thread, because any sender can cause them."""
+
+log = LibraryLogger(__name__)
+
+
+class FailureLog:
+    """Logs the exceptions of one thread's handler, with their total."""
+
+    def __init__(self, monotonic: Callable[[], float]) -> None:
+        self._monotonic = monotonic
+        self._total = 0
+        self._next_entry = float("-inf")
+
+    def record(self, thread: str, message: Message, error: BaseException) -> str:
+        """Record the exception that is being handled, and return the reason for the sender."""
+        self._total += 1
+        if (now := self._monotonic()) >= self._next_entry:
+            self._next_entry = now + LOG_SECONDS
+            log.exception(
+                "the handler failed, so the message is rejected",
+                thread=thread,
+                name=message.name,
+                sender=message.sender,
+                total=self._total,
+            )
+        reason = f"the handler of {thread} raised {type(error).__name__}: {error}"
+        return reason.encode(errors="backslashreplace").decode()  # protobuf refuses lone surrogates
+
+
+def rejecting(handler: Handler, failures: FailureLog) -> Handler:
+    """Return a handler that rejects each message for which `handler` raises an exception."""
+
+    async def handle(thread: Thread, message: Message) -> None:
+        try:
+            await handler(thread, message)
+        except (Exception, asyncio.CancelledError) as error:
+            if is_cancelled():
+                raise
+            thread.fail(message, failures.record(thread.address, message, error))
+
+    return handle
+
+
+def rejecting_blocking(handler: BlockingHandler, failures: FailureLog) -> BlockingHandler:
+    """Work like `rejecting`. The errors of the calls that a blocking handler has queued count as its own."""
+
+    def handle(thread: BlockingThread, message: Message) -> None:
+        try:
+            try:
+                handler(thread, message)
+            finally:
+                thread.flush()
+        except Exception as error:  # noqa: BLE001 `record` logs it
+            thread.fail(message, failures.record(thread.address, message, error))
+
+    return handle

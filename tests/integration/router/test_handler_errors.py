@@ -1,0 +1,95 @@
+"""A caller's mistake ends no thread that has `on_error="reject"`."""
+
+import asyncio
+import logging
+
+import pytest
+
+from forebay.client.router import Dropped, DroppedError
+from forebay.runtime.errors import ArgumentError
+from support.common.eventually import eventually
+from support.router.threads import Inbox
+
+pytestmark = pytest.mark.slow
+
+
+def double_blocking(thread, message):
+    thread.reply(message, "doubled", b"%d" % (2 * int(message.body)))
+
+
+async def double(thread, message):
+    double_blocking(thread, message)
+
+
+@pytest.mark.parametrize("handler", [double, double_blocking])
+@pytest.mark.parametrize("is_local", [False, True])
+async def test_exception_fails_only_its_message_and_is_logged_once(router, attach, caplog, handler, is_local):
+    one, events = await attach("one"), Inbox()
+    bob = await (one if is_local else await attach("two")).thread("bob", handler, on_error="reject")
+    alice = await one.thread("alice", on_event=events.on_event)
+    bob.join("pool")
+    await eventually(router.switch.groups.here)
+    reason = "skal-drop-rejected: the handler of bob@local raised ValueError: invalid literal"
+    for recipient in ("bob", "pool"):
+        for call in (alice.request, alice.send_confirmed):
+            with pytest.raises(DroppedError, match=reason):
+                await call(recipient, "double", b"bad", balanced=recipient == "pool")
+    alice.multicast("pool", "double", b"bad")
+    marker = alice.send("bob", "double", b"bad")
+    [dropped] = await events.wait_for_events(Dropped)
+    assert (dropped.name, dropped.original_marker) == ("skal-drop-rejected", marker)
+    assert (await alice.request("pool", "double", b"21", balanced=True)).body == b"42"
+    assert router.switch.alarms.raised() == []
+    [record] = [each for each in caplog.records if each.levelno == logging.ERROR]
+    assert record.exc_info[0] is ValueError
+
+
+@pytest.mark.parametrize("handler", [double, double_blocking])
+async def test_reply_that_nobody_awaits_does_not_end_a_thread(attach, handler):
+    await (await attach("two")).thread("bob", handler)
+    alice = await (await attach("one")).thread("alice")
+    await alice.send_confirmed("bob", "double", b"1")
+    assert (await alice.request("bob", "double", b"21")).body == b"42"
+    assert len(alice.queue) == 0
+
+
+def reply_with_a_bad_field(thread, message):
+    thread.reply(message, "answer", fields={"value": None})
+
+
+async def await_a_cancelled_task(thread, message):
+    task = asyncio.create_task(asyncio.sleep(60))
+    task.cancel()
+    await task
+
+
+async def raise_invalid_text(thread, message):
+    raise ValueError("\udc80")
+
+
+@pytest.mark.parametrize("handler", [reply_with_a_bad_field, await_a_cancelled_task, raise_invalid_text])
+async def test_unusual_errors_are_rejected_too(attach, handler):
+    await (await attach("two")).thread("bob", handler, on_error="reject")
+    alice = await (await attach("one")).thread("alice")
+    for _ in range(2):
+        with pytest.raises(DroppedError, match="skal-drop-rejected"):
+            await alice.request("bob", "ask")
+
+
+async def test_exception_after_a_manual_acknowledgement_does_not_reject_the_message(attach):
+    async def handle(thread, message):
+        if message.name == "acknowledged":
+            thread.ack(message)
+        raise ValueError(message.name)
+
+    events = Inbox()
+    await (await attach("two")).thread("bob", handle, manual_ack=True, on_error="reject")
+    alice = await (await attach("one")).thread("alice", on_event=events.on_event)
+    alice.send("bob", "acknowledged")
+    marker = alice.send("bob", "open")
+    assert [each.original_marker for each in await events.wait_for_events(Dropped)] == [marker]
+
+
+async def test_unknown_on_error_is_refused(attach):
+    with pytest.raises(ArgumentError, match="on_error is 'ignore': use 'reject' or 'stop'"):
+        await (await attach()).thread("bob", double, on_error="ignore")

@@ -1,0 +1,324 @@
+"""A sender stays paused while its recipient works, and threads that wait for each other go on. Time is virtual."""
+
+import asyncio
+from collections import Counter
+from contextlib import AsyncExitStack
+from itertools import count
+
+import pytest
+
+from forebay.client.router import FlowSettings, OutboxSettings, ProcessSettings, QueueLimits
+from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.protocols.router.endpoint.wait_probes import WaitProbes
+from forebay.router.gateway import embedded, gateway
+from support.router.simulation import simulate
+from support.router.threads import Inbox
+
+pytestmark = pytest.mark.slow
+
+HIGH = 20
+BATCH = 5
+BLOCK_LIMIT = 3.0
+HANDLER_LIMIT = 20.0
+SLOW = 0.5
+"""Seconds per message with which a full queue takes longer than the block limit to drain."""
+SETTINGS = ProcessSettings(
+    queue=QueueLimits(high=HIGH, low=HIGH // 2),
+    flow=FlowSettings(block_limit=BLOCK_LIMIT, handler_limit=HANDLER_LIMIT),
+    outbox=OutboxSettings(window_messages=10 * HIGH),
+    shutdown_timeout=0.1,
+)
+everywhere = pytest.mark.parametrize("place", ["process", "router", "grpc", "udp"])
+
+
+@pytest.fixture(autouse=True)
+def _small_limits(monkeypatch):
+    monkeypatch.setattr(embedded, "SETTINGS", SETTINGS)
+
+
+class Network:
+    """Starts threads in one process, in processes of one router, or on alternate sides of a link."""
+
+    def __init__(self, simulation, place, stack):
+        self.simulation = simulation
+        self.until = simulation.until
+        self._place = place
+        self._stack = stack
+        self._numbers = count()
+        self._process = None
+
+    async def thread(self, name, handler=None, **options):
+        is_west = self._place in ("grpc", "udp") and next(self._numbers) % 2
+        node = self.simulation.west if is_west else self.simulation.east
+        if self._process is None or self._place != "process":
+            process = embedded.EmbeddedProcess(name, node.processes, (), self.simulation.loop)
+            self._process = await self._stack.enter_async_context(process)
+        return await self._process.thread(name, handler, **options)
+
+    def produce(self, thread, recipient):
+        """Send without end, and await `drain` after each batch."""
+
+        async def produce():
+            while True:
+                for _ in range(BATCH):
+                    thread.send(recipient.address, "job")
+                await asyncio.sleep(0.25)  # An xoff arrives before the next batch.
+                await thread.drain()
+
+        self._stack.callback(asyncio.create_task(produce()).cancel)
+
+    @property
+    def alarms(self):
+        return [alarm for node in (self.simulation.east, self.simulation.west) for alarm in node.switch.alarms.raised()]
+
+
+def run(scenario, place="router"):
+    async def main(simulation):
+        async with AsyncExitStack() as stack:
+            await scenario(Network(simulation, place, stack))
+
+    simulate(main, "udp" if place == "udp" else "grpc", rtt=0.02)
+
+
+def working_for(seconds):
+    async def work(thread, message):
+        await asyncio.sleep(seconds)
+
+    return work
+
+
+async def longest_queue(thread, seconds=8 * BLOCK_LIMIT):
+    longest = 0
+    for _ in range(int(seconds * 4)):
+        await asyncio.sleep(0.25)
+        longest = max(longest, len(thread.queue))
+    return longest
+
+
+@everywhere
+@pytest.mark.parametrize("seconds", [SLOW, 4 * BLOCK_LIMIT])
+def test_sender_stays_paused_while_its_recipient_works(place, seconds):
+    async def scenario(network):
+        worker = await network.thread("worker", working_for(seconds))
+        network.produce(await network.thread("producer"), worker)
+        assert HIGH - 1 <= await longest_queue(worker) < HIGH + BATCH
+        assert network.alarms == []
+
+    run(scenario, place)
+
+
+def test_many_senders_stay_paused():
+    async def scenario(network):
+        worker = await network.thread("worker", working_for(SLOW))
+        for number in range(10):
+            network.produce(await network.thread(f"producer-{number}"), worker)
+        assert await longest_queue(worker) <= HIGH + 10 * BATCH
+        assert network.alarms == []
+
+    run(scenario)
+
+
+def test_sender_stays_paused_while_its_recipient_waits_for_a_slow_thread():
+    async def scenario(network):
+        last = await network.thread("last", working_for(2 * BLOCK_LIMIT))
+
+        async def forward(thread, message):
+            thread.send(last.address, "job")
+            await thread.drain()  # This takes longer than the handler limit.
+
+        middle = await network.thread("middle", forward)
+        network.produce(await network.thread("producer"), middle)
+        assert await longest_queue(middle, 2 * HANDLER_LIMIT) < HIGH + BATCH
+        assert len(last.queue) < HIGH + BATCH
+        assert network.alarms == []
+
+    run(scenario)
+
+
+@pytest.mark.parametrize(("handler", "limit"), [(None, 0.0), (working_for(1000), HANDLER_LIMIT)])
+def test_sender_resumes_with_an_alarm_if_its_recipient_is_stuck(handler, limit):
+    async def scenario(network):
+        worker = await network.thread("worker", handler)
+        sender = await network.thread("sender")
+        for _ in range(HIGH + 1):
+            sender.send("worker", "job")
+        await network.until(lambda: sender.gate.paused)
+        assert await network.until(lambda: not sender.gate.paused) == pytest.approx(limit + BLOCK_LIMIT, abs=1)
+        [alarm] = network.alarms
+        assert (alarm.name, alarm.origin) == ("skal-block-limit", sender.address)
+        assert worker.address in alarm.comment
+
+    run(scenario)
+
+
+def test_sender_resumes_at_the_block_limit_if_its_recipient_ignores_probes_as_earlier_releases_do(monkeypatch):
+    monkeypatch.setattr(WaitProbes, "received", lambda *_: None)
+
+    async def scenario(network):
+        network.produce(await network.thread("producer"), await network.thread("worker", working_for(SLOW)))
+        assert await network.until(lambda: network.alarms) < 2 * BLOCK_LIMIT
+
+    run(scenario)
+
+
+@everywhere
+@pytest.mark.parametrize("length", [2, 5])
+def test_threads_that_fill_each_others_queues_handle_every_message(place, length):
+    handled = []
+
+    async def scenario(network):
+        async def pass_on(thread, message):
+            handled.append(message)
+            if hops := message.fields["hops"]:
+                thread.send(successors[thread].address, "job", fields={"hops": hops - 1})
+                await thread.drain()
+
+        ring = [await network.thread(f"thread-{number}", pass_on) for number in range(length)]
+        successors = dict(zip(ring, [*ring[1:], ring[0]], strict=True))
+        for thread in ring:
+            for _ in range(2 * HIGH):
+                thread.send(successors[thread].address, "job", fields={"hops": 3})
+            thread.gate.xoff(successors[thread].address)  # No handler starts before the real xoff arrives.
+        await network.until(lambda: len(handled) == length * 2 * HIGH * 4, limit=10 * BLOCK_LIMIT)
+        assert {alarm.name for alarm in network.alarms} == {"skal-block-limit"}
+        assert all("wait for each other" in alarm.comment for alarm in network.alarms)
+
+    run(scenario, place)
+
+
+@everywhere
+@pytest.mark.parametrize("call", ["request", "send_confirmed"])
+def test_paused_thread_answers_its_recipient_while_its_producer_stays_paused(place, call):
+    answers = []
+
+    async def scenario(network):
+        async def answer(thread, message):
+            thread.reply(message, "answer")
+
+        async def work(thread, message):
+            await asyncio.sleep(SLOW)
+            answers.append(await getattr(thread, call)(message.sender, "question"))
+
+        worker = await network.thread("worker", work)
+        network.produce(await network.thread("producer", answer), worker)
+        assert await longest_queue(worker, 30) < HIGH + BATCH
+        assert len(answers) > 2 * HIGH
+
+    run(scenario, place)
+
+
+def test_handler_that_asks_through_another_thread_gets_its_answers():
+    answers = []
+
+    async def scenario(network):
+        async def answer(thread, message):
+            thread.reply(message, "answer")
+
+        async def work(thread, message):
+            await asyncio.sleep(SLOW)
+            answers.append(await client.request(message.sender, "question"))
+            await client.drain()
+
+        worker, client = await network.thread("worker", work), await network.thread("client")
+        network.produce(await network.thread("producer", answer), worker)
+        assert await longest_queue(worker, 40) < HIGH + BATCH
+        assert len(answers) > 2 * HIGH
+
+    run(scenario, "process")
+
+
+def test_senders_outside_a_cycle_pause_in_place_of_the_thread_that_ends_it():
+    answers = []
+
+    async def scenario(network):
+        async def work(thread, message):
+            await asyncio.sleep(SLOW)
+            answers.append(await thread.request(message.sender, "question"))
+
+        async def dispatch(thread, message):
+            if message.name == "job":
+                thread.send("worker", "job")
+            thread.reply(message, "answer")
+
+        worker, middle = await network.thread("worker", work), await network.thread("middle", dispatch)
+        network.produce(await network.thread("producer"), middle)
+        assert await longest_queue(worker, 60) < 2 * (HIGH + BATCH)
+        assert len(answers) > 4 * HIGH
+
+    run(scenario)
+
+
+@pytest.mark.parametrize("name", ["a-client", "z-client"])
+def test_producer_that_handles_its_results_slowly_is_not_flooded(name):
+    results = []
+
+    async def scenario(network):
+        async def echo(thread, message):
+            thread.send(message.sender, "result")
+
+        async def collect(thread, message):
+            await asyncio.sleep(SLOW)
+            results.append(message)
+
+        client = await network.thread(name, collect)
+        network.produce(client, await network.thread("echo", echo))
+        assert await longest_queue(client, 60) < 2 * (HIGH + BATCH)
+        assert len(results) > 4 * HIGH
+
+    run(scenario)
+
+
+@pytest.mark.parametrize("members", [1, 3])
+def test_members_that_fill_the_backlog_of_their_own_group_handle_every_message(members):
+    pages = []
+    links = 2 * SETTINGS.outbox.window_messages
+
+    async def scenario(network):
+        async def crawl(thread, message):
+            pages.append(message)
+            for _ in range(links if message.body else 0):
+                thread.send("crawlers", "page", balanced=True)
+
+        crawlers = [await network.thread(f"crawler-{number}", crawl) for number in range(members)]
+        for crawler in crawlers:
+            crawler.join("crawlers")
+            crawler.send(crawler.address, "page", b"index")
+        await network.until(lambda: len(pages) == members * (links + 1), limit=10 * BLOCK_LIMIT)
+
+    run(scenario)
+
+
+def test_send_calls_wait_for_a_slow_recipient_even_if_they_are_rare(monkeypatch):
+    monkeypatch.setattr(gateway, "IDLE_SECONDS", 1.0)
+
+    async def scenario(network):
+        inbox = Inbox(stalled=True)
+        await network.thread("worker", inbox)
+        request = pb.SendRequest(recipient="worker", messages=[pb.Message(name="job")] * (HIGH + 1))
+        calls = network.simulation.east.gateway
+        await calls.send(request, ())
+        await asyncio.sleep(BLOCK_LIMIT)
+        sending = asyncio.create_task(calls.send(request, ()))
+        await asyncio.sleep(2 * BLOCK_LIMIT)
+        assert not sending.done()
+        inbox.open.set()
+        await sending
+
+    run(scenario)
+
+
+def test_two_producers_that_send_to_each_other_are_both_served():
+    handled = Counter()
+
+    async def scenario(network):
+        async def work(thread, message):
+            await asyncio.sleep(SLOW)
+            handled[thread.name] += 1
+
+        one, two = await network.thread("one", work), await network.thread("two", work)
+        network.produce(one, two)
+        network.produce(two, one)
+        assert max(await asyncio.gather(longest_queue(one, 60), longest_queue(two, 60))) < HIGH + BATCH
+        assert min(handled.values()) > 4 * HIGH
+
+    run(scenario)
