@@ -1,4 +1,4 @@
-"""Generate the table of capacities and memory shares in docs/store/memory.md.
+"""Generate the table of capacities and memory shares in docs/reference/store.md.
 
 Usage: generate_memory.py [--check]
 """
@@ -12,7 +12,7 @@ from forebay.store.budgets.memory_budget import MARGIN_SHARE
 from forebay.store.budgets.memory_shares import QUEUE_BYTES, STREAM_BYTES, MemoryShares
 from forebay.store.listeners.connections import PLAIN_BYTES, TLS_BYTES
 
-PAGE = Path(__file__).parents[1] / "store/memory.md"
+PAGE = Path(__file__).parents[1] / "reference/store.md"
 LIMITS = ("256MiB", "1GiB", "4GiB")
 ITEMS = {
     "queues": QUEUE_BYTES,
@@ -22,8 +22,8 @@ ITEMS = {
 }
 """What each costs in the budget."""
 SHARES = (
-    ("cache", "Cached messages, at most what the budget has free", "Queues page to disk"),
-    ("messages", "All messages in memory", "Memory alarm"),
+    ("cache", "Cached messages, as far as the budget is free", "Queues page to disk"),
+    ("messages", "All messages in memory", "The memory alarm is raised"),
     ("largest_message", "One message or AMQP transaction", "Refused"),
     ("intake", "Unconfirmed messages", "Publishers take turns"),
     ("deliveries", "Messages being sent", "Queues take turns"),
@@ -31,7 +31,7 @@ SHARES = (
     (
         "publishers",
         "Deduplication, 800 bytes per publisher and queue, 240 per ID",
-        "The oldest are forgotten",
+        "The oldest entries are forgotten",
     ),
 )
 """A field of `MemoryShares`, its use, and what happens beyond it."""
@@ -54,10 +54,10 @@ def page() -> str:
     for items, cost in ITEMS.items():
         rows.append([f"Used only for {items}", *(capacity(each, cost) for each in stores), "Refused"])
     mqtt = (mebibytes(each.budget / each.mqtt_weight) for each in stores)
-    rows.append(["Used only for [MQTT state](#mqtt)", *mqtt, "Refused or trimmed"])
+    rows.append(["Used only for [MQTT state](#mqtt-memory)", *mqtt, "Refused or trimmed"])
     for field, use, beyond in SHARES:
         rows.append([use, *(mebibytes(getattr(each, field)) for each in stores), beyond])
-    header = ["Use", *(f"With `{limit}`" for limit in LIMITS), "Beyond it"]
+    header = ["Use", *(f"With `{limit}`" for limit in LIMITS), "Beyond this amount"]
     return with_table(PAGE, Path(__file__), header, rows)
 
 

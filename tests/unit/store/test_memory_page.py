@@ -1,4 +1,4 @@
-"""The table in docs/store/memory.md shows the shares that a Store uses."""
+"""The table in docs/reference/store.md shows the shares that a Store uses."""
 
 import importlib
 from dataclasses import fields
