@@ -1,1 +1,1 @@
-"""The primary's side of replication: in-sync replicas with leader epochs, as described in docs/store/replication.md."""
+"""The primary's side of replication, as described in docs/contributing/store-replication.md."""
