@@ -227,7 +227,8 @@ def call_services() -> None:
 
 
 def compact_backlog(spark: SparkSession, data: Path) -> None:
-    list_streams = f"python examples/tour/streams.py {shlex.quote(str(data / 'valkey' / 'default.backlogs'))}"
+    directory = shlex.quote(str(data / "valkey" / "default.backlogs"))
+    list_streams = f"python examples/tour/streams.py --directory {directory} --wait-for {ARTICLES}"
     shell(list_streams)
     with location_from_manifests([TOUR], data, "", "") as arguments:
         job = run_job(spark, "compact-spill", *arguments)

@@ -1,24 +1,36 @@
-"""Lists the Redis streams that hold the Outfeed's backlog.
+"""Lists the Redis streams that hold the Outfeed's backlog. Run it in the pod of the Spill, or with --directory."""
 
-Run it inside the pod of the Spill, or give it the Spill's directory under `forebay up`: `streams.py DIRECTORY`.
-"""
-
+import argparse
 import re
 import sys
+import time
 from pathlib import Path
 
 from redis import Redis
 
 from forebay.cli.spill.location import embedded_url
 
-if sys.argv[1:]:
-    redis = Redis.from_url(embedded_url(Path(sys.argv[1])))
+parser = argparse.ArgumentParser(description=__doc__)
+parser.add_argument("--directory", type=Path, help="the Spill's directory under `forebay up`")
+parser.add_argument("--wait-for", type=int, metavar="ENTRIES", help="first wait for this total, for up to two minutes")
+options = parser.parse_args()
+
+if options.directory:
+    redis = Redis.from_url(embedded_url(options.directory))
 else:
     # This file has only the server's password, in hexadecimal escapes.
     digits = re.findall(r"\\x(..)", Path("/etc/forebay/valkey/valkey.conf").read_text())
     redis = Redis(password=bytes.fromhex("".join(digits)))
 
-streams = {key: redis.xlen(key) for key in sorted(redis.scan_iter("forebay:{outfeed/*", _type="stream"))}
+for _ in range(240):
+    streams = {key: redis.xlen(key) for key in sorted(redis.scan_iter("forebay:{outfeed/*", _type="stream"))}
+    total = sum(streams.values())
+    if options.wait_for in (None, total):
+        break
+    time.sleep(0.5)
+else:
+    sys.exit(f"Error: the streams have {total} entries, not {options.wait_for}")
+
 for key, entries in streams.items():
     print(f"{key.decode()} {entries:6} entries")
-print(f"streams: {len(streams)}, entries: {sum(streams.values())}")
+print(f"streams: {len(streams)}, entries: {total}")

@@ -8,6 +8,7 @@ import os
 import re
 import subprocess
 from collections.abc import Iterator
+from email.utils import formatdate
 from pathlib import Path
 
 import grpc
@@ -23,7 +24,6 @@ from support.common.direct import blocking_channel
 from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 from support.common.manual import assert_shown_output, shell_script
-from support.outfeed.examples import DIRECTORY
 from support.spark.spark_operator import SparkOperator
 
 NAMESPACE = "forebay-e2e-tour"
@@ -85,7 +85,7 @@ async def all_arrive(tour: ClusterNamespace, outcomes: dict[str, str]) -> None:
 def stub(message_id: str) -> bytes:
     """Build a minimal article. Only the message-id matters for duplicate detection."""
     head = "Path: e2e!not\r\nFrom: a@b.example\r\nNewsgroups: misc.test\r\nSubject: stub\r\n"
-    return f"{head}Message-ID: {message_id}\r\nDate: Fri, 27 Nov 2026 12:00:00 +0000\r\n\r\nHello.\r\n".encode()
+    return f"{head}Message-ID: {message_id}\r\nDate: {formatdate()}\r\n\r\nHello.\r\n".encode()
 
 
 def identities(tour: ClusterNamespace) -> dict[str, str]:
@@ -166,7 +166,8 @@ async def test_status_command_lists_the_resources_and_pods(tour: ClusterNamespac
 
 
 async def test_explain_command_returns_a_result_for_each_peer(tour: ClusterNamespace):
-    article = next(DIRECTORY.glob("*.article"))
+    article = tour.directory / "new.article"
+    article.write_bytes(stub("<new@e2e.example>"))
     [peer] = (await plugin(tour, "explain", "news", article)).json()["peers"]
     assert peer["peer"] == "east"
 
