@@ -6,14 +6,16 @@ import json
 import random
 import time
 from datetime import UTC, datetime
+from pathlib import Path
 
 from forebay.client.conduit import ConduitNodeSettings, Node
 
 BATCH = 50
+KEY_ID = 1
 
 
-async def main(name: str, gateway: str, count: int, rate: float) -> None:
-    async with Node(ConduitNodeSettings(peers=(gateway,), scout_interval=1)) as node:
+async def main(name: str, gateway: str, count: int, rate: float, keys: dict[int, bytes]) -> None:
+    async with Node(ConduitNodeSettings(peers=(gateway,), scout_interval=1, keys=keys)) as node:
         publisher = node.publisher(f"/plant/{name}/temperature")
         for first in range(0, count, BATCH):
             numbers, began = range(first, min(first + BATCH, count)), time.monotonic()
@@ -32,4 +34,7 @@ parser.add_argument("name", help="the device's name, e.g. oven-1")
 parser.add_argument("gateway", help="the gateway's address, e.g. udp/127.0.0.1:7448")
 parser.add_argument("--count", type=int, default=200, help="number of readings (default: 200)")
 parser.add_argument("--rate", type=float, default=100, help="readings per second (default: 100)")
-asyncio.run(main(**vars(parser.parse_args())))
+parser.add_argument("--key-file", type=Path, help=f"file with the gateway's authentication key of ID {KEY_ID}")
+arguments = parser.parse_args()
+device_keys = {KEY_ID: arguments.key_file.read_bytes()} if arguments.key_file else {}
+asyncio.run(main(arguments.name, arguments.gateway, arguments.count, arguments.rate, device_keys))

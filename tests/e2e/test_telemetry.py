@@ -55,7 +55,7 @@ def plant(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempPathF
     plant = ClusterNamespace(cluster, NAMESPACE, tmp_path_factory.mktemp("telemetry"))
     bodies = {body["kind"]: body for body in yaml.safe_load_all(MANIFEST.read_text())}
     bodies["Compaction"]["spec"]["suspend"] = True
-    # The additions that docs/telemetry.md describes for devices outside the cluster.
+    # Expose the listeners to devices outside the cluster. The integration test covers the gateway's key.
     bodies["ConduitNode"]["spec"]["externalService"] = {"type": "LoadBalancer"}
     bodies["Store"]["spec"]["externalService"] = {"type": "LoadBalancer", "listeners": ["mqtt"]}
     user = resource("StoreUser", "ovens", storeRef={"name": "plant"}, permissions=[{"write": r"^amq\.topic$"}])

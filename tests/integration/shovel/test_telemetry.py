@@ -15,6 +15,7 @@ from support.peers.valkey import run_valkey
 pytestmark = pytest.mark.slow
 
 KINDS = ("conduitnode", "shovel", "store")
+KEY = "a key for the devices"
 
 
 @pytest.fixture
@@ -49,12 +50,12 @@ async def test_every_confirmed_sample_is_queued_once_across_service_kills(tmp_pa
         async with ConduitClient.connect(f"127.0.0.1:{ports['gateway']['grpc']}") as gateway:
             return not (await gateway.subscription("ingest")).samples
 
-    ports = write_with_free_ports(tmp_path / "telemetry.yaml")
+    ports = write_with_free_ports(tmp_path / "telemetry.yaml", key=KEY)
     for kind in KINDS:
         await start(kind)
     store_address = f"127.0.0.1:{ports['plant']['grpc']}"
     udp, mqtt = ("127.0.0.1", ports["gateway"]["udp"]), ("127.0.0.1", ports["plant"]["mqtt"])
-    async with run_fleet(udp, mqtt, tmp_path, devices=2, rate=1000) as fleet:
+    async with run_fleet(udp, mqtt, tmp_path, devices=2, rate=1000, key=KEY) as fleet:
         await fleet.until_flowing(stored)
         for kind in KINDS:
             running[kind].kill()

@@ -23,13 +23,20 @@ MQTT_DEVICE, MQTT_RATE = "mqtt-oven", 150
 DEVICE_LISTENERS = {"ConduitNode": ["udp"], "Shovel": [], "Store": ["mqtt"]}
 
 
-def write_with_free_ports(file, *, archive=False):
+def write_with_free_ports(file, *, archive=False, key=None):
     """Write the example's manifest with other ports, and return them by service and listener.
 
     Without `archive`, the Compaction is suspended, so that `forebay up` leaves the queue to the caller.
+    With `key`, the gateway admits only the conduit devices that have this key.
     """
     bodies, ports = list(yaml.safe_load_all(MANIFEST.read_text())), {}
+    if key:
+        secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "gateway-key"}, "stringData": {"key": key}}
+        bodies.append(secret)
     for body in bodies:
+        if key and body["kind"] == "ConduitNode":
+            source = {"secretRef": {"name": "gateway-key", "key": "key"}}
+            body["spec"]["authentication"] = {"keys": [{"id": 1, "keyFrom": source}]}
         if body["kind"] == "Compaction":
             body["spec"]["suspend"] = not archive
         if body["kind"] in DEVICE_LISTENERS:
@@ -88,18 +95,24 @@ class Fleet:
 
 
 @asynccontextmanager
-async def run_fleet(gateway, broker, directory, *, devices, rate, login=None):
+async def run_fleet(gateway, broker, directory, *, devices, rate, login=None, key=None):
     """Start devices that publish until they are killed. `gateway` and `broker` are each a host and a port.
 
-    The conduit devices have 10% loss and 40 ms round trips. One more uses MQTT, with the environment `login`.
+    The conduit devices have 10% loss and 40 ms round trips, and sign with `key` if it is given.
+    One more device uses MQTT, with the environment `login`.
     """
+    key_options = []
+    if key:
+        key_file = directory / "gateway.key"
+        key_file.write_text(key)
+        key_options = ["--key-file", key_file]
     forward, backward = duplex(rtt=0.04, loss=0.1)
     async with LossyProxy(gateway, forward=forward, backward=backward) as link:
         fleet = Fleet(link, {})
         try:
             for name in (f"oven-{number}" for number in range(devices)):
                 command = [sys.executable, EXAMPLE / "device.py", name, link.locator, "--count", 10**9, "--rate", rate]
-                fleet.devices[name] = Running(command, directory / f"{name}.log")
+                fleet.devices[name] = Running([*command, *key_options], directory / f"{name}.log")
             options = ["--host", broker[0], "--port", broker[1], "--count", 10**9, "--rate", MQTT_RATE]
             command = [sys.executable, EXAMPLE / "mqtt_device.py", MQTT_DEVICE, *options]
             fleet.devices[MQTT_DEVICE] = Running(command, directory / f"{MQTT_DEVICE}.log", login or {})
