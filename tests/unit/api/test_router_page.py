@@ -16,7 +16,8 @@ from forebay.runtime.tasks import Supervisor
 from support.common.fake_clock import FakeClock
 
 ROOT = Path(__file__).parents[3]
-PAGE = (ROOT / "docs" / "router/index.md").read_text()
+PAGES = {path.stem: path.read_text() for path in (ROOT / "docs" / "router").glob("*.md")}
+REFERENCE = (ROOT / "docs" / "reference/router.md").read_text()
 METRICS = (ROOT / "docs" / "reference/metrics.md").read_text()
 
 
@@ -28,22 +29,22 @@ async def test_router_docs_list_every_metric():
 
 @pytest.mark.parametrize("notice", skal.NOTICES)
 def test_router_docs_list_every_notice(notice):
-    assert f"`{notice}`" in PAGE
+    assert f"`{notice}`" in REFERENCE
 
 
 @pytest.mark.parametrize("alarm", sorted(value for name, value in vars(skal).items() if name.startswith("ALARM_")))
 def test_router_docs_list_every_alarm(alarm):
-    assert f"`{alarm}`" in PAGE
+    assert f"`{alarm}`" in PAGES["operations"]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("command", sorted(set(re.findall(r"forebay (router [a-z]+)", PAGE))))
+@pytest.mark.parametrize("command", sorted(set(re.findall(r"forebay (router [a-z]+)", "".join(PAGES.values())))))
 def test_commands_in_the_router_docs_exist(command):
     assert CliRunner().invoke(app, [*command.split(), "--help"]).exit_code == 0
 
 
 def test_code_excerpts_in_the_router_docs_match_the_chat_example():
     chat = (ROOT / "examples" / "router" / "chat.py").read_text()
-    shown = PAGE.split("## Python client")[1].split("A group belongs")[0]
+    shown = PAGES["messaging"].split("## Receive messages")[1].split("## Send a message")[0]
     for block in re.findall(r"```python\n(.*?)```", shown, re.DOTALL):
         assert all(line.strip() in chat for line in block.splitlines()), block
