@@ -17,7 +17,7 @@ from forebay.runtime.tasks import Supervisor
 from support.common.fake_clock import FakeClock
 
 ROOT = Path(__file__).parents[3]
-PAGE = (ROOT / "docs" / "conduit/index.md").read_text()
+PAGES = "".join(page.read_text() for page in sorted((ROOT / "docs/conduit").glob("*.md")))
 METRICS = (ROOT / "docs" / "reference/metrics.md").read_text()
 
 
@@ -30,11 +30,11 @@ async def test_conduit_docs_list_every_metric():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("command", sorted(set(re.findall(r"forebay (conduit [a-z]+)", PAGE))))
+@pytest.mark.parametrize("command", sorted(set(re.findall(r"forebay (conduit [a-z]+)", PAGES))))
 def test_commands_in_the_conduit_docs_exist(command):
     assert CliRunner().invoke(app, [*command.split(), "--help"]).exit_code == 0
 
 
-@pytest.mark.parametrize("block", re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL))
+@pytest.mark.parametrize("block", re.findall(r"```python\n(.*?)```", PAGES, re.DOTALL))
 def test_python_examples_in_the_conduit_docs_compile(block):
     compile(block, "page", "exec", flags=ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
