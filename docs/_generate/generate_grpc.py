@@ -37,7 +37,8 @@ Each service serves its own API, `ConfigService` and the standard health service
   [Security](../operations/security.md).
 - **Errors** carry a `google.rpc.Status` in the `grpc-status-details-bin` trailer. `ErrorInfo` gives a stable reason,
   `BadRequest` the invalid fields, and `RetryInfo` the time to wait before a retry.
-- **Message size.** Batches fit gRPC's default limit of 4 MiB; see [Message size](../guarantees.md#message-size).
+- **Message size.** Batches fit gRPC's default limit of 4 MiB. See
+  [Messages over 4 MiB](../guarantees.md#messages-over-4-mib).
 """
 
 

@@ -72,7 +72,7 @@ PAGES = {
     "StoreQueue": KindPage(
         "store/queues.md", "bindings alwaysPersistent ttl maxLength maxLengthBytes overflow deadLetter deliveryLimit"
     ),
-    "StoreExchange": KindPage("store/queues.md", "type exchangeName virtualHost"),
+    "StoreExchange": KindPage("store/amqp.md", "type exchangeName virtualHost"),
     "StoreUser": KindPage("store/users.md", "username passwordFrom permissions"),
     "StorePolicy": KindPage("store/policies.md", "applyTo virtualHost priority ttl maxLength overflow deadLetter"),
     "StoreImport": KindPage("store/migration.md", "virtualHost exchanges queues bindings"),
