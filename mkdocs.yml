@@ -16,6 +16,7 @@ validation:
 
 markdown_extensions:
   - pymdownx.superfences
+  - pymdownx.tasklist
   - toc: {permalink: true, toc_depth: 3}
 
 plugins:
@@ -40,82 +41,99 @@ nav:
   - index.md
   - Start:
       - getting-started.md
+      - tour.md
       - concepts.md
       - guarantees.md
       - performance.md
-  - Move to Forebay:
-      - store/migration.md
-      - store/mosquitto.md
-  - Write applications:
+  - Store:
       - store/index.md
-      - store/workers.md
-      - guides/accounts.md
-      - clients.md
-      - store/queues.md
-      - store/amqp.md
-  - Connect devices:
-      - guides/devices.md
-      - store/mqtt.md
-      - store/mqtt-access.md
-      - store/mqtt-applications.md
-  - Fill tables:
-      - guides/table.md
-      - telemetry.md
-      - store/archive.md
-      - store/columns.md
-      - store/shared-tables.md
-      - store/replay.md
-      - store/spark.md
-      - operations/compaction.md
-      - operations/object-storage.md
+      - Write applications:
+          - store/workers.md
+          - clients.md
+          - store/queues.md
+          - store/publishing.md
+          - store/consuming.md
+          - store/failures.md
+          - guides/accounts.md
+          - store/amqp.md
+      - Connect devices:
+          - guides/devices.md
+          - store/mqtt.md
+          - store/mqtt-access.md
+          - store/mqtt-applications.md
+      - Fill tables:
+          - guides/table.md
+          - store/archive.md
+          - store/columns.md
+          - store/replay.md
+          - store/shared-tables.md
+          - store/spark.md
+          - operations/archiving.md
+          - telemetry.md
+      - Move from another broker:
+          - store/migration.md
+          - store/mosquitto.md
+      - Operate a Store:
+          - store/replication.md
+          - guides/failover.md
+          - store/users.md
+          - store/tenants.md
+          - store/policies.md
+          - store/memory.md
+          - store/disk.md
+          - store/management.md
+  - Outfeed:
+      - outfeed/index.md
+      - outfeed/peers.md
+      - outfeed/inn.md
+      - outfeed/migration.md
+      - outfeed/reports.md
+      - outfeed/operations.md
+  - Announcer:
+      - announcer/index.md
+      - announcer/clients.md
+      - announcer/forwarding.md
+      - announcer/migration.md
+      - announcer/operations.md
+  - Router:
+      - router/index.md
+      - router/messaging.md
+      - router/groups.md
+      - router/flow-control.md
+      - router/failures.md
+      - router/simple-api.md
+      - router/links.md
+      - router/operations.md
+  - Conduit:
+      - conduit/index.md
+      - conduit/publishing.md
+      - conduit/durable.md
+      - conduit/networks.md
+      - conduit/bridge.md
+      - conduit/operations.md
   - Deploy:
       - operations/installation.md
       - operations/kubernetes.md
+      - operations/pods.md
       - operations/host.md
       - operations/proxies.md
-      - guides/production.md
-      - store/replication.md
-      - guides/failover.md
+      - operations/redis.md
+      - operations/compaction.md
+      - operations/object-storage.md
+      - shovel.md
       - operations/security.md
-      - store/users.md
       - operations/teams.md
-      - store/tenants.md
+      - guides/production.md
   - Operate:
       - operations/troubleshooting.md
       - console.md
       - operations/kubectl.md
-      - store/management.md
       - operations/monitoring.md
       - operations/tracing.md
-      - store/policies.md
-      - store/memory.md
-      - store/disk.md
       - operations/data-lifecycle.md
       - operations/backup-restore.md
       - operations/upgrade.md
-  - Other services:
-      - Outfeed:
-          - outfeed/index.md
-          - outfeed/peers.md
-          - outfeed/operations.md
-          - outfeed/inn.md
-          - outfeed/migration.md
-          - outfeed/reports.md
-      - Announcer:
-          - announcer/index.md
-          - announcer/forwarding.md
-          - announcer/migration.md
-      - Router:
-          - router/index.md
-          - router/simple-api.md
-          - router/links.md
-      - Conduit:
-          - conduit/index.md
-          - conduit/durable.md
-          - conduit/networks.md
-          - conduit/bridge.md
-      - shovel.md
-      - operations/redis.md
+      - operations/upgrade-older.md
   - Reference:
       - reference/cli.md
       - Resources:
@@ -144,16 +162,33 @@ nav:
       - reference/alerts.md
       - reference/python-api.md
       - reference/grpc-api.md
-      - reference/spark-data.md
-      - reference/innfeed.md
+      - Exact rules:
+          - reference/queues.md
+          - reference/clients.md
+          - reference/amqp.md
+          - reference/mqtt.md
+          - reference/tables.md
+          - reference/spark-data.md
+          - reference/store.md
+          - reference/rabbitmq-migration.md
+          - reference/outfeed.md
+          - reference/innfeed.md
+          - reference/announcer.md
+          - reference/router.md
+          - reference/conduit.md
+          - reference/shovel.md
+          - reference/operator.md
   - Contributing:
       - contributing/architecture.md
+      - contributing/testing.md
       - contributing/benchmarks.md
+      - contributing/store.md
       - contributing/store-storage.md
       - contributing/store-queues.md
       - contributing/store-replication.md
       - contributing/archive.md
       - contributing/formats.md
+      - contributing/operator.md
       - contributing/outfeed.md
       - contributing/announcer.md
       - contributing/router.md
