@@ -28,7 +28,7 @@ RUN /opt/uv/bin/uv sync --frozen --no-editable --extra aws --extra operator \
 
 FROM ${BASE} AS service
 LABEL org.opencontainers.image.title="Forebay" \
-      org.opencontainers.image.description="A message broker for Kubernetes that takes gRPC, AMQP and MQTT messages to workers and Delta Lake tables." \
+      org.opencontainers.image.description="A message distribution system for Kubernetes with five gRPC services, configured by CRDs." \
       org.opencontainers.image.licenses="Apache-2.0"
 # The official Python images have no byte code for the standard library, and pods cannot write it.
 RUN python3 -m compileall -q -x '/(site-packages|tests?|idlelib)/' \

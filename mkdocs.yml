@@ -1,5 +1,5 @@
 site_name: Forebay
-site_description: A message broker for Kubernetes that takes gRPC, AMQP and MQTT messages to workers and Delta Lake tables.
+site_description: A message distribution system for Kubernetes with five gRPC services, configured by CRDs.
 site_dir: build/manual
 strict: true
 exclude_docs: _generate/

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: forebay
-description: A message broker for Kubernetes that takes gRPC, AMQP and MQTT messages to workers and Delta Lake tables.
+description: A message distribution system for Kubernetes with five gRPC services, configured by CRDs.
 type: application
 version: 0.6.0
 appVersion: "0.6.0"

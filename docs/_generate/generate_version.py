@@ -15,7 +15,6 @@ PREFIXES = {
     "spark/pyproject.toml": r'^version = "',
     "uv.lock": r'^name = "forebay"\nversion = "',
     "charts/forebay/Chart.yaml": r'^version: |^appVersion: "',
-    "README.md": IMAGE,
     "docs/operations/compaction.md": IMAGE,
     "docs/operations/host.md": IMAGE,
     "docs/operations/installation.md": IMAGE,

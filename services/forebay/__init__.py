@@ -1,1 +1,1 @@
-"""A message broker for Kubernetes that takes gRPC, AMQP and MQTT messages to workers and Delta Lake tables."""
+"""A message distribution system for Kubernetes with five gRPC services, configured by CRDs."""

@@ -25,9 +25,9 @@ from forebay.cli.version import version
 from forebay.runtime.python_gc import tune_garbage_collector
 from forebay.util.command_line import CONTEXT_SETTINGS, VersionOption, hide_python_types, import_structlog_without_rich
 
-HELP = """A message broker for Kubernetes that takes gRPC, AMQP and MQTT messages to workers and Delta Lake tables.
+HELP = """A message distribution system for Kubernetes with five gRPC services, configured by CRDs.
 
-To get started, run `forebay up`: it starts the broker, which is called a Store, on this machine and prints its URLs.
+To get started, run `forebay up`: it starts the message broker, which is called a Store, on this machine and prints its URLs.
 To move from RabbitMQ or Mosquitto, see `forebay migrate` and `forebay import`.
 """
 PANELS = {
