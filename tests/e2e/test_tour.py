@@ -18,7 +18,7 @@ from e2e.cluster import Body, Cluster, until
 from e2e.guide import run_script
 from e2e.namespace import KINDS, ClusterNamespace, condition
 from e2e.plugin import PLUGIN, plugin
-from e2e.release import IMAGE, SPARK_IMAGE, Release, image_values, in_new_namespaces
+from e2e.release import IMAGE, OPERATOR, SPARK_IMAGE, Release, image_values, in_new_namespaces
 from forebay.client import Outcome
 from support.common.direct import blocking_channel
 from support.common.environment import CHECKOUT
@@ -89,9 +89,9 @@ def stub(message_id: str) -> bytes:
 
 
 def identities(tour: ClusterNamespace) -> dict[str, str]:
-    """The uids of resources, pods and claims."""
-    kinds = "spills,outfeeds,peerfeeds,statefulsets,pods,pvc"
-    bodies = tour.cluster.items(kinds, tour.namespace)
+    """The uids of resources, claims and all pods but the operator's."""
+    bodies = tour.cluster.items(f"{KINDS},statefulsets,pvc", NAMESPACE)
+    bodies += tour.cluster.items("pods", NAMESPACE, OPERATOR.replace("=", "!="))
     return {f"{body['kind']}/{body['metadata']['name']}": body["metadata"]["uid"] for body in bodies}
 
 
