@@ -5,6 +5,9 @@ import logging
 
 import pytest
 
+from forebay.cli.errors import IncompleteError
+from forebay.cli.options import Output
+from forebay.cli.router.send import SendOptions, send_message
 from forebay.client.router import Dropped, DroppedError
 from forebay.runtime.errors import ArgumentError
 from support.common.eventually import eventually
@@ -88,6 +91,20 @@ async def test_exception_after_a_manual_acknowledgement_does_not_reject_the_mess
     alice.send("bob", "acknowledged")
     marker = alice.send("bob", "open")
     assert [each.original_marker for each in await events.wait_for_events(Dropped)] == [marker]
+
+
+@pytest.mark.parametrize(
+    ("recipient", "reply", "handled"), [("nobody", None, None), ("bob", 0.1, None), ("bob", None, 0.1)]
+)
+async def test_send_command_that_fails_is_not_reported_as_a_crash(router, attach, recipient, reply, handled):
+    await (await attach()).thread("bob")
+    options = SendOptions(
+        recipient, "m", "", [], group=False, urgent=False, ttl=4, reply=reply, sender="", handled=handled
+    )
+    with pytest.raises(IncompleteError):
+        await send_message(options, router.address, None, Output.TABLE)
+    await eventually(lambda: len(list(router.node.processes)) == 1)
+    assert router.switch.alarms.raised() == []
 
 
 async def test_unknown_on_error_is_refused(attach):

@@ -3,7 +3,8 @@
 import asyncio
 import os
 import secrets
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -24,6 +25,8 @@ from forebay.client.router import (
     Thread,
     ThreadError,
 )
+from forebay.protocols.router.events import Failure
+from forebay.protocols.router.skal import DROP_SHUTDOWN
 
 CONNECT_TIMEOUT = 5.0
 """Seconds to wait for the router."""
@@ -87,7 +90,7 @@ async def send_message(options: SendOptions, address: str, tls: Path | None, out
         raise InputError(f"the body exceeds the limit of {MAX_MESSAGE_BYTES} bytes", "Split it into several messages.")
     name = options.sender or f"cli-{os.getpid()}-{secrets.token_hex(3)}"
     try:
-        async with Process.connect(address, name, tls=tls, settings=SETTINGS) as process:
+        async with _attached(address, name, tls) as process:
             thread = await process.thread(name)
             if options.reply is not None:
                 reply = await thread.request(
@@ -116,6 +119,20 @@ async def send_message(options: SendOptions, address: str, tls: Path | None, out
         )
     elif not options.group:
         echo(f"{'handled by' if handled else 'delivered to'} {options.recipient}")
+
+
+@asynccontextmanager
+async def _attached(address: str, name: str, tls: Path | None) -> AsyncIterator[Process]:
+    """Attach a process that detaches even after an error, so that the router reports no crash to its domain."""
+    failure: Exception | None = None
+    async with Process.connect(address, name, tls=tls, settings=SETTINGS) as process:
+        try:
+            yield process
+        except (BadNameError, MessageTooLargeError, ThreadError, TimeoutError) as error:
+            failure = error
+            process.outboxes.abandon(Failure(DROP_SHUTDOWN, "the command has stopped waiting"))
+    if failure:
+        raise failure
 
 
 async def _send(thread: Thread, options: SendOptions, body: bytes, fields: dict[str, str]) -> None:
