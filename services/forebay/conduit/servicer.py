@@ -157,13 +157,14 @@ class ConduitServicer(GeneratedServicer):
         handle = node.attachments.get(client, request.publisher, Publisher).handle
         if not handle.exists:
             return pb.GetPublisherResponse(lost=handle.lost)
-        audience = node.runtime.participant.audience(handle.number)
+        audience = node.runtime.audience(handle.number)
         return pb.GetPublisherResponse(
             matched=audience.matched,
             lost=handle.lost,
             durable=audience.durable,
             absent_peer=audience.absent_peer,
             skipped=audience.skipped,
+            isolated=audience.isolated,
             unreliable=not handle.settings.reliable,
         )
 

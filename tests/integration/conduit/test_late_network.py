@@ -11,7 +11,7 @@ from support.common.prerequisites import missing
 from support.conduit.machines import run_machine
 from support.kube.pod_network import missing_network_prerequisites
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.external
 
 TRANSPORT = "forebay.protocols.conduit.transport"
 GROUP = "udp/239.255.0.1:7447"

@@ -429,7 +429,8 @@ class Node:
     def audience(self, number: int) -> Audience:
         """Return who would get a publisher's samples. Internal: use `Publisher.obstacle`."""
         self._check_open()
-        return self.participant.audience(number)
+        self.gatherer.flush()
+        return self._runtime.audience(number)
 
     def is_reliable(self, number: int) -> bool:
         """Return whether a publisher's samples are acknowledged. Internal: used by `Publisher`."""

@@ -436,7 +436,8 @@ class Publisher:
 
 
 def _obstacle(status: pb.GetPublisherResponse, *, durable: bool) -> str:
-    return Audience(status.matched, status.durable, status.absent_peer, status.skipped).obstacle(durable=durable)
+    audience = Audience(status.matched, status.durable, status.absent_peer, status.skipped, status.isolated)
+    return audience.obstacle(durable=durable)
 
 
 def _to_result(batch: _PendingBatch, result: pb.BatchResult) -> PublishResult:

@@ -4,6 +4,10 @@ from typing import NamedTuple
 
 NO_SUBSCRIBER = "the URI has no subscriber: start one, or create a durable subscription"
 NO_DURABLE = "the URI has no durable subscription: create one, on a node of release 0.5.0 or later"
+NO_PEER = (
+    "no peer is connected, so the URI has no {}: check that the peer is running and reachable, "
+    "and that both nodes have the same authentication keys"
+)
 SKIPPED_PEER = "a subscribing peer has not confirmed the resource, because it is unreachable or has refused it"
 UNRELIABLE = "the publisher is unreliable, so nothing acknowledges its samples: declare it with reliable=True"
 POLL_INTERVAL = 0.2
@@ -21,6 +25,8 @@ class Audience(NamedTuple):
     """If none is, the ID of a peer that has declared one and not deleted it."""
     skipped: bool = False
     """Whether a subscriber would miss the samples although its session exists."""
+    isolated: bool = False
+    """Whether the node has configured peers or a multicast group, but is connected to no peer."""
 
     def obstacle(self, *, durable: bool) -> str:
         """Return why samples should wait, or "". With `durable`, they need a durable subscription."""
@@ -29,8 +35,10 @@ class Audience(NamedTuple):
         if self.skipped:
             return SKIPPED_PEER
         if durable and not self.durable:
-            return NO_DURABLE
-        return "" if self.matched else NO_SUBSCRIBER
+            return NO_PEER.format("durable subscription") if self.isolated else NO_DURABLE
+        if not self.matched:
+            return NO_PEER.format("subscriber") if self.isolated else NO_SUBSCRIBER
+        return ""
 
 
 def describe_absence(peer_id: bytes) -> str:

@@ -9,7 +9,7 @@ import pytest
 
 from forebay.api.v1alpha1.shovel import ConduitDestination
 from forebay.client.conduitservice import SamplesLostError
-from forebay.protocols.conduit.audience import NO_DURABLE, NO_SUBSCRIBER, describe_absence
+from forebay.protocols.conduit.audience import NO_DURABLE, NO_PEER, NO_SUBSCRIBER, describe_absence
 from forebay.shovel.conduit import open_uri
 from forebay.shovel.endpoints import Outcome
 from integration.conduit.service.waiting import numbered, wait_for_recovery
@@ -118,6 +118,18 @@ async def test_durable_delivery_is_not_satisfied_by_an_ordinary_subscriber(gatew
     delivering = asyncio.ensure_future(device.publisher.deliver(numbered(5), durable=True))
     await create(gateway)
     assert (await delivering, await stored(gateway)) == (1, 5)
+
+
+async def test_obstacle_is_the_missing_peer_while_none_is_connected(gateway, device):
+    await until_obstacle(device, NO_DURABLE, durable=True)
+    await gateway.stop()
+    await until_obstacle(device, NO_PEER.format("durable subscription"), durable=True)
+    await until_obstacle(device, NO_PEER.format("subscriber"))
+
+
+async def test_node_that_expects_no_peer_lacks_only_a_subscriber(gateway, attach):
+    publisher = await (await attach(gateway)).publisher(URI)
+    assert await publisher.obstacle() == NO_SUBSCRIBER
 
 
 async def test_deleted_subscription_is_not_missed(gateway, device):

@@ -320,20 +320,22 @@ class GetPublisherRequest(_message.Message):
     def __init__(self, client: _Optional[bytes] = ..., publisher: _Optional[int] = ...) -> None: ...
 
 class GetPublisherResponse(_message.Message):
-    __slots__ = ("matched", "lost", "durable", "absent_peer", "unreliable", "skipped")
+    __slots__ = ("matched", "lost", "durable", "absent_peer", "unreliable", "skipped", "isolated")
     MATCHED_FIELD_NUMBER: _ClassVar[int]
     LOST_FIELD_NUMBER: _ClassVar[int]
     DURABLE_FIELD_NUMBER: _ClassVar[int]
     ABSENT_PEER_FIELD_NUMBER: _ClassVar[int]
     UNRELIABLE_FIELD_NUMBER: _ClassVar[int]
     SKIPPED_FIELD_NUMBER: _ClassVar[int]
+    ISOLATED_FIELD_NUMBER: _ClassVar[int]
     matched: bool
     lost: int
     durable: bool
     absent_peer: bytes
     unreliable: bool
     skipped: bool
-    def __init__(self, matched: _Optional[bool] = ..., lost: _Optional[int] = ..., durable: _Optional[bool] = ..., absent_peer: _Optional[bytes] = ..., unreliable: _Optional[bool] = ..., skipped: _Optional[bool] = ...) -> None: ...
+    isolated: bool
+    def __init__(self, matched: _Optional[bool] = ..., lost: _Optional[int] = ..., durable: _Optional[bool] = ..., absent_peer: _Optional[bytes] = ..., unreliable: _Optional[bool] = ..., skipped: _Optional[bool] = ..., isolated: _Optional[bool] = ...) -> None: ...
 
 class DrainPublisherRequest(_message.Message):
     __slots__ = ("client", "publisher")

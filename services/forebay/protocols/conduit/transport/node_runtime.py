@@ -17,6 +17,7 @@ from forebay.protocols.conduit.transport.socket_engine import SocketEngine, ip_v
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
+    from forebay.protocols.conduit.audience import Audience
     from forebay.protocols.conduit.conduits.publisher import Write
     from forebay.protocols.conduit.listener import Listener
     from forebay.protocols.conduit.session.peer import Peer
@@ -62,6 +63,12 @@ class NodeRuntime:
     def address(self) -> tuple[str, int]:
         """The bound UDP address."""
         return self.engine.udp_address
+
+    def audience(self, publisher: int) -> Audience:
+        """Return who would get a publisher's samples now. Raises `UnknownPublisherError`."""
+        expects_peers = bool(self.resolver.found or self.settings.group)
+        isolated = expects_peers and not any(peer.connected for peer in self.core.sessions.peers)
+        return self.participant.audience(publisher)._replace(isolated=isolated)
 
     def advance(self) -> None:
         """Send outgoing datagrams and reschedule the timer. Call this after any call into the core."""
