@@ -43,8 +43,7 @@ def degradations(node: ServiceNode, resource: ConduitNode) -> list[Degradation]:
 
 
 def _absent_subscriptions(node: ServiceNode) -> Iterator[Degradation]:
-    if absent := node.absent_peers():
-        peer_id, uri = next(iter(absent.items()))
+    for peer_id, uri in node.absent_peers().items():
         problem = f"samples of {uri} wait or are lost, because {describe_absence(peer_id)}"
         yield Degradation("SubscriptionUnreachable", problem)
 

@@ -66,7 +66,7 @@ class ConduitNodeService(BaseService[ConduitNode, Selection]):
         self._startup_spec: dict[str, object] = {}
         """Values of the restart-only fields when the node started."""
         self._spill = SpillBinding(self.name, directory, "/".join(identity))
-        self._peers = ConfiguredPeers(self._clock, environment.aliases)
+        self._peers = ConfiguredPeers(self._clock)
         self.node: ServiceNode | None = None
         """None until the first valid configuration."""
 
@@ -167,9 +167,10 @@ class ConduitNodeService(BaseService[ConduitNode, Selection]):
         return [*degradations(self.node, self._applied), *self._unreachable_peers()]
 
     def _unreachable_peers(self) -> list[Degradation]:
-        if self.node is None or self._applied is None:
+        # A node that does not scout never contacts these addresses.
+        if self.node is None or self._applied is None or not self._applied.spec.scouting.enabled:
             return []
-        return self._peers.degradations(self.node.runtime, self._applied.spec)
+        return self._peers.degradations(self.node.runtime, self.node.absent_peers())
 
 
 async def _recover_promptly(spill: Spill, name: str) -> Recovered | None:

@@ -76,6 +76,10 @@ class DatagramReceiver:
         """Process a datagram and return the replies."""
         if self._authenticator is not None:
             verified = self._authenticator.verify(bytes(datagram))
+            if verified is OWN:
+                with self._sessions.lock:
+                    addressed = self._sessions.on_own_datagram(source)
+                return self._dispatch.addressed(addressed, now)
             if isinstance(verified, Rejection):
                 return self._refuse(verified, source, now)
             datagram = verified
@@ -106,7 +110,7 @@ class DatagramReceiver:
 
     def _refuse(self, refused: Rejection, source: Hashable, now: float) -> list[AddressedDatagram]:
         """Scout the sender of a datagram with a bad MAC: it may not know that this node restarted with a new ID."""
-        if refused is not OWN and refused is not REPLAYED:
+        if refused is not REPLAYED:
             cause = f"a datagram was refused: {refused.reason}"
             self._sessions.problems.record(ProblemKind.AUTHENTICATION, source, b"", cause)
         if refused is not WRONG_HASH or now - self._scouted_at < RESCOUT_INTERVAL:

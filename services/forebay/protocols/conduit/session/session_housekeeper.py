@@ -60,15 +60,13 @@ class SessionHousekeeper:
         self._due: dict[Peer, float] = {}
         """The time of each peer's timer. Other entries of the heap are stale."""
         self._order = count()
-        self._static_peers: Sequence[Hashable] = sessions.settings.static_peers
-        """Addresses scouted by unicast. They change when host names resolve differently."""
         self._next_scout = inf if sessions.settings.scout_interval == inf else -inf
 
     def seek(self, addresses: Sequence[Hashable]) -> None:
         """Replace the addresses that are scouted by unicast. New ones are scouted immediately."""
-        if not set(addresses).issubset(self._static_peers):
+        if not set(addresses).issubset(self._sessions.static_peers):
             self.restart_scouting()
-        self._static_peers = addresses
+        self._sessions.seek(addresses)
 
     def restart_scouting(self) -> None:
         """Scout at once, and count the SCOUTs from zero, unless scouting is disabled."""
@@ -211,7 +209,7 @@ class SessionHousekeeper:
     def _absent(self) -> list[object]:
         """Return the addresses of the static peers that are not connected."""
         peers = self._sessions.peers
-        found = ((address, peers.by_address(address)) for address in self._static_peers)
+        found = ((address, peers.by_address(address)) for address in self._sessions.static_peers)
         return [address for address, peer in found if peer is None or not peer.connected]
 
     def _keep_alive(self, peers: dict[Peer, float], now: float) -> list[AddressedMessage]:

@@ -57,7 +57,7 @@ from forebay.protocols.conduit.wire.properties import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable
+    from collections.abc import Hashable, Iterable
     from random import Random
 
     from forebay.protocols.conduit.session.settings import SessionSettings
@@ -106,6 +106,8 @@ class SessionManager:
         self.peers = PeerTable(settings.max_peers)
         self.fresh: deque[Peer] = deque()
         """Newly established peers that housekeeping has not processed yet."""
+        self.static_peers: dict[Hashable, bytes] = dict.fromkeys(settings.static_peers, b"")
+        """The addresses that are scouted by unicast, each with the ID of the last node that has answered there."""
         self.refused = 0
         """Peers refused because no slot was free or their protocol parameters differ."""
         self.problems = PeerProblems()
@@ -119,6 +121,8 @@ class SessionManager:
         self._random = random
         self._resets = PlainResets(settings)
         self._own_addresses: deque[Hashable] = deque(maxlen=MAX_OWN_ADDRESSES)
+        self._echoed: deque[Hashable] = deque(maxlen=MAX_OWN_ADDRESSES)
+        """The sources of this node's own datagrams that have been answered."""
         self._session = settings.first_session(random)
         self._properties = settings.properties
         if number_bits != DEFAULT_NUMBER_BITS:
@@ -171,16 +175,40 @@ class SessionManager:
         peer = self.peers.by_address(source)
         return peer if peer and peer.state is PeerState.ESTABLISHED else None
 
+    def seek(self, addresses: Iterable[Hashable]) -> None:
+        """Replace `static_peers`, and keep what is known about the addresses."""
+        known = self.static_peers | {peer.address: peer.peer_id for peer in self.peers if peer.connected}
+        self.static_peers = {address: known.get(address, b"") for address in addresses}
+        self._echoed.clear()
+
     def reaches(self, address: Hashable) -> bool:
-        """Return whether an address has a connected peer, or belongs to this node."""
-        peer = self.peers.by_address(address)
-        return address in self._own_addresses or (peer is not None and peer.connected)
+        """Return whether the node at one of `static_peers` is this node, or is connected at any of its addresses."""
+        peer_id = self.static_peers.get(address, b"")
+        peer = self.peers.by_id(peer_id) if peer_id else None
+        return peer_id == self.settings.peer_id or (peer is not None and peer.connected)
+
+    def _identify(self, address: Hashable, peer_id: bytes) -> None:
+        if address in self.static_peers:
+            self.static_peers[address] = peer_id
+
+    def on_own_datagram(self, source: Hashable) -> list[AddressedMessage]:
+        """Handle a datagram that this node has sent to itself, as it does if it is among its own `static_peers`.
+
+        The source may differ from the address that was scouted, as with TCP. A reply comes back from that address.
+        """
+        self._identify(source, self.settings.peer_id)
+        if source in self._echoed or all(self.static_peers.values()):
+            return []
+        self._echoed.append(source)
+        return [self.keepalive_message(source)]
 
     def on_scout(self, scout: Scout, source: Hashable, now: float) -> list[AddressedMessage]:
         """Reply to a SCOUT with HELLO, or with a keepalive if its sender may have missed that it has a session."""
         scouter = read_peer_id(scout.properties)
         client = scouter is None and scout.mask == Role.BROKER
-        if self._is_own(scouter, source) or not (client or scout.mask & self.settings.role):
+        if self._is_own(scouter, source):
+            return self.on_own_datagram(source)
+        if not (client or scout.mask & self.settings.role):
             return []
         if client or (scouter is None and self.settings.extended):
             return self._on_plain_scout(source, now, client=client)
@@ -360,6 +388,7 @@ class SessionManager:
             self._own_addresses.remove(source)
         if peer_id == self.settings.peer_id:
             self._own_addresses.append(source)
+            self._identify(source, peer_id)
             # A session may exist at this address, with the node itself or with the address's previous user.
             if (peer := self.peers.by_address(source)) is not None:
                 peer.expire("the address belongs to this node")
@@ -465,9 +494,11 @@ class SessionManager:
             peer.path.reset()
         self.moved += 1
         self.peers.move(peer, source)
+        self._identify(source, peer.peer_id)
 
     def _establish(self, peer: Peer, peer_id: bytes, lease: int, properties: Properties, now: float) -> None:
         self.peers.name(peer, peer_id)
+        self._identify(peer.address, peer_id)
         peer.lease = lease_seconds(lease)
         peer.remote_session = read_session(properties)
         extras, group = agreed(self.extras, read_extras(properties)), self.settings.group

@@ -106,10 +106,6 @@ class SocketEngine:
             delay = max(0.0, due - time.monotonic())
             self._timer = asyncio.get_running_loop().call_later(delay, self._housekeep)
 
-    def has_connection(self, address: Hashable) -> bool:
-        """Return whether a TCP connection to an address is open."""
-        return self._streams.is_open(address)
-
     def seek(self, addresses: Sequence[Hashable]) -> None:
         """Replace the addresses that are scouted by unicast."""
         if self._udp and self._udp.reply_addresses:

@@ -91,10 +91,6 @@ class TcpStreams:
         """The listening address, or None."""
         return self._server.sockets[0].getsockname()[:2] if self._server else None
 
-    def is_open(self, address: Hashable) -> bool:
-        """Return whether there is a connection to an address."""
-        return address in self._open
-
     async def listen(self, endpoint: Endpoint) -> None:
         """Start accepting connections. Raises `OSError`."""
         loop = asyncio.get_running_loop()
