@@ -158,6 +158,8 @@ class ConnectionPool:
         self._dial: asyncio.Task[None] | None = None
         self._initial = settings.initial
         """Initial connections that remain to be opened."""
+        self._probe_at: float | None = None
+        """When to repeat a failed attempt even if no article waits. Nothing else would show that the peer is back."""
         self._start = clock.monotonic() + settings.start_delay
         self._scaler = ConnectionScaler(settings.growth)
         self.disconnects = DisconnectTracker()
@@ -218,7 +220,8 @@ class ConnectionPool:
         self._shrink(limit)
         # Initial connections beyond the current limit are not carried over.
         self._initial = min(self._initial, max(0, limit - len(self._connections)))
-        if waiting or self._initial:
+        is_probe_due = self._probe_at is not None and self._clock.monotonic() >= self._probe_at
+        if waiting or self._initial or is_probe_due:
             self.connect_if_needed()
         busy = waiting > 0 and all(pooled.connection.capacity <= 0 for pooled in self._connections)
         if (self._initial or (busy and self._was_busy)) and self._may_add(limit):
@@ -230,7 +233,7 @@ class ConnectionPool:
 
     def _needs_nothing(self) -> bool:
         """Return whether no attempt and no article is outstanding, as after a peer has closed an idle connection."""
-        is_retrying = bool(self._initial) and not self.is_up
+        is_retrying = (bool(self._initial) or self._probe_at is not None) and not self.is_up
         return not is_retrying and all(pooled.is_idle for pooled in self._connections)
 
     def _shrink(self, limit: int) -> None:
@@ -266,6 +269,11 @@ class ConnectionPool:
         """Allow connections again, without backoff."""
         self.held = ""
         self._backoff.reset()
+        self._hasten_probe()
+
+    def _hasten_probe(self) -> None:
+        if self._probe_at is not None:
+            self._probe_at = self._clock.monotonic()
 
     def renew(self, settings: PoolSettings, grace: float) -> None:
         """Apply new settings, closing connections that are surplus or whose hosts or connection settings changed."""
@@ -273,6 +281,7 @@ class ConnectionPool:
         if not same or (settings.reconnect, settings.login) != (self.settings.reconnect, self.settings.login):
             self._backoff = Backoff(settings.reconnect, self._clock, Random())  # noqa: S311 - as above
             self._initial = settings.initial
+            self._hasten_probe()
         if settings.growth != self._scaler.settings:
             self._scaler = ConnectionScaler(settings.growth)
         self.settings = settings
@@ -300,6 +309,7 @@ class ConnectionPool:
         """Handle a completed handshake."""
         first = not self.is_up
         pooled.is_up = True
+        self._probe_at = None
         pooled.opened = self._clock.wall()
         self._cause = None
         log.info("connection established", peer=self._peer, line=pooled.number, address=pooled.address)
@@ -319,8 +329,7 @@ class ConnectionPool:
             if not self.is_up:
                 self._record_failure(close_reason)
                 if not pooled.is_up:
-                    # Retry even if no article waits. Nothing else would show that the peer has recovered.
-                    self._initial = max(self._initial, 1)
+                    self._schedule_probe(close_reason.cause)
         log.info(
             "connection closed",
             peer=self._peer,
@@ -330,6 +339,12 @@ class ConnectionPool:
         )
         if pooled.is_up and not self.is_up:
             self.source.disconnected()
+
+    def _schedule_probe(self, cause: CloseCause) -> None:
+        # Servers ban an address after several refusals in a short time.
+        was_refused = cause in (CloseCause.AUTH_FAILED, CloseCause.REFUSED)
+        delay = self.settings.reconnect.max_delay if was_refused else 0.0
+        self._probe_at = self._clock.monotonic() + delay
 
     def _record_error(self, close_reason: CloseReason) -> None:
         self.last_error = close_reason.reason

@@ -342,6 +342,27 @@ async def test_peer_that_closes_an_idle_connection_is_not_failing(pool, fake_con
     assert (pool.lasting_failure(0), pool.error_cause) == (None, None)
 
 
+@pytest.mark.parametrize("cause", [CloseCause.AUTH_FAILED, CloseCause.REFUSED])
+async def test_idle_pool_repeats_a_refused_attempt_only_after_the_longest_delay(pool, fake_connections, cause):
+    pool.poll(0, 0.0)
+    fake_connections.last.end("refused", cause)
+    wait(pool, 15)
+    pool.poll(0, 0.0)
+    assert (len(fake_connections.created), pool.lasting_failure(10).cause) == (1, cause)
+    wait(pool, 1)
+    pool.poll(0, 0.0)
+    assert len(fake_connections.created) == 2
+
+
+async def test_resumed_pool_repeats_a_refused_attempt_at_once(pool, fake_connections):
+    pool.poll(0, 0.0)
+    fake_connections.last.end("refused", CloseCause.AUTH_FAILED)
+    pool.hold("paused", 0)
+    pool.release()
+    pool.poll(0, 0.0)
+    assert len(fake_connections.created) == 2
+
+
 async def test_paused_peer_is_not_failing(pool, fake_connections):
     pool.poll(1, 0.0)
     fake_connections.last.end("cannot connect")
