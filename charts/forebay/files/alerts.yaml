@@ -33,7 +33,7 @@ groups:
             A service is ready once it has read its own disk, regardless of Redis and its peers. Check `kubectl logs` of
             the pod, and the resource's conditions with `kubectl describe`.
       - alert: ForebayServiceDegraded
-        expr: forebay_degraded{reason!~"ArticlesDropped|SpillUnavailable|FeedLogFull|DiskFull|MemoryAlarm|DiskAlarm|ReplicasAlarm|DiskStalled|QueueCrashed|ForwarderDisabled|MessagesLost|DataMissing|SpillDataLost|MessagesDeadLettered|SessionBacklogFull|NotReached|LoginRefused|Behind"} == 1
+        expr: forebay_degraded{reason!~"ArticlesDropped|SpillUnavailable|FeedLogFull|DiskFull|MemoryAlarm|DiskAlarm|ReplicasAlarm|DiskStalled|QueueCrashed|ForwarderDisabled|MessagesLost|DataMissing|SpillDataLost|MessagesDeadLettered|SessionBacklogFull|NotReached|LoginRefused"} == 1
         for: 15m
         labels:
           severity: warning

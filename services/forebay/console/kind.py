@@ -67,8 +67,6 @@ class Kind:
     """For a kind that services run: their kinds."""
     derive: Callable[[Resource, Mapping[Ref, Item]], Item] | None = None
     """For a kind without an API: build its item from the resource and the observed items."""
-    diagnose: Callable[[Item], None] = lambda _: None
-    """Report the problems that only the history and the spec of an observed item show."""
     facts: Callable[[Item], Mapping[str, Cell]] = lambda _: {}
     """Details of an observed item."""
     tables: Callable[[Item, Snapshot], Iterable[Section]] = lambda *_: ()

@@ -26,8 +26,6 @@ def build_snapshot(
             items[resource.ref] = _unobserved(kinds[resource.ref.kind], resource, items)
     others = _attach(items, reported)
     for item in items.values():
-        if item.data is not None:
-            kinds[item.ref.kind].diagnose(item)
         _assess(item)
     problems = [*others, *(problem for item in items.values() for problem in item.problems)]
     problems.sort(key=lambda each: (severity(each.health), each.ref is not None and _is_child(items.get(each.ref))))

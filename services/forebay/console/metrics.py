@@ -2,7 +2,7 @@
 
 import math
 from array import array
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 Points = list[float | None]
@@ -69,15 +69,6 @@ class Track:
             value = (value - self._numbers[previous + 1 + column]) / (self._numbers[start] - self._numbers[previous])
         # A counter decreases when its service restarts.
         return None if math.isnan(value) or value < 0 else value
-
-    def recent(self) -> Iterator[tuple[float, dict[str, float]]]:
-        """Yield the time and the raw values of each sample, from the latest back to the first gap."""
-        keys = [each.key for each in self._metrics]
-        for index in reversed(range(len(self))):
-            time, *values = self._numbers[index * self._width : (index + 1) * self._width]
-            yield time, dict(zip(keys, values, strict=True))
-            if not self._continues(index):
-                return
 
     def series(self, columns: Sequence[int]) -> list[Points]:
         """Return the times, followed by the readings of each column. None interrupts a line."""

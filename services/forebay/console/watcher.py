@@ -157,7 +157,7 @@ class Watcher:
 
 
 def status_problems(service: Ref, status: config_pb2.GetStatusResponse) -> list[Problem]:
-    """Return the degradations and the refused resources that a service reports."""
+    """Return the degradations, the warnings and the refused resources that a service reports."""
     found = [
         Problem(
             service.sibling(each.kind, each.name) if each.kind not in ("", service.kind) else service,
@@ -166,7 +166,7 @@ def status_problems(service: Ref, status: config_pb2.GetStatusResponse) -> list[
             each.message,
             REMEDIES.get(each.reason, ""),
         )
-        for each in status.degradations
+        for each in (*status.degradations, *status.warnings)
     ]
     found += [
         Problem(

@@ -31,7 +31,7 @@ from forebay.outfeed.log.outcome_servicer import OutcomeLogServicer
 from forebay.outfeed.masterfeed import Masterfeed
 from forebay.outfeed.pages.status_page import PATH, StatusPage
 from forebay.outfeed.peer_manager import PeerManager
-from forebay.outfeed.peering.peer_degradations import connection_failure, peer_degradations
+from forebay.outfeed.peering.peer_degradations import connection_failure, peer_degradations, peer_warnings
 from forebay.outfeed.peering.peer_status import backlog_sample
 from forebay.outfeed.revocation import restricted_access
 from forebay.outfeed.service_metrics import service_metrics
@@ -294,10 +294,15 @@ class OutfeedService(BaseService[Outfeed, Selection]):
                 if (refusal := self._listener and self._listener.refusal)
                 else ()
             ),
-            *(each for peer in self._components.peers for each in peer_degradations(peer, self._clock.wall())),
+            *(each for peer in self._components.peers for each in peer_degradations(peer)),
             *routing_degradations(self._components),
             *self._lifecycle.report.degradations(),
         ]
+
+    def warnings(self) -> Sequence[Degradation]:
+        """Report the peers that are behind."""
+        peers = self._components.peers if self._components else ()
+        return [each for peer in peers for each in peer_warnings(peer, self._clock.wall())]
 
 
 def _listener_problem(results: Iterable[ResourceResult], outfeed: tuple[str, str, str]) -> str:

@@ -181,6 +181,14 @@ class RouterService(BaseService[Router, Selection]):
             return [NOT_CONFIGURED]
         return degradations(self.node, self._applied)
 
+    def warnings(self) -> Sequence[Degradation]:
+        """Report the router alarms. Applications raise them for their own purposes, and some stay until cleared."""
+        count = len(self.node.switch.alarms.raised()) if self.node else 0
+        if not count:
+            return ()
+        problem = f"active router alarms: {count:,}; see `forebay router alarms`, and clear the resolved ones"
+        return [Degradation("Alarms", problem, self.kind, self._identity[1])]
+
 
 def _restart_required(router: Router, node: RouterNode) -> Iterable[FieldViolation]:
     """Yield a violation for each changed field that takes effect only after a restart."""

@@ -89,6 +89,10 @@ class Service(Protocol):
         """Return the current degradations."""
         return ()
 
+    def warnings(self) -> Sequence[Degradation]:
+        """Return what may need attention but also occurs in a healthy service, and so must not fail a health check."""
+        return ()
+
     def access(self) -> Sequence[AccessRule]:
         """Return the access rules. An empty list allows every certificate from our CA."""
         return ()

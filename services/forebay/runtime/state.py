@@ -50,6 +50,10 @@ class ServiceState:
             found.append(Degradation("CertificatesUnreadable", message))
         return found
 
+    def warnings(self) -> list[Degradation]:
+        """Return the warnings of the service."""
+        return list(self._service.warnings())
+
     def admit(self) -> None:
         """Raise `UnavailableError` while the service is starting. A draining service still accepts calls."""
         if self.phase is Phase.STARTING:

@@ -62,6 +62,13 @@ def _state(shovel: Shovel, progress: Progress) -> pb.ShovelState:
     return pb.SHOVEL_STATE_RUNNING if progress.connected else pb.SHOVEL_STATE_STARTING
 
 
+def warnings(shovel: Shovel, progress: Progress) -> Iterator[Degradation]:
+    """Yield a warning if a working shovel lags, as it may after a burst."""
+    if _state(shovel, progress) == pb.SHOVEL_STATE_RUNNING and _is_lagging(shovel, progress):
+        problem = "messages have waited in the source for over spec.maxLag: speed up the destination"
+        yield Degradation("Behind", problem, "Shovel", shovel.metadata.name)
+
+
 def degradations(shovel: Shovel, progress: Progress, now: float, busy_since: float | None) -> Iterator[Degradation]:
     """Yield the lasting problems, causes first. `busy_since` is that of the pump."""
     for role, endpoint in shovel.spec.endpoints().items():
@@ -82,8 +89,6 @@ def degradations(shovel: Shovel, progress: Progress, now: float, busy_since: flo
     if busy_since is not None and now - busy_since > STALL_SECONDS and not is_explained:
         problem = f"nothing was confirmed for over {STALL_SECONDS:g} s: look for a stuck recipient or subscriber"
         yield Degradation("DestinationFailing", problem)
-    elif _state(shovel, progress) == pb.SHOVEL_STATE_RUNNING and _is_lagging(shovel, progress):
-        yield Degradation("Behind", "messages have waited in the source for over spec.maxLag: speed up the destination")
     if progress.dead_lettered_at is not None and now - progress.dead_lettered_at < DEAD_LETTER_SECONDS:
         problem = f"messages were dead-lettered, most recently because {progress.dead_letter_reason}"
         yield Degradation("MessagesDeadLettered", problem)

@@ -165,3 +165,9 @@ class ShovelService(BaseService[Shovel, Selection]):
             return [NOT_CONFIGURED]
         busy_since = self._pump.busy_since if self._pump else None
         return list(reporting.degradations(self._applied, self.progress, self._clock.monotonic(), busy_since))
+
+    def warnings(self) -> Sequence[Degradation]:
+        """Report a lag, unless a degradation explains it."""
+        if self._applied is None or any(each.reason == "DestinationFailing" for each in self.degradations()):
+            return ()
+        return list(reporting.warnings(self._applied, self.progress))

@@ -56,7 +56,7 @@ from forebay.store.listeners.relay import Relay
 from forebay.store.listeners.server import Listeners
 from forebay.store.losses import loss_subject, report_vanished_queues
 from forebay.store.management.node import Node
-from forebay.store.queueing.delivery.stall import SAMPLE_SECONDS
+from forebay.store.queueing.delivery.stall import HOLDING, SAMPLE_SECONDS
 from forebay.store.queueing.hub import QueueHub, open_hub
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.replication import outdated
@@ -469,6 +469,11 @@ class StoreService(BaseService[Store, Selection]):
             return [*found, *degradations(self._serving.hub), *mirrors, *self._lifecycle.report.degradations()]
         return [*found, *mirrors] if self._election else [*found, self._refusal or NOT_CONFIGURED]
 
+    def warnings(self) -> Sequence[Degradation]:
+        """Report the queues whose consumers may be stuck."""
+        queues = self._serving.hub.hanging_queues() if self._serving else ()
+        return [_about(queue, Degradation("ConsumersStalled", HOLDING)) for queue in queues]
+
     def _slowness(self) -> list[Degradation]:
         if self._pod:
             return [*self._disk.degradations(self._pod.name), *self._pod.slow_mirrors()]
@@ -539,10 +544,7 @@ def degradations(hub: QueueHub) -> list[Degradation]:
     snapshot = hub.snapshot()
     found = [Degradation(f"{alarm.kind.capitalize()}Alarm", alarm.message) for alarm in snapshot.alarms]
     for queue in hub.unhealthy_queues():
-        if queue.internal or queue.HasField("declaration"):  # No StoreQueue can show the problem, so the Store does.
-            found += (Degradation(each.reason, f"queue {queue.name!r}: {each.message}") for each in _problems(queue))
-        else:
-            found += _problems(queue)
+        found += (_about(queue, each) for each in _problems(queue))
     if UNCOUNTED in snapshot.persistent.holds:
         problem = "a queue was unreadable at startup, so no disk space is reclaimed: repair or purge it, then restart"
         found.append(Degradation("DeletionHeld", problem))
@@ -560,24 +562,26 @@ def _ignored_settings(hub: QueueHub, older_pods: Sequence[str]) -> Iterator[Degr
 
 def _problems(queue: store_pb2.QueueStatus) -> Iterator[Degradation]:
     """Yield each problem of a queue."""
-    counters = queue.counters
-    subject = ("StoreQueue", queue.resource or queue.name)
     if queue.state == store_pb2.QUEUE_STATE_CRASHED:
-        yield Degradation("QueueCrashed", f"the queue crashed and is restarting: {queue.reason}", *subject)
+        yield Degradation("QueueCrashed", f"the queue crashed and is restarting: {queue.reason}")
     if queue.dead_letter_problem:
-        yield Degradation("DeadLettersBlocked", f"dead letters are retained: {queue.dead_letter_problem}", *subject)
+        yield Degradation("DeadLettersBlocked", f"dead letters are retained: {queue.dead_letter_problem}")
     if queue.delivery_problem:
-        yield Degradation("DeliveriesLimited", queue.delivery_problem, *subject)
+        yield Degradation("DeliveriesLimited", queue.delivery_problem)
     if queue.deduplication_problem:
-        yield Degradation("DeduplicationShortened", queue.deduplication_problem, *subject)
+        yield Degradation("DeduplicationShortened", queue.deduplication_problem)
     if queue.stall:
-        yield Degradation("ConsumersStalled", queue.stall, *subject)
-    if counters.dead_letters_dropped:
-        yield Degradation(
-            "DeadLettersDropped",
-            "dead letters were dropped: check that they have a target and form no cycle",
-            *subject,
-        )
+        yield Degradation("ConsumersStalled", queue.stall)
+    if queue.counters.dead_letters_dropped:
+        problem = "dead letters were dropped: check that they have a target and form no cycle"
+        yield Degradation("DeadLettersDropped", problem)
+
+
+def _about(queue: store_pb2.QueueStatus, problem: Degradation) -> Degradation:
+    """Name the queue that has a problem. If no StoreQueue can show the problem, the Store does."""
+    if queue.internal or queue.HasField("declaration"):
+        return problem._replace(message=f"queue {queue.name!r}: {problem.message}")
+    return problem._replace(kind="StoreQueue", name=queue.resource or queue.name)
 
 
 EXCLUDED = (f"{DATA}/{TRANSIENT}", f"{DATA}/{INDEXES}", f"{DATA}/{SCRATCH}", state_file.NAME, RETAINED)

@@ -21,6 +21,7 @@ from forebay.console.source import Endpoint, Ref
 from forebay.console.watcher import status_problems
 from forebay.outfeed.peering import peer_degradations
 from forebay.pb.announcer.v1 import announcer_pb2
+from forebay.pb.router.v1.router_pb2 import SEVERITY_ERROR
 from forebay.runtime import ClientChannel, degradation_log
 from forebay_operator.conditions.forwarder import forwarder_status
 from forebay_operator.conditions.peerfeed import peerfeed_status
@@ -29,6 +30,7 @@ from forebay_operator.conditions.service import degraded
 from forebay_operator.pods.pod_client import PodClient
 from support.announcer.server import AnnouncerServer
 from support.announcer.trackers import HttpTracker
+from support.common.commands import run_command
 from support.common.eventually import eventually
 from support.common.harness import NAMESPACE
 from support.common.ports import free_port
@@ -36,7 +38,7 @@ from support.conduit.server import ConduitProcess
 from support.outfeed.server import OutfeedServer
 from support.peers.recording_peer import RecordingPeer
 from support.peers.valkey import run_valkey
-from support.router.server import RouterProcess
+from support.router.server import RouterProcess, RouterServer
 
 pytestmark = pytest.mark.slow
 
@@ -121,8 +123,7 @@ async def conduit_peer(stack, directory, transport):
         for name, port in zip(("east", "west"), ports, strict=True)
     )
     # A list of peers that all nodes share also contains each node itself.
-    west.spec["peers"] = [f"{transport}/127.0.0.1:{port}" for port in ports]
-    east.spec["peers"] = west.spec["peers"] if transport == "udp" else west.spec["peers"][1:]
+    east.spec["peers"] = west.spec["peers"] = [f"{transport}/127.0.0.1:{port}" for port in ports]
     return await start(stack, east), partial(start, stack, west)
 
 
@@ -210,3 +211,15 @@ async def test_a_peer_that_is_paused_on_purpose_is_no_problem(tmp_path):
         outfeed.children["west"]["pause"] = True
         await outfeed.applied()
         await all_views_show(outfeed, 0)
+
+
+async def test_a_warning_is_shown_but_fails_no_health_check(tmp_path):
+    async with AsyncExitStack() as stack:
+        router = RouterServer(tmp_path, "east")
+        stack.push_async_callback(router.close)
+        await router.start()
+        router.service.node.switch.alarms.raise_("paper-jam", "printer", SEVERITY_ERROR, "")
+        counts = await problem_counts(router)
+        assert {view for view, count in counts.items() if count} == {"forebay top", "console"}
+        result = await run_command(["forebay", "status", "--address", router.address], {})
+        assert (result.status, result.out.count("Warning: Router east: active router alarms: 1;")) == (0, 1)

@@ -95,14 +95,15 @@ async def test_a_full_destination_holds_messages_in_the_source_and_keeps_their_o
 
 
 @pytest.mark.parametrize(("pause", "expected"), [(False, ["Behind"]), (True, [])])
-def test_a_running_shovel_that_lags_reports_it(pause, expected):
+def test_a_running_shovel_that_lags_warns_but_is_not_degraded(pause, expected):
     spec = SimpleNamespace(pause=pause, max_lag=timedelta(minutes=1), endpoints=dict)
     healthy = SimpleNamespace(problem="")
     progress = Mock(
         lag=61.0, health={}, destination=healthy, dead_letter=healthy, dead_lettered_at=None, expired_at=None
     )
-    found = reporting.degradations(SimpleNamespace(spec=spec), progress, 0.0, None)
-    assert [each.reason for each in found] == expected
+    shovel = SimpleNamespace(spec=spec, metadata=SimpleNamespace(name="shovel"))
+    assert [each.reason for each in reporting.warnings(shovel, progress)] == expected
+    assert not list(reporting.degradations(shovel, progress, 0.0, None))
 
 
 async def test_large_messages_are_not_read_far_ahead(deployment, source, monkeypatch):

@@ -23,7 +23,6 @@ IGNORED_REASONS = frozenset({"PeerPaused", "ServiceNotReady", "Unused"})
 DETAILED_BY = {
     "NotReached": {("Peerfeed", "Connected")},
     "LoginRefused": {("Peerfeed", "AuthFailed")},
-    "Behind": {("Peerfeed", "Backlogged"), ("Shovel", "Backlogged")},
     "PeerMisconfigured": {("Peerfeed", "Ready")},
     "ForwarderDisabled": {("Forwarder", "Disabled")},
     "LinkDown": {("RouterLink", "LinkDown")},

@@ -38,7 +38,7 @@ class ServiceStatus:
     version: str = ""
     problems: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
-    """Remarks about the configuration. They affect neither the state nor the exit status."""
+    """The service's warnings, also about its configuration. They affect neither the state nor the exit status."""
 
 
 async def show_status(
@@ -96,15 +96,21 @@ async def _ask(name: str, address: str, tls: Path | None) -> ServiceStatus:
 
 def summarize(name: str, address: str, status: pb.GetStatusResponse) -> ServiceStatus:
     """Return the row of a service that has answered. Without a `name`, the service's own is used."""
-    problems = [f"{each.kind} {each.name}: {each.message}".lstrip(" :") for each in status.degradations]
+    problems = [describe(each) for each in status.degradations]
     problems += [
         f"{result.kind} {result.name} was not applied: {violation.field}: {violation.description}"
         for result in status.resources
         for violation in result.violations
     ]
     state = NOT_READY if not status.ready else DEGRADED if problems else READY
-    warnings = [f"{each.kind} {each.name}: {text}" for each in status.resources for text in each.warnings]
+    warnings = [describe(each) for each in status.warnings]
+    warnings += [f"{each.kind} {each.name}: {text}" for each in status.resources for text in each.warnings]
     return ServiceStatus(name or _own_name(status), address, state, status.version, problems, warnings)
+
+
+def describe(problem: pb.Degradation) -> str:
+    """Return the message of a degradation or warning, after the resource that it concerns."""
+    return f"{problem.kind} {problem.name}: {problem.message}".lstrip(" :")
 
 
 def _own_name(status: pb.GetStatusResponse) -> str:

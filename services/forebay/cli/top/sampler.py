@@ -5,7 +5,7 @@ import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from forebay.cli.status.report import TIMEOUT, summarize
+from forebay.cli.status.report import TIMEOUT, describe, summarize
 from forebay.cli.store.login import connect
 from forebay.client import ConfigClient, ServiceError, Store
 from forebay.client.urls import without_login
@@ -85,7 +85,8 @@ class Sampler(Closing):
         if problems:
             has_alarm = self.kind == "Store" and items[0].data and items[0].data.alarms
             items[0].state = "publishers blocked" if has_alarm else "degraded"
-        self.problems = problems
+        warnings = [describe(each) for each in status.warnings] if status else []
+        self.problems = problems + warnings
         return items
 
     def _identify(self, status: pb.GetStatusResponse) -> Ref:

@@ -1,8 +1,6 @@
 """A StoreQueue or declared queue: its depth, rates, consumers and messages."""
 
-from collections.abc import Mapping
 from dataclasses import replace
-from itertools import takewhile
 
 from forebay.client.store.client import Store
 from forebay.client.store.tables import (
@@ -13,7 +11,7 @@ from forebay.client.store.tables import (
     is_resource,
     queue_origin,
 )
-from forebay.console.formats import enum_label, format_number, format_time
+from forebay.console.formats import enum_label, format_time
 from forebay.console.kind import Action, Call, Kind
 from forebay.console.kinds.exchanges import list_bindings
 from forebay.console.kinds.messages import (
@@ -28,7 +26,7 @@ from forebay.console.kinds.messages import (
     replay,
 )
 from forebay.console.kinds.repairs import DELETE_QUEUE
-from forebay.console.metrics import Metric, Track
+from forebay.console.metrics import Metric
 from forebay.console.model import Item
 from forebay.console.source import Ref
 from forebay.console.widgets import Badge, Cell, Code, Number, Table, counter_facts
@@ -38,8 +36,6 @@ from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
 from forebay.util.queue_depth import total_bytes, total_messages
 
 HEALTH = {pb.QUEUE_STATE_RUNNING: Health.OK, pb.QUEUE_STATE_CRASHED: Health.FAILED}
-STALL_SECONDS = 60.0
-"""Time without an acknowledgement or rejection after which a growing backlog is a problem."""
 
 
 def queue_item(store: Ref, status: pb.QueueStatus) -> Item:
@@ -64,48 +60,6 @@ def queue_item(store: Ref, status: pb.QueueStatus) -> Item:
     if status.stall:
         health, state = Health.WARNING, "stalled"
     return Item(ref, health, state, values, status, label=status.name)
-
-
-def diagnose(item: Item) -> None:
-    """Report a queue whose backlog grows while its consumers finish nothing, unless its Store does."""
-    stalls = [_stall(item, track) for track in item.history.tracks.values()] if item.history else []
-    seconds, growth = max(stalls, default=(0, 0))
-    if seconds < STALL_SECONDS or growth <= 0 or item.data.stall:
-        return
-    status: pb.QueueStatus = item.data
-    message = (
-        f"its consumers have acknowledged nothing for at least {format_number(seconds, 'seconds')}, "
-        f"while the backlog grew by {growth:,.0f}"
-    )
-    if status.delivery_problem:
-        remedy = status.delivery_problem
-    elif status.unacked or status.delayed:
-        remedy = (
-            "See which consumer holds unacknowledged messages, and check whether it is stuck or keeps requeuing them. "
-            "If it is a Shovel, fix its destination. If jobs take this long, set spec.ackTimeout above the longest."
-        )
-    else:
-        remedy = "No consumer takes messages. Check that the active ones read their streams and grant credit."
-    item.report(Health.WARNING, "ConsumersStalled", message, remedy)
-
-
-def _stall(item: Item, track: Track) -> tuple[float, float]:
-    """Return for how long messages and consumers have been there without progress, and the backlog's growth since."""
-    now = item.values
-    # With an ackTimeout, the Store decides when a job has taken too long, and then delivers its message again.
-    has_timeout = item.resource is not None and item.resource.value("ackTimeout") is not None
-
-    def is_stalled(values: Mapping[str, float]) -> bool:
-        is_waiting = values["consumers"] > 0 and values["ready"] + values["unacked"] > 0
-        return is_waiting and (values["acked"], values["rejected"]) == (now["acked"], now["rejected"])
-
-    samples = list(takewhile(lambda sample: is_stalled(sample[1]), track.recent())) if is_stalled(now) else []
-    if not samples:
-        return 0, 0
-    (latest, _), (earliest, then) = samples[0], samples[-1]
-    if has_timeout and now["unacked"] and now["redelivered"] == then["redelivered"] and not item.data.delivery_problem:
-        return 0, 0
-    return latest - earliest, now["total"] - then["total"]
 
 
 def facts(item: Item) -> dict[str, Cell]:
@@ -207,7 +161,6 @@ QUEUE = Kind(
     ),
     summary=("total",),
     owners=("Store",),
-    diagnose=diagnose,
     facts=facts,
     queries=(consumers, blocked_keys, settings, list_bindings),
     actions=(

@@ -51,9 +51,6 @@ async def observe(session: Session) -> list[Item]:
         "threads": status.threads,
         "processes": len(status.processes),
     }
-    if status.alarms:
-        message = f"active alarms in the domain {status.domain}: {status.alarms:,}"
-        own.report(Health.WARNING, "Alarms", message, "See the Router's alarms, and clear those that are resolved.")
     return [own, *(link_item(session.service, each) for each in status.links if each.name)]
 
 

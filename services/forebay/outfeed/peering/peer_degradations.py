@@ -19,19 +19,23 @@ REMEDIES = {
 DEFAULT_REMEDY = "check that the peer is running, and that the Peerfeed has its address and port"
 
 
-def peer_degradations(peer: Peer, now: float) -> Iterator[Degradation]:
-    """Yield why a peer's articles wait, unless that is intended, and its recent losses. `now` is the Unix time."""
+def peer_degradations(peer: Peer) -> Iterator[Degradation]:
+    """Yield why a peer gets no articles, unless that is intended, and its recent losses."""
     name = peer.options.name
     if peer.options.problem:
         yield Degradation("PeerMisconfigured", f"sending is paused: {peer.options.problem}", KIND, name)
     elif failure := connection_failure(peer):
         yield failure
-    elif not peer.pool.held and _is_behind(peer, now):
-        problem = "articles have waited for over a minute: check the peer's deferrals, or raise spec.connections.max"
-        yield Degradation("Behind", problem, KIND, name)
     if reasons := ", ".join(sorted(peer.losses.reasons)):
         problem = f"articles for {name} were dropped ({reasons}): restore the peer or raise the limit"
         yield Degradation("ArticlesDropped", problem, KIND, name)
+
+
+def peer_warnings(peer: Peer, now: float) -> Iterator[Degradation]:
+    """Yield a warning if a working peer is behind, as it may be after a burst or a pause. `now` is the Unix time."""
+    if not peer.pool.held and not connection_failure(peer) and _is_behind(peer, now):
+        problem = "articles have waited for over a minute: check the peer's deferrals, or raise spec.connections.max"
+        yield Degradation("Behind", problem, KIND, peer.options.name)
 
 
 def connection_failure(peer: Peer) -> Degradation | None:

@@ -71,6 +71,7 @@ class ConfigServicer(ConfigServiceServicer):
             response.resources.extend(map(result_message, results))
             response.outdated_resources.extend(map(result_message, outdated))
             response.degradations.extend(pb.Degradation(**each._asdict()) for each in self._state.degradations())
+            response.warnings.extend(pb.Degradation(**each._asdict()) for each in self._state.warnings())
         return response
 
 

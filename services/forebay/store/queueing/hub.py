@@ -284,6 +284,10 @@ class QueueHub:
         """Like `list`, but omit queues without a crash, a loss or blocked dead letters."""
         return _statuses(process for process in self._queues.values() if process.unhealthy)
 
+    def hanging_queues(self) -> Sequence[pb.QueueStatus]:
+        """Like `list`, but only the queues whose consumers may be stuck."""
+        return _statuses(each for each in self._queues.values() if each.live and each.live.dispatcher.may_hang)
+
     def snapshot(self) -> StoreSnapshot:
         """Return the current store-wide statistics."""
         self._storage.trimmer.report_usage()

@@ -151,6 +151,35 @@ async def test_backlog_is_no_stall(jobs, start):
     assert not (await jobs.status()).stall
 
 
+@pytest.mark.parametrize(
+    ("jobs", "later", "expected"),
+    [({}, 1, [("ConsumersStalled", "jobs")]), ({}, 0, []), ({"ackTimeout": "4h"}, 1, [])],
+    ids=["backlog grows", "long job", "within ackTimeout"],
+    indirect=["jobs"],
+)
+async def test_consumer_that_holds_a_message_while_the_backlog_grows_is_a_warning(jobs, later, expected):
+    await jobs.publish(b"first", b"second")
+    consumer = jobs.consume(prefetch=1)
+    await jobs.run(20)
+    for _ in range(later):
+        await jobs.publish(b"later")
+    await jobs.run(30)
+    assert not jobs.store.service.warnings()
+    await jobs.run(30)
+    assert [(each.reason, each.name) for each in jobs.store.service.warnings()] == expected
+    assert not degradations(jobs.hub)
+    consumer.settle(1)
+    assert not jobs.store.service.warnings()
+
+
+@pytest.mark.parametrize("consumers_from", [50, 100], ids=["new consumer", "no consumer"])
+def test_backlog_that_grew_without_consumers_is_no_warning(consumers_from):
+    detector = stall.StallDetector()
+    for time in range(0, 100, 10):
+        detector.observe(stall.Sample(time, 0, 0, time >= consumers_from, busy_since=time, messages=time))
+    assert not detector.may_hang(0)
+
+
 @pytest.mark.parametrize(("began", "last_failure"), [(0, 200), (30, 30)], ids=["of other jobs", "that have ended"])
 def test_long_job_is_no_stall_despite_failures(began, last_failure):
     detector = stall.StallDetector()

@@ -273,6 +273,11 @@ class DeliveryDispatcher:
         return self.problem if problem and self.limited else problem
 
     @property
+    def may_hang(self) -> bool:
+        """Whether the consumers may be stuck in a way that neither `stall` nor an `ackTimeout` detects."""
+        return self._stall.may_hang(self._finished) and not (self.stall or self._core.spec.ack_timeout_ms)
+
+    @property
     def _finished(self) -> int:
         counters = self._core.counters
         return counters.acked + counters.rejected + counters.delivery_limited
@@ -287,7 +292,8 @@ class DeliveryDispatcher:
         busy_since = next(iter(self._oldest.values()), None)
         if busy_since is None and any(map(_may_be_busy, self.consumers.all())):
             busy_since = now
-        self._stall.observe(Sample(now, self._finished, self.redelivery.failures, bool(self.consumers), busy_since))
+        sample = Sample(now, self._finished, self.redelivery.failures, bool(self.consumers), busy_since, core.messages)
+        self._stall.observe(sample)
 
     @property
     def _mostly_waiting(self) -> bool:

@@ -13,6 +13,10 @@ FAILING = (
     "or set their backoff, a redelivery delay or a delivery limit so that later messages proceed"
 )
 NOT_TAKING = "its consumers take no messages: check that they read their streams and grant credit"
+HOLDING = (
+    "its backlog grows, and its consumers have finished nothing for over a minute: check whether they are stuck. "
+    "If one is a Shovel, fix its destination. If jobs take this long, set ackTimeout above the longest"
+)
 
 
 class Sample(NamedTuple):
@@ -26,17 +30,21 @@ class Sample(NamedTuple):
     has_consumers: bool
     busy_since: float | None
     """The time since which a consumer may have been working on one message; None if none is."""
+    messages: int = 0
+    """The queue's total."""
 
 
 class StallDetector:
     """A consumer that holds a message is taken to be working on it, however long. Only `ackTimeout` ends that."""
 
-    __slots__ = ("_failed_at", "_idle_since", "_last", "_since", "problem")
+    __slots__ = ("_failed_at", "_first_held", "_idle_since", "_last", "_since", "problem")
 
     def __init__(self) -> None:
         self.problem = ""
         """Why the queue is stalled, with the remedy; empty if it is not."""
         self._last: Sample | None = None
+        self._first_held: Sample | None = None
+        """The earliest sample since which there have been consumers but no progress."""
         self._since = 0.0
         self._idle_since = 0.0
         self._failed_at: tuple[float, ...] = ()
@@ -50,11 +58,23 @@ class StallDetector:
         """Return the problem, unless the queue has finished a message since the last sample."""
         return self.problem if self._last and self._last.finished == finished else ""
 
+    def may_hang(self, finished: int) -> bool:
+        """Return whether the backlog grows while the consumers finish nothing. Long jobs look the same."""
+        first = self._first_held
+        last = self._last
+        if first is None or last is None or last.finished != finished:
+            return False
+        return last.time - first.time >= STALL_SECONDS and last.messages > first.messages
+
     def observe(self, sample: Sample) -> None:
         """Update `problem`."""
         now = sample.time
         last = self._last
         self._last = sample
+        if not sample.has_consumers:
+            self._first_held = None
+        elif last is None or last.finished != sample.finished or self._first_held is None:
+            self._first_held = sample
         if last is None or last.finished != sample.finished:
             self._since = self._idle_since = now
             self._failed_at = ()
