@@ -5,6 +5,7 @@ from functools import partial
 import pytest
 
 from forebay.conduit.configuration import ConduitEnvironment
+from integration.conduit.service.waiting import wait_for_recovery
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
@@ -61,3 +62,24 @@ async def test_another_pod_of_the_resource_is_reported_until_it_runs(make_node, 
     await until_unreachable(first, second.locator)
     await second.start()
     await until_unreachable(first)
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("long_redis_timeouts")
+async def test_absent_gateway_is_reported_once(make_node, attach, valkey):
+    gateway = make_node("gateway", redis=valkey.url)
+    device = make_node(peers=[gateway.locator])
+    await gateway.start()
+    await device.start()
+    async with gateway.client() as client:
+        await wait_for_recovery(client)
+        await client.create_subscription("archive", "/plant/**")
+    publisher = await (await attach(device)).publisher("/plant/press")
+
+    async def is_subscribed():
+        return not await publisher.obstacle(durable=True)
+
+    await eventually(is_subscribed)
+    await gateway.stop()
+    await eventually(device.service.node.absent_peers)
+    assert [each.reason for each in device.service.degradations()] == ["SubscriptionUnreachable"]
