@@ -166,7 +166,7 @@ async def test_publishing_node_reports_the_wait_and_its_remedy(gateway, device):
     peer_id = await stop(gateway, device)
 
     def reported():
-        # On a slow machine, the stopped gateway is also reported as an entry of spec.peers.
+        # On a slow machine, the retired gateway is reported as an entry of spec.peers.
         return [each for each in device.server.service.degradations() if each.reason != "PeerUnreachable"]
 
     [found] = reported()
