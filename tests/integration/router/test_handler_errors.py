@@ -8,7 +8,7 @@ import pytest
 from forebay.cli.errors import IncompleteError
 from forebay.cli.options import Output
 from forebay.cli.router.send import SendOptions, send_message
-from forebay.client.router import Dropped, DroppedError
+from forebay.client.router import Dropped, DroppedError, OutcomeUnknownError, Process, ProcessSettings
 from forebay.runtime.errors import ArgumentError
 from support.common.eventually import eventually
 from support.router.threads import Inbox
@@ -70,13 +70,50 @@ async def raise_invalid_text(thread, message):
     raise ValueError("\udc80")
 
 
-@pytest.mark.parametrize("handler", [reply_with_a_bad_field, await_a_cancelled_task, raise_invalid_text])
+async def fail_in_a_task_group(thread, message):
+    async with asyncio.TaskGroup() as group:
+        group.create_task(double(thread, message))
+
+
+@pytest.mark.parametrize(
+    "handler", [reply_with_a_bad_field, await_a_cancelled_task, raise_invalid_text, fail_in_a_task_group]
+)
 async def test_unusual_errors_are_rejected_too(attach, handler):
     await (await attach("two")).thread("bob", handler, on_error="reject")
     alice = await (await attach("one")).thread("alice")
     for _ in range(2):
         with pytest.raises(DroppedError, match="skal-drop-rejected"):
             await alice.request("bob", "ask")
+
+
+async def test_process_that_closes_cancels_a_running_handler(router, attach):
+    async def hang(thread, message):
+        await asyncio.Event().wait()
+
+    alice = await (await attach("one")).thread("alice")
+    async with Process.connect(router.address, "two", settings=ProcessSettings(shutdown_timeout=0.1)) as process:
+        bob = await process.thread("bob", hang, on_error="reject")
+        request = asyncio.create_task(alice.request("bob", "ask"))
+        await eventually(lambda: bob.turn)
+    with pytest.raises(OutcomeUnknownError):
+        await request
+
+
+@pytest.mark.parametrize("is_local", [False, True])
+@pytest.mark.parametrize("recipient", ["bob", "pool"])
+async def test_reply_that_precedes_an_exception_is_the_outcome_of_its_request(router, attach, is_local, recipient):
+    async def handle(thread, message):
+        thread.reply(message, "answer")
+        raise ValueError(message.name)
+
+    one, events = await attach("one"), Inbox()
+    bob = await (one if is_local else await attach("two")).thread("bob", handle, on_error="reject")
+    alice = await one.thread("alice", on_event=events.on_event)
+    bob.join("pool")
+    await eventually(router.switch.groups.here)
+    assert (await alice.request(recipient, "ask", balanced=recipient == "pool")).name == "answer"
+    marker = alice.send("bob", "tell")
+    assert [each.original_marker for each in await events.wait_for_events(Dropped)] == [marker]
 
 
 async def test_exception_after_a_manual_acknowledgement_does_not_reject_the_message(attach):

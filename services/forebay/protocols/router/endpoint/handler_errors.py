@@ -2,12 +2,11 @@
 
 import asyncio
 from collections.abc import Callable
-from typing import Literal, TypeAlias
+from typing import Literal, TypeAlias, cast
 
 from forebay.protocols.router.endpoint.handlers import BlockingHandler, BlockingThread, Handler
 from forebay.protocols.router.endpoint.thread import Thread
 from forebay.protocols.router.message import Message
-from forebay.runtime.grpc.cancellation import is_cancelled
 from forebay.util.library_log import LibraryLogger
 
 OnError: TypeAlias = Literal["stop", "reject"]
@@ -46,10 +45,13 @@ def rejecting(handler: Handler, failures: FailureLog) -> Handler:
     """Return a handler that rejects each message for which `handler` raises an exception."""
 
     async def handle(thread: Thread, message: Message) -> None:
+        task = cast("asyncio.Task[None]", asyncio.current_task())
+        # Before Python 3.13, a TaskGroup whose task fails leaves a cancellation request behind, so only new ones count.
+        cancellations = task.cancelling()
         try:
             await handler(thread, message)
         except (Exception, asyncio.CancelledError) as error:
-            if is_cancelled():
+            if isinstance(error, asyncio.CancelledError) and task.cancelling() > cancellations:
                 raise
             thread.fail(message, failures.record(thread.address, message, error))
 

@@ -432,7 +432,8 @@ class ThreadSupervisor:
     def fail(self, error: Exception) -> None:
         """Cancel all threads, because the process cannot continue."""
         self._failure = error
-        for task in list(self._tasks.values()):
+        for thread, task in list(self._tasks.items()):
+            thread.ending = True  # The handler may survive its cancellation.
             task.cancel()
 
     async def _run(
