@@ -3,7 +3,7 @@
 import asyncio
 from collections import Counter
 from contextlib import AsyncExitStack
-from itertools import count
+from itertools import count, permutations
 
 import pytest
 
@@ -320,5 +320,65 @@ def test_two_producers_that_send_to_each_other_are_both_served():
         network.produce(two, one)
         assert max(await asyncio.gather(longest_queue(one, 60), longest_queue(two, 60))) < HIGH + BATCH
         assert min(handled.values()) > 4 * HIGH
+
+    run(scenario)
+
+
+@pytest.mark.parametrize("place", ["process", "grpc"])
+def test_wait_that_probes_cannot_see_ends_at_the_block_limit(place):
+    handled = []
+
+    async def scenario(network):
+        permits = asyncio.Queue()
+
+        async def grant(thread, message):
+            permits.put_nowait(message)
+
+        async def work(thread, message):
+            await asyncio.sleep(SLOW)
+            thread.send(message.sender, "ask")
+            handled.append(await permits.get())
+
+        worker = await network.thread("worker", work)
+        network.produce(await network.thread("producer", grant), worker)
+        assert await longest_queue(worker, HANDLER_LIMIT) < HIGH + BATCH
+        assert len(handled) > HIGH
+
+    run(scenario, place)
+
+
+def test_threads_that_all_wait_for_each_other_go_on_with_few_probes(monkeypatch):
+    size, probes, handled = 10, [], []
+    received = WaitProbes.received
+
+    def counting(self, thread, signal):
+        probes.append(signal)
+        received(self, thread, signal)
+
+    monkeypatch.setattr(WaitProbes, "received", counting)
+
+    async def scenario(network):
+        async def work(thread, message):
+            handled.append(message)
+
+        threads = [await network.thread(f"thread-{number}", work) for number in range(size)]
+        for sender, recipient in permutations(threads, 2):
+            for _ in range(HIGH):
+                sender.send(recipient.address, "job")
+        await network.until(lambda: handled, limit=BLOCK_LIMIT / 2)
+        assert len(probes) < 2 * size**3
+        await network.until(lambda: len(handled) == size * (size - 1) * HIGH, limit=10 * BLOCK_LIMIT)
+
+    run(scenario, "process")
+
+
+def test_handler_that_resumes_at_the_block_limit_stops_at_its_first_message_to_the_full_queue():
+    async def scenario(network):
+        async def forward(thread, message):
+            thread.send("last", "job")
+
+        last = await network.thread("last", working_for(4 * BLOCK_LIMIT))
+        network.produce(await network.thread("producer"), await network.thread("middle", forward))
+        assert await longest_queue(last) <= HIGH + BATCH
 
     run(scenario)

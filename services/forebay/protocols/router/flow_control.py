@@ -38,6 +38,8 @@ class _Block:
     since: float
     due: float
     interval: float
+    retry_at: float
+    """When the sender's handler may run again, although the block lasts."""
 
 
 class Throttle:
@@ -61,7 +63,8 @@ class Throttle:
         """Start waiting for a recipient, and return whether that wait is new. A repeated xoff changes nothing."""
         if blocker in self._blocks:
             return False
-        self._blocks[blocker] = _Block(now, now + self._settings.repeat, self._settings.repeat)
+        repeat = self._settings.repeat
+        self._blocks[blocker] = _Block(now, now + repeat, repeat, now + self._settings.block_limit)
         return True
 
     def xon(self, blocker: str) -> bool:
@@ -72,6 +75,14 @@ class Throttle:
         """Restart the block limit, because a recipient is still receiving or working."""
         if block := self._blocks.get(blocker):
             block.since = now
+
+    def take_retry(self, blocker: str, now: float) -> bool:
+        """Return True once for each wait, when it has lasted for the block limit."""
+        block = self._blocks.get(blocker)
+        if block is None or now < block.retry_at:
+            return False
+        block.retry_at = float("inf")
+        return True
 
     def next_due(self) -> float | None:
         """Return the time at which `repeats` or `overdue` next has a result, or None if nothing is blocked."""

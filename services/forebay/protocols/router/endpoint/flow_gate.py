@@ -12,6 +12,8 @@ ROUTER = ""
 """Stands for the router among the senders that wait for a thread's xon."""
 PROBES_PER_BLOCK_LIMIT = 4
 """Minimum number of chances that a working recipient gets to answer."""
+CYCLIC_WAIT = 0
+"""The ID of every wait that is known to be part of a cycle."""
 
 
 class SendWindow(Protocol):
@@ -33,7 +35,6 @@ class Wait(NamedTuple):
     id: int
     threads: list[str]
     awaits_handler: bool
-    is_cyclic: bool
 
 
 class FlowGate:
@@ -41,6 +42,9 @@ class FlowGate:
 
     A wait that is part of a cycle does not stop the handler. It stops the sources of new work instead: producers, which
     call `drain` from outside a handler, and senders that are not part of the cycle.
+
+    Probes cannot see a cycle that passes through a lock or an HTTP call. When an xoff has lasted for the block limit,
+    the handler runs until it sends to that recipient. This happens once for each wait, which bounds the queue.
     """
 
     def __init__(
@@ -63,6 +67,8 @@ class FlowGate:
         self._throttle = Throttle(settings)
         self._full: set[SendWindow] = set()
         self._cyclic: set[str | SendWindow] = set()
+        self._retrying: set[str] = set()
+        """The recipients whose xoff has stopped holding the handler."""
         self._clock = clock
         self._request_xon = request_xon
         self._on_overdue = on_overdue
@@ -88,9 +94,11 @@ class FlowGate:
 
     def waits(self) -> list[Wait]:
         """Return the causes of the pause."""
-        cyclic = self._cyclic
-        xoffs = [Wait(hash(each), [each], awaits_handler=False, is_cyclic=each in cyclic) for each in self.blockers]
-        return xoffs + [Wait(hash(each), each.threads(), each.awaits_handler, each in cyclic) for each in self._full]
+        xoffs = [Wait(self._wait_id(each), [each], awaits_handler=False) for each in self.blockers]
+        return xoffs + [Wait(self._wait_id(each), each.threads(), each.awaits_handler) for each in self._full]
+
+    def _wait_id(self, cause: str | SendWindow) -> int:
+        return CYCLIC_WAIT if cause in self._cyclic else hash(cause)
 
     def holds_back(self, sender: str) -> bool:
         """Return whether a sender must pause in place of this thread, whose handler runs only to end a cycle."""
@@ -101,6 +109,14 @@ class FlowGate:
         if self._throttle.xoff(blocker, self._clock.monotonic()):
             self._pause()
             self._arm()
+        else:
+            self.end_retry(blocker)
+
+    def end_retry(self, blocker: str) -> None:
+        """Hold the handler again, because the thread has sent to a recipient that it still waits for."""
+        if blocker in self._retrying:
+            self._retrying.remove(blocker)
+            self._update()
 
     def xon(self, blocker: str) -> None:
         """Stop waiting for a recipient that has capacity again or no longer exists."""
@@ -109,7 +125,11 @@ class FlowGate:
 
     def working(self, blocker: str) -> None:
         """Go on waiting for a recipient that works through its queue."""
-        self._throttle.progress(blocker, self._clock.monotonic())
+        now = self._clock.monotonic()
+        self._throttle.progress(blocker, now)
+        if self._throttle.take_retry(blocker, now):
+            self._retrying.add(blocker)
+            self._update()
 
     def window_full(self, window: SendWindow) -> None:
         """Pause, because a send window is full."""
@@ -121,7 +141,7 @@ class FlowGate:
         """Note that a recipient makes progress, and resume if that has reopened its window."""
         if not self.paused:
             return
-        self.working(window.recipient)
+        self._throttle.progress(window.recipient, self._clock.monotonic())
         if not window.full and window in self._full:
             self._full.discard(window)
             self._end_wait(window)
@@ -129,7 +149,7 @@ class FlowGate:
     def break_cycle(self, wait_id: int, sender: str) -> bool:
         """Let the handler run despite a wait that leads back here through `sender`. Return whether that is new."""
         causes: list[str | SendWindow] = [*self.blockers, *self._full]
-        cause = next((each for each in causes if hash(each) == wait_id), None)
+        cause = next((each for each in causes if wait_id in (hash(each), self._wait_id(each))), None)
         if cause is None:
             return False
         is_new = cause not in self._cyclic
@@ -144,13 +164,14 @@ class FlowGate:
 
     def _end_wait(self, cause: str | SendWindow) -> None:
         self._cyclic.discard(cause)
+        self._retrying.discard(cause)
         if not self._cyclic:
             self.cycle_senders.clear()
         self._update()
 
     def _update(self) -> None:
         waits = len(self._throttle) + len(self._full)
-        self.paused, self.held = waits > 0, waits > len(self._cyclic)
+        self.paused, self.held = waits > 0, waits > len(self._cyclic | self._retrying)
         if not self.held:
             self.wake()
             _release(self._handlers)

@@ -418,6 +418,8 @@ class Thread:
         if not outbox.queued:
             recipient.used = self._process.now
             self._process.outgoing.ready(outbox)
+            if not flags & REPLY:
+                self.gate.end_retry(recipient.address)  # Thousands of messages could precede the next xoff.
         if outbox.full:
             self.gate.window_full(outbox)
         return _new_tuple(Marker, (self.address, outbox.incarnation, sequence))
