@@ -27,7 +27,7 @@ from forebay.util.command_line import CONTEXT_SETTINGS, VersionOption, hide_pyth
 
 HELP = """A message distribution system for Kubernetes with five gRPC services, configured by CRDs.
 
-To get started, run `forebay up`: it starts the message broker, which is called a Store, on this machine and prints its URLs.
+To get started, run `forebay up`: it starts a Store, the message broker, on this machine and prints its URLs.
 To move from RabbitMQ or Mosquitto, see `forebay migrate` and `forebay import`.
 """
 PANELS = {
