@@ -4,6 +4,8 @@ from datetime import timedelta
 from enum import StrEnum
 from typing import Annotated, ClassVar
 
+from pydantic import Field
+
 from forebay.api.model import Model
 from forebay.api.rules import NotAbove, NotEqual, Rule
 from forebay.api.v1alpha1.service import BindAddress, GrpcListener, HealthListener, Port
@@ -54,7 +56,10 @@ class Conduit(Model):
     """Maximum time that a sample waits to be batched with others in one datagram. `0s` sends immediately."""
     packet_size: Annotated[int, Integer(128, 65_507, "bytes")] = 1472
     """Maximum size of a datagram. Only a message that cannot be fragmented exceeds `fillSize`."""
-    fill_size: Annotated[int, Integer(128, 65_507, "bytes")] | None = None
+    # Omitted unless set, so that the digest of an existing node stays the same and its pods are not restarted.
+    fill_size: Annotated[int, Integer(128, 65_507, "bytes")] | None = Field(
+        default=None, exclude_if=lambda size: size is None
+    )
     """Size to which datagrams are filled, up to `packetSize`. Set it to 1472 to fill an Ethernet path over IPv4.
 
     If omitted, it is 1,200 bytes, which crosses common tunnels, or `packetSize` if that is not the default.
