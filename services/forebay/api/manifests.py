@@ -117,7 +117,8 @@ def _check_all(results: Sequence[ParsedManifest], secrets: Secrets, check: Check
     for parsed in results:
         parsed.violations += conflicts.get(parsed.identity, ())
     for parsed in () if partial else results:
-        parsed.violations += _missing_secrets(parsed, manifests.secrets)
+        # A missing certificate Secret fails once for each of its keys.
+        parsed.violations += dict.fromkeys(_missing_secrets(parsed, manifests.secrets))
     if check and not any(parsed.violations for parsed in results):
         found = check(manifests)
         for parsed in results:

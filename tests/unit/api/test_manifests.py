@@ -161,6 +161,13 @@ def test_missing_secret_or_key_is_reported_at_the_referencing_field(tmp_path, na
     assert re.fullmatch(rf"{file}:\d+: Spill/spill: spec.urlFrom.secretRef: {problem}", found)
 
 
+def test_missing_certificate_secret_is_reported_once(tmp_path):
+    spec = {"listeners": {"mqtts": {"tls": {"secretRef": {"name": "public"}}}}}
+    store = {**SPILL, "kind": "Store", "spec": spec}
+    (found,) = problems(write(tmp_path / "a.yaml", store))
+    assert found.endswith("mqtts.tls.secretRef: Secret default/public not found; add it to the manifests")
+
+
 def test_invalid_secret_is_reported_with_its_line(tmp_path):
     file = write(tmp_path / "a.yaml", SPILL, {"apiVersion": "v1", "kind": "Secret", "metadata": {}})
     assert problems(file) == [f"{file}:8: Secret: metadata.name is required; add it"]
