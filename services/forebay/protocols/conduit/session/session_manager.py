@@ -177,7 +177,9 @@ class SessionManager:
 
     def seek(self, addresses: Iterable[Hashable]) -> None:
         """Replace `static_peers`, and keep what is known about the addresses."""
-        known = self.static_peers | {peer.address: peer.peer_id for peer in self.peers if peer.connected}
+        # A suspended session counts too, because it can resume without a handshake.
+        established = (peer for peer in self.peers if peer.state is PeerState.ESTABLISHED)
+        known = self.static_peers | {peer.address: peer.peer_id for peer in established}
         self.static_peers = {address: known.get(address, b"") for address in addresses}
         self._echoed.clear()
 

@@ -54,6 +54,20 @@ def test_a_suspended_peer_is_reported_as_disconnected_and_then_as_resumed():
         assert node.node.sessions.resumed == 1
 
 
+def test_peer_that_is_configured_while_it_is_suspended_counts_as_reached_once_it_resumes():
+    net = SimNet()
+    device, _ = pair(net)
+    (peer,) = device.node.sessions.peers
+    net.part(["device"], ["hub"])
+    net.run(6.0)
+    device.node.seek(())
+    device.node.seek([peer.address])
+    assert not device.node.sessions.reaches(peer.address)
+    net.heal()
+    net.run(2.0)
+    assert device.node.sessions.reaches(peer.address)
+
+
 @pytest.mark.parametrize("group", [None, GROUP])
 @pytest.mark.parametrize("resume_period", [0.0, 20.0])
 def test_unacknowledged_samples_are_reported_when_the_session_ends(resume_period, group):
