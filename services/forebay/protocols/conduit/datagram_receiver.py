@@ -126,7 +126,8 @@ class DatagramReceiver:
         while position < len(messages) and peer.state is PeerState.ESTABLISHED:
             message = messages[position]
             if type(message) in SESSION_MESSAGES:
-                if type(message) is Pong:
+                # Any other PONG answers a PING to another address, and says nothing about the session's.
+                if type(message) is Pong and message.hash == 0:
                     peer.record_answer(now)
                 sent += self._handle_session(message, source, now)
             elif isinstance(message, (AckNack, SelectiveAck)):
@@ -177,6 +178,8 @@ class DatagramReceiver:
             case Ping():
                 peer = sessions.at(source)
                 return [AddressedMessage(Pong(message.hash), source, peer.peer_id)] if peer else []
+            case Pong():
+                return sessions.on_pong(message, source)
             case Hello():
                 return sessions.on_hello(message, source, now)
             case Open():

@@ -53,6 +53,16 @@ async def test_tcp_peer_with_another_key_is_reported_although_a_third_node_is_co
     await until_unreachable(node, f"tcp/127.0.0.1:{port}")
 
 
+async def test_peer_that_is_connected_at_another_of_its_addresses_is_not_reported(make_node, outside):
+    port = free_port()
+    alias, absent = f"udp/127.0.0.2:{port}", f"udp/127.0.0.1:{free_port()}"
+    node = make_node(peers=[alias, absent])
+    await node.start()
+    await until_unreachable(node, alias, absent)
+    await outside(node.locator, listen=f"udp/0.0.0.0:{port}")
+    await until_unreachable(node, absent)
+
+
 async def test_another_pod_of_the_resource_is_reported_until_it_runs(make_node, monkeypatch):
     first, second = make_node(), make_node()
     with monkeypatch.context() as patch:

@@ -81,6 +81,7 @@ class SessionHousekeeper:
     def _run(self, now: float) -> list[AddressedMessage]:
         addressed: list[AddressedMessage] = []
         peers = self._take_due(now)
+        should_ping = bool(self._sessions.fresh) or now >= self._next_scout
         try:
             for peer in peers:
                 addressed += self._check_peer(peer, now)
@@ -91,7 +92,10 @@ class SessionHousekeeper:
             # An application's callback has failed. No peer may be left without a timer.
             self._sessions.peers.changed.extend(peers)
             raise
-        return addressed + self._scout(now) + self._keep_alive(peers, now)
+        addressed += self._scout(now)
+        if should_ping and self._sessions.settings.scout_interval < inf:
+            addressed += self._sessions.identifying_pings()
+        return addressed + self._keep_alive(peers, now)
 
     def due(self) -> float:
         """Return the time at which `run` next has work."""

@@ -45,6 +45,8 @@ from forebay.protocols.conduit.wire.messages import (
     Hello,
     KeepAlive,
     Open,
+    Ping,
+    Pong,
     Role,
     Scout,
 )
@@ -68,6 +70,7 @@ GROUP_SILENCE = 4.0
 """Seconds without a datagram to the group, just over the default scout interval, after which a node counts as idle."""
 MIN_OPEN_INTERVAL = 0.1
 """Minimum seconds between OPENs to a peer that is known to be reachable."""
+MAX_PING_HASH = 0xFFFF
 CLOSE_COPIES = 2
 """Times that the CLOSE which resets a zhe program is sent. Nothing acknowledges it."""
 CLIENT_NUMBER_BITS = range(7, LONG_NUMBER_BITS + 1)
@@ -108,6 +111,9 @@ class SessionManager:
         """Newly established peers that housekeeping has not processed yet."""
         self.static_peers: dict[Hashable, bytes] = dict.fromkeys(settings.static_peers, b"")
         """The addresses that are scouted by unicast, each with the ID of the last node that has answered there."""
+        self._last_hash = 0
+        self._pinged = self._number_static_peers()
+        """The UDP addresses among `static_peers`, by the hash of the PINGs that are sent to each."""
         self.refused = 0
         """Peers refused because no slot was free or their protocol parameters differ."""
         self.problems = PeerProblems()
@@ -181,7 +187,36 @@ class SessionManager:
         established = (peer for peer in self.peers if peer.state is PeerState.ESTABLISHED)
         known = self.static_peers | {peer.address: peer.peer_id for peer in established}
         self.static_peers = {address: known.get(address, b"") for address in addresses}
+        self._pinged = self._number_static_peers()
         self._echoed.clear()
+
+    def _number_static_peers(self) -> dict[int, Hashable]:
+        """Give each UDP address a new hash, so that a late PONG is not attributed to another address."""
+        numbered: dict[int, Hashable] = {}
+        for address in self.static_peers:
+            if not isinstance(address, Locator):
+                # 0 is left to the PINGs that check for silence.
+                self._last_hash = self._last_hash % MAX_PING_HASH + 1
+                numbered[self._last_hash] = address
+        return numbered
+
+    def identifying_pings(self) -> list[AddressedMessage]:
+        """Build a PING for each of `static_peers` that may be another address of a connected peer.
+
+        Such a peer ignores a SCOUT, or replies from the address of its session. Only a PONG tells what it replies to.
+        """
+        pings = [
+            AddressedMessage(Ping(number), address)
+            for number, address in self._pinged.items()
+            if self.peers.by_address(address) is None and not self.reaches(address)
+        ]
+        return pings if pings and any(peer.connected for peer in self.peers) else []
+
+    def on_pong(self, message: Pong, source: Hashable) -> list[AddressedMessage]:
+        """Handle a PONG: if it answers one of `identifying_pings`, its sender is the node at the pinged address."""
+        if message.hash in self._pinged and (peer := self.at(source)):
+            self._identify(self._pinged[message.hash], peer.peer_id)
+        return []
 
     def reaches(self, address: Hashable) -> bool:
         """Return whether the node at one of `static_peers` is this node, or is connected at any of its addresses."""

@@ -1,0 +1,66 @@
+"""A node recognizes a configured peer that is connected at another of its addresses."""
+
+import pytest
+
+from forebay.protocols.conduit.authenticator import Authentication
+from forebay.protocols.conduit.wire.encoder import encode
+from forebay.protocols.conduit.wire.messages import Pong
+from support.conduit.simulated_network import SimNet
+from support.conduit.wan import RID
+
+KEYS = {1: b"a secret of sixteen bytes"}
+
+
+def start_pair(net, session=None, **options):
+    """Start a node that lists `hub` and `absent`, and a hub whose datagrams come from another address."""
+    net.public["hub"] = "second address"
+    node = net.start("node", group=None, peers=["absent", "hub"], session=session, **options)
+    net.run(0.5)
+    hub = net.start("hub", group=None, peers=["node"], **options)
+    net.run(0.5)
+    assert [peer.address for peer in node.node.sessions.peers] == ["second address"]
+    return node, hub
+
+
+def reached(node):
+    return [address for address in node.node.sessions.static_peers if node.node.sessions.reaches(address)]
+
+
+@pytest.mark.parametrize("signed", [False, True], ids=["plain", "signed"])
+def test_peer_is_recognized_when_its_session_opens_and_until_it_ends(signed):
+    net = SimNet()
+    authentication = Authentication(KEYS, 1, lambda: net.now) if signed else None
+    node, _ = start_pair(net, {"scout_count": 1}, authentication=authentication)
+    assert reached(node) == ["hub"]
+    net.kill("hub")
+    net.run(6.0)
+    assert reached(node) == []
+
+
+def test_peer_is_recognized_if_it_is_configured_while_it_sends_without_a_break():
+    net = SimNet()
+    node, hub = start_pair(net)
+    node.subscribe(RID)
+    publisher = hub.publish(RID)
+    node.node.seek(())
+    net.run(0.5)
+    hub.write(publisher, b"first")
+    net.run(0.05)
+    node.node.seek(["absent", "hub"])
+    net.pump(node)
+    for _ in range(10):
+        hub.write(publisher, b"sample")
+        net.run(0.05)
+    assert len(node.received[RID]) == 11
+    assert reached(node) == ["hub"]
+
+
+def test_late_pong_is_not_attributed_to_the_address_that_has_replaced_the_pinged_one():
+    net = SimNet()
+    node, _ = start_pair(net)
+    node.node.seek(["absent"])
+    (ping,) = node.node.sessions.identifying_pings()
+    node.node.seek(["other"])
+    encode(pong := bytearray(), Pong(ping.message.hash))
+    node.node.receive(bytes(pong), "second address", net.now)
+    assert reached(node) == []
