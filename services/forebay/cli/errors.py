@@ -76,7 +76,7 @@ def _describe_forebay_error(error: Exception) -> ErrorReport | None:
         many = len(error.problems) > 1
         return ErrorReport("\n".join(["the manifests are invalid", *error.problems]) if many else error.problems[0])
     if isinstance(error, UnavailableError):
-        remedy = f"Check that the service is running, or set --address. {START_SERVICES}"
+        remedy = f"Check that the service is running. If it has another address, set --address. {START_SERVICES}"
         return ErrorReport(error.message, remedy, UNREACHABLE)
     if isinstance(error, ServiceError):
         lines = [error.message, *(f"  {field}: {description}" for field, description in error.violations)]
