@@ -388,6 +388,13 @@ class SessionManager:
         ):
             opening.challenge = b""
             return [self._open_message(opening, now)]
+        if opening.greeted and peer.connected:
+            # A SCOUT has found a second path. If the session moved, each node would keep following the other's last
+            # datagrams to the path that the other has just left.
+            self._identify(opening.address, peer_id)
+            opening.expire("the peer is connected at another address")
+            self.peers.detach(opening)
+            return []
         self._move(peer, opening.address)
         peer.hear(now)
         return [self.keepalive_message(peer.address)]

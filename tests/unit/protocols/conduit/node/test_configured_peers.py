@@ -5,8 +5,8 @@ import pytest
 from forebay.protocols.conduit.authenticator import Authentication
 from forebay.protocols.conduit.wire.encoder import encode
 from forebay.protocols.conduit.wire.messages import Pong
-from support.conduit.simulated_network import SimNet
-from support.conduit.wan import RID
+from support.conduit.simulated_network import SimNet, numbered
+from support.conduit.wan import RID, pair
 
 KEYS = {1: b"a secret of sixteen bytes"}
 
@@ -64,3 +64,23 @@ def test_late_pong_is_not_attributed_to_the_address_that_has_replaced_the_pinged
     encode(pong := bytearray(), Pong(ping.message.hash))
     node.node.receive(bytes(pong), "second address", net.now)
     assert reached(node) == []
+
+
+def test_session_stays_at_its_address_if_the_peer_also_answers_through_a_nat(monkeypatch):
+    net = SimNet()
+    device, hub = pair(net)
+    send = net._send
+    translations = {("hub", "service"): ("masked hub", "device"), ("device", "masked hub"): ("service", "hub")}
+    monkeypatch.setattr(net, "_send", lambda *path: send(*translations.get(path[:2], path[:2]), path[2]))
+    publisher, samples = device.publish(RID), numbered(100)
+    hub.node.seek(["service"])
+    net.pump(hub)
+    for sample in samples:
+        device.write(publisher, sample)
+        net.run(0.05)
+    assert (hub.node.sessions.moved, device.node.sessions.moved) == (0, 0)
+    assert hub.received[RID] == samples
+    assert reached(hub) == ["service"]
+    net.part(["device"], ["hub"])
+    net.run(12.0)
+    assert [peer.address for peer in hub.node.sessions.peers if peer.connected] == ["service"]
