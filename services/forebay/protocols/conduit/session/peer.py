@@ -6,7 +6,7 @@ from collections import deque
 from enum import Enum
 from math import inf
 from threading import Lock
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.protocols.conduit.slots import Slots
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, NO_EXTRAS, Extra
@@ -28,6 +28,15 @@ class PeerState(Enum):
     ESTABLISHED = "established"
     EXPIRED = "expired"
     """Ended. Receiver threads may still be active, but no new datagram is accepted. Housekeeping cleans up."""
+
+
+class SecondPath(NamedTuple):
+    """Another address at which a connected peer has answered a challenge."""
+
+    address: Hashable
+    found_at: float
+    due: float
+    """Time at which the session moves there, unless the peer has been heard since `found_at`."""
 
 
 class Peer:
@@ -66,6 +75,7 @@ class Peer:
         "reason",
         "remote_session",
         "replaced",
+        "second_path",
         "selective",
         "sent",
         "session",
@@ -103,6 +113,8 @@ class Peer:
         """While OPENING, what a peer must echo to continue an existing session at this address."""
         self.greeted = False
         """While OPENING, whether the peer has sent a HELLO."""
+        self.second_path: SecondPath | None = None
+        """Set while a PING checks that the peer is still at `address`."""
         self.zhe = False
         """Whether the peer is a zhe program, with fixed tables from which nothing can be withdrawn."""
         self.wants_all = True

@@ -158,6 +158,8 @@ class SessionHousekeeper:
     def _check_peer(self, peer: Peer, now: float) -> list[AddressedMessage]:
         if peer.state is PeerState.ESTABLISHED:
             self._check_lease(peer, now)
+        if peer.state is PeerState.ESTABLISHED and peer.second_path and now >= peer.second_path.due:
+            return self._sessions.choose_path(peer, peer.second_path)
         if peer.state is PeerState.OPENING and now >= peer.next_open:
             return self._open_again(peer, now)
         if peer.state is PeerState.EXPIRED and not peer.active:
@@ -227,6 +229,8 @@ class SessionHousekeeper:
                 if due <= horizon:
                     silent.append(peer)
                     due = now + interval
+                if peer.second_path:
+                    due = min(due, peer.second_path.due)
                 self._schedule(peer, min(due, self._ends(peer)))
         message = KeepAlive(self._sessions.settings.peer_id)
         if sum(peer.in_group for peer in silent) < 2:

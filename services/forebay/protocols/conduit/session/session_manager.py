@@ -23,7 +23,7 @@ from forebay.protocols.conduit.session.identity import (
     session_incarnation,
     with_session,
 )
-from forebay.protocols.conduit.session.peer import Peer, PeerState, PeerTable
+from forebay.protocols.conduit.session.peer import Peer, PeerState, PeerTable, SecondPath
 from forebay.protocols.conduit.session.plain_resets import PlainResets
 from forebay.protocols.conduit.session.problems import PeerProblems, ProblemKind, describe_close
 from forebay.protocols.conduit.session.settings import lease_seconds
@@ -394,9 +394,24 @@ class SessionManager:
             self._identify(opening.address, peer_id)
             opening.expire("the peer is connected at another address")
             self.peers.detach(opening)
-            return []
+            return self._check_first_path(peer, opening.address, now)
         self._move(peer, opening.address)
         peer.hear(now)
+        return [self.keepalive_message(peer.address)]
+
+    def _check_first_path(self, peer: Peer, second: Hashable, now: float) -> list[AddressedMessage]:
+        """Ask whether a peer is still at its session's address. Its lease may take long to tell, or never end."""
+        if peer.second_path is None:
+            peer.second_path = SecondPath(second, now, now + self.settings.open_interval + peer.round_trip)
+            self.peers.changed.append(peer)
+        return [AddressedMessage(Ping(0), peer.address, peer.peer_id)]
+
+    def choose_path(self, peer: Peer, second: SecondPath) -> list[AddressedMessage]:
+        """Move a session to its second path if the first has stayed silent."""
+        peer.second_path = None
+        if peer.heard >= second.found_at or self.at(second.address):
+            return []
+        self._move(peer, second.address)
         return [self.keepalive_message(peer.address)]
 
     def on_close(self, message: Close, source: Hashable) -> list[AddressedMessage]:

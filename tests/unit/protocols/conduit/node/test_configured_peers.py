@@ -6,7 +6,7 @@ from forebay.protocols.conduit.authenticator import Authentication
 from forebay.protocols.conduit.wire.encoder import encode
 from forebay.protocols.conduit.wire.messages import Pong
 from support.conduit.simulated_network import SimNet, numbered
-from support.conduit.wan import RID, pair
+from support.conduit.wan import RID, pair, start, subscribe
 
 KEYS = {1: b"a secret of sixteen bytes"}
 
@@ -84,3 +84,38 @@ def test_session_stays_at_its_address_if_the_peer_also_answers_through_a_nat(mon
     net.part(["device"], ["hub"])
     net.run(12.0)
     assert [peer.address for peer in hub.node.sessions.peers if peer.connected] == ["service"]
+
+
+def add_second_path(net, monkeypatch):
+    """Let the device also reach the hub at `service`, through a NAT."""
+    send = net._send
+    translations = {("device", "service"): ("masked device", "hub"), ("hub", "masked device"): ("service", "device")}
+    monkeypatch.setattr(net, "_send", lambda *path: send(*translations.get(path[:2], path[:2]), path[2]))
+
+
+@pytest.mark.parametrize("lease", [5.0, 0.0])
+@pytest.mark.parametrize("scout_count", [0, 1])
+def test_session_moves_to_a_second_path_before_its_lease_ends_if_the_first_is_dead(monkeypatch, lease, scout_count):
+    net = SimNet()
+    device, hub = pair(net, lease=lease, session={"scout_count": scout_count})
+    subscribe(net, hub, device)
+    add_second_path(net, monkeypatch)
+    net.part(["device"], ["hub"])
+    device.node.seek(["hub", "service"])
+    net.pump(device)
+    hub.write(hub.publish(RID), b"sample")
+    net.run(3.0)
+    assert device.received[RID] == [b"sample"]
+    assert (hub.node.sessions.moved, device.node.sessions.moved) == (1, 1)
+    assert device.listener.changes == ["connected"]
+
+
+def test_idle_session_without_keepalives_stays_on_a_path_that_works(monkeypatch):
+    net = SimNet()
+    device, hub = pair(net, lease=0.0)
+    add_second_path(net, monkeypatch)
+    device.node.seek(["hub", "service"])
+    net.pump(device)
+    net.run(30.0)
+    assert (hub.node.sessions.moved, device.node.sessions.moved) == (0, 0)
+    assert reached(device) == ["hub", "service"]
