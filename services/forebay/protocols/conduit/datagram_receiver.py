@@ -41,7 +41,7 @@ STATE_CHANGING = frozenset({Hello, Open, Accept, Close, KeepAlive})
 RESCOUT_INTERVAL = 0.1
 """Minimum seconds between SCOUTs to senders whose datagrams fail verification."""
 SESSION_MESSAGES = STATE_CHANGING | {Scout, Ping, Pong}
-SESSIONLESS = frozenset({Scout, Hello, Open, Close})
+SESSIONLESS = frozenset({Scout, Hello, Open, Close, Ping})
 """Messages that a peer may send without a session, and that therefore do not resume one."""
 
 

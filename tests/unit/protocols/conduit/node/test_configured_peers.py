@@ -119,3 +119,20 @@ def test_idle_session_without_keepalives_stays_on_a_path_that_works(monkeypatch)
     net.run(30.0)
     assert (hub.node.sessions.moved, device.node.sessions.moved) == (0, 0)
     assert reached(device) == ["hub", "service"]
+
+
+def test_ping_of_a_restarted_peer_does_not_resume_its_former_session():
+    net = SimNet()
+    _, hub = pair(net)
+    net.kill("device")
+    net.run(6.0)
+    net.part(["device"], ["hub"])
+    start(net, "third")
+    device = start(net, "device", "hub", "third")
+    net.run(1.0)
+    net.heal()
+    device.node.restart_scouting()
+    net.pump(device)
+    net.run(3.0)
+    assert hub.listener.changes == ["connected", "disconnected", "connected"]
+    assert hub.node.sessions.resumed == 0
