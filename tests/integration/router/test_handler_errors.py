@@ -79,6 +79,8 @@ async def fail_in_a_task_group(thread, message):
     "handler", [reply_with_a_bad_field, await_a_cancelled_task, raise_invalid_text, fail_in_a_task_group]
 )
 async def test_unusual_errors_are_rejected_too(attach, handler):
+    # A parallel run cannot report a test whose captured log has invalid text.
+    logging.disable(logging.ERROR)
     await (await attach("two")).thread("bob", handler, on_error="reject")
     alice = await (await attach("one")).thread("alice")
     for _ in range(2):
