@@ -9,7 +9,6 @@ from pathlib import Path
 from google.protobuf.message import DecodeError
 
 from forebay.announcer import errors as announcer_errors
-from forebay.announcer.forwarding.forwarders_file import read_forwarders
 from forebay.announcer.frontends.http_server_protocol import read_headers
 from forebay.announcer.upstream import udp_messages
 from forebay.announcer.upstream.http_reply import ReplyReader
@@ -31,16 +30,17 @@ from forebay.console import formats, forms, widgets
 from forebay.console.guard import Guard
 from forebay.console.kinds.outfeed import article_bytes
 from forebay.console.source import ConsoleError
+from forebay.migration.inn.innfeed_conf import read_innfeed_conf
+from forebay.migration.inn.newsfeeds import read_newsfeeds
 from forebay.migration.mosquitto import batches
 from forebay.migration.mosquitto.acl import Acl
 from forebay.migration.mosquitto.database import HEADER as MOSQUITTO_HEADER
 from forebay.migration.mosquitto.database import DatabaseError, parse_database
 from forebay.migration.mosquitto.files import settings_of
 from forebay.migration.rabbitmq.convert import convert_definitions
+from forebay.migration.retracker import read_forwarders
 from forebay.outfeed.errors import ArticleError, MigrationError, PatternError
 from forebay.outfeed.incoming import article, dates, nntp_input, wildmat
-from forebay.outfeed.migration.innfeed_conf import read_innfeed_conf
-from forebay.outfeed.migration.newsfeeds import read_newsfeeds
 from forebay.outfeed.sending import replies
 from forebay.pb.router.v1 import router_pb2
 from forebay.protocols.conduit.errors import InvalidUriError

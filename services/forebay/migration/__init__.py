@@ -1,1 +1,1 @@
-"""Converts the configuration of other brokers, and moves their messages into a Store."""
+"""Converts the configuration of the systems that Forebay replaces, and moves the messages of brokers into a Store."""

@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 
 from forebay.api import read_objects
+from forebay.migration.inn.migration import migrate
 from forebay.outfeed.incoming.article import ArticleLimits, parse
 from forebay.outfeed.incoming.routing import Routing
-from forebay.outfeed.migration.migration import migrate
 from forebay.outfeed.peering.peer_options import rules
 from support.outfeed.articles import compose_article
 from support.outfeed.nntp import NntpSender

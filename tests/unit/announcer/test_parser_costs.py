@@ -7,7 +7,6 @@ from ipaddress import ip_network
 import pytest
 
 from forebay.announcer.errors import AnnouncerError, BencodeError
-from forebay.announcer.forwarding.forwarders_file import lists_trackers, read_forwarders
 from forebay.announcer.frontends.http_server_protocol import _LINE, read_headers
 from forebay.announcer.frontends.proxies import TrustedProxies
 from forebay.announcer.upstream.compact_peers import from_compact
@@ -20,6 +19,7 @@ from forebay.announcer.wire import http_query, udp_packet
 from forebay.announcer.wire.bencode import MAX_VALUES, decode
 from forebay.api.manifests import read_object
 from forebay.cli.manifests.importers import WRONG_KINDS
+from forebay.migration.retracker import lists_trackers, read_forwarders
 
 ADDRESS = bytes(4)
 CHUNKED = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"

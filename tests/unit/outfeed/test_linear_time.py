@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from forebay.cli.channel.lines import read_line
+from forebay.migration.inn.migration import kind_of, migrate
 from forebay.outfeed.errors import OutfeedError
 from forebay.outfeed.incoming.article import ArticleLimits, parse, stated_message_id
 from forebay.outfeed.incoming.dates import parse_date
@@ -14,7 +15,6 @@ from forebay.outfeed.incoming.nntp_input import CommandReader
 from forebay.outfeed.incoming.rules import sites
 from forebay.outfeed.incoming.traits import detect_kinds
 from forebay.outfeed.incoming.wildmat import Wildmat
-from forebay.outfeed.migration.migration import kind_of, migrate
 from forebay.outfeed.peering.reply_counter import normalized
 from forebay.outfeed.sending.replies import ReplyBuffer, split
 

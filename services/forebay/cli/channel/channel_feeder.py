@@ -19,7 +19,7 @@ from forebay.cli.channel.standard_input import StandardInput
 from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.outfeed.article_formats import normalize_article
 from forebay.client import AddressedArticle, Offering, OfferSettings, Outcome, OutfeedClient
-from forebay.outfeed.migration.site_names import resource_name
+from forebay.migration.inn.site_names import resource_name
 from forebay.runtime import ServiceError
 from forebay.runtime.signals import Signals
 

@@ -13,7 +13,7 @@ from forebay.cli.channel.news_spool import NewsSpool
 from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.output import print_table
 from forebay.client import OutfeedClient
-from forebay.outfeed.migration.site_names import resource_name
+from forebay.migration.inn.site_names import resource_name
 
 DROPPED = "innfeed-dropped."
 """Prefix of the files in which innfeed lists articles that it had no peer for, each followed by its sites."""

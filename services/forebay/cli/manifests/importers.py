@@ -11,7 +11,6 @@ from typing import Any
 import yaml
 
 from forebay.announcer.errors import ForwardersFileError
-from forebay.announcer.forwarding.forwarders_file import lists_trackers, read_forwarders
 from forebay.api.document import Loader
 from forebay.api.manifests import read_object, read_objects
 from forebay.api.secrets import is_secret
@@ -23,14 +22,15 @@ from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
 from forebay.migration.directory import PRIVATE
+from forebay.migration.inn.migration import kind_of, migrate
 from forebay.migration.merging import Change, Merge, Note
 from forebay.migration.mosquitto.convert import MosquittoImport
 from forebay.migration.mosquitto.files import is_mosquitto_file
 from forebay.migration.rabbitmq.convert import convert_definitions
 from forebay.migration.rabbitmq.definitions import is_definitions
 from forebay.migration.rabbitmq.resources import DEFAULT_STORE
+from forebay.migration.retracker import lists_trackers, read_forwarders
 from forebay.outfeed.errors import MigrationError
-from forebay.outfeed.migration.migration import kind_of, migrate
 
 Source = tuple[Path, str]
 """A file's path and content."""

@@ -3,8 +3,8 @@
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
-from forebay.outfeed.migration.draft import PeerDraft
-from forebay.outfeed.migration.innfeed_conf import Setting
+from forebay.migration.inn.draft import PeerDraft
+from forebay.migration.inn.innfeed_conf import Setting
 
 Converter = Callable[[PeerDraft, Setting], None]
 """Applies a setting to a draft. Raises `ValueError` if the value is invalid for the key."""

@@ -7,10 +7,10 @@ from typing import Any, NamedTuple
 from forebay.api import Violation, read_objects
 from forebay.api.v1alpha1 import API_VERSION
 from forebay.api.violations import Path
+from forebay.migration.inn.draft import Note, PeerDraft
+from forebay.migration.inn.site_names import resource_name
 from forebay.outfeed.errors import PatternError
 from forebay.outfeed.incoming.wildmat import compile_wildmat
-from forebay.outfeed.migration.draft import Note, PeerDraft
-from forebay.outfeed.migration.site_names import resource_name
 from forebay.outfeed.misconfigured import SELECTION_FIELDS
 from forebay.outfeed.sending.handshake import argument_problem
 

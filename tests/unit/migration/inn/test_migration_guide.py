@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from forebay.outfeed.migration.innfeed_keys import KEYS
-from forebay.outfeed.migration.site_flags import FLAGS
-from unit.outfeed.migration.inputs import sample_file
+from forebay.migration.inn.innfeed_keys import KEYS
+from forebay.migration.inn.site_flags import FLAGS
+from unit.migration.inn.inputs import sample_file
 
 DOCS = Path(__file__).parents[4] / "docs"
 CHECKS = "cCdefjoOp"

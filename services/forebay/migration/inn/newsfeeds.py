@@ -7,8 +7,8 @@ from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 from typing import NamedTuple
 
+from forebay.migration.inn.draft import Note, SourceLocation
 from forebay.outfeed.errors import MigrationError
-from forebay.outfeed.migration.draft import Note, SourceLocation
 
 _VARIABLE = re.compile(r"([!@]?)\$([A-Za-z][A-Za-z0-9_]*)")
 _ASSIGNMENT = re.compile(r"\$([A-Za-z][A-Za-z0-9_]*)=(.*)")

@@ -2,9 +2,9 @@ from pathlib import Path
 
 import pytest
 
+from forebay.migration.inn.innfeed_conf import read_innfeed_conf
 from forebay.outfeed.errors import MigrationError
-from forebay.outfeed.migration.innfeed_conf import read_innfeed_conf
-from unit.outfeed.migration.inputs import sample_file
+from unit.migration.inn.inputs import sample_file
 
 FILE = Path("etc/innfeed.conf")
 

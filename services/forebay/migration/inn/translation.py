@@ -4,14 +4,14 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 
+from forebay.migration.inn.draft import Note, PeerDraft, SourceLocation
+from forebay.migration.inn.innfeed_conf import InnfeedConf, Scope
+from forebay.migration.inn.innfeed_keys import KEYS
+from forebay.migration.inn.newsfeeds import ME, Entry, Funnel, Newsfeeds, innfeed_funnel, resolve_funnel
+from forebay.migration.inn.site_flags import convert_flags
 from forebay.outfeed.errors import MigrationError, PatternError
 from forebay.outfeed.incoming.article import CONTROL_GROUPS
 from forebay.outfeed.incoming.wildmat import Match, compile_wildmat
-from forebay.outfeed.migration.draft import Note, PeerDraft, SourceLocation
-from forebay.outfeed.migration.innfeed_conf import InnfeedConf, Scope
-from forebay.outfeed.migration.innfeed_keys import KEYS
-from forebay.outfeed.migration.newsfeeds import ME, Entry, Funnel, Newsfeeds, innfeed_funnel, resolve_funnel
-from forebay.outfeed.migration.site_flags import convert_flags
 
 NOT_FED = "is not fed by innfeed, so it is skipped"
 NO_ACTIVE_FILE = (

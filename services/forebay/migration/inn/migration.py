@@ -6,13 +6,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from forebay.api.serialization import dump_manifests
+from forebay.migration.inn.draft import Note, SourceLocation
+from forebay.migration.inn.innfeed_conf import InnfeedConf, read_innfeed_conf
+from forebay.migration.inn.innfeed_keys import KEYS
+from forebay.migration.inn.newsfeeds import Newsfeeds, read_newsfeeds
+from forebay.migration.inn.peer_manifests import Manifest, PeerManifest, outfeed_manifests, peer_manifests
+from forebay.migration.inn.translation import Translator
 from forebay.outfeed.errors import MigrationError
-from forebay.outfeed.migration.draft import Note, SourceLocation
-from forebay.outfeed.migration.innfeed_conf import InnfeedConf, read_innfeed_conf
-from forebay.outfeed.migration.innfeed_keys import KEYS
-from forebay.outfeed.migration.newsfeeds import Newsfeeds, read_newsfeeds
-from forebay.outfeed.migration.peer_manifests import Manifest, PeerManifest, outfeed_manifests, peer_manifests
-from forebay.outfeed.migration.translation import Translator
 
 INNFEED_CONF, NEWSFEEDS = "innfeed.conf", "newsfeeds"
 _LOOKS_LIKE = {

@@ -7,8 +7,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from forebay.announcer.errors import ForwardersFileError
-from forebay.announcer.forwarding.forwarders_file import MAX_ENTRIES, lists_trackers, read_forwarders
 from forebay.api.v1alpha1.metadata import LABEL
+from forebay.migration.retracker import MAX_ENTRIES, lists_trackers, read_forwarders
 from support.common.environment import DATA
 
 

@@ -6,9 +6,9 @@ import yaml
 from forebay.api import read_files
 from forebay.api.text_file import decode_text
 from forebay.api.v1alpha1 import Peerfeed
+from forebay.migration.inn.migration import INNFEED_CONF, NEWSFEEDS, kind_of, migrate
 from forebay.outfeed.errors import MigrationError
-from forebay.outfeed.migration.migration import INNFEED_CONF, NEWSFEEDS, kind_of, migrate
-from unit.outfeed.migration.inputs import sample_file
+from unit.migration.inn.inputs import sample_file
 
 pytestmark = pytest.mark.slow
 

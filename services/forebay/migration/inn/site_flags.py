@@ -4,8 +4,8 @@ import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
-from forebay.outfeed.migration.draft import PeerDraft, SourceLocation
-from forebay.outfeed.migration.newsfeeds import Entry
+from forebay.migration.inn.draft import PeerDraft, SourceLocation
+from forebay.migration.inn.newsfeeds import Entry
 
 Converter = Callable[[PeerDraft, SourceLocation, str], None]
 """Applies a flag's argument to a draft. Raises `ValueError` if it cannot be converted."""

@@ -1,8 +1,8 @@
 import pytest
 
+from forebay.migration.inn.newsfeeds import read_newsfeeds
 from forebay.outfeed.errors import MigrationError
-from forebay.outfeed.migration.newsfeeds import read_newsfeeds
-from unit.outfeed.migration.inputs import sample_file
+from unit.migration.inn.inputs import sample_file
 
 
 def read_sample(sample):

@@ -6,8 +6,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
 
+from forebay.migration.inn.draft import SourceLocation
 from forebay.outfeed.errors import MigrationError
-from forebay.outfeed.migration.draft import SourceLocation
 
 MAX_INCLUDE_DEPTH = 10
 MAX_INCLUDES = 5000
