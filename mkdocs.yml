@@ -60,7 +60,6 @@ nav:
           - guides/devices.md
           - store/mqtt.md
           - store/mqtt-access.md
-          - store/mqtt-applications.md
       - Fill tables:
           - guides/table.md
           - store/archive.md
@@ -164,7 +163,6 @@ nav:
       - reference/grpc-api.md
       - Exact rules:
           - reference/queues.md
-          - reference/clients.md
           - reference/amqp.md
           - reference/mqtt.md
           - reference/tables.md
