@@ -128,7 +128,6 @@ nav:
       - console.md
       - operations/kubectl.md
       - operations/monitoring.md
-      - operations/tracing.md
       - operations/data-lifecycle.md
       - operations/backup-restore.md
       - operations/upgrade.md
