@@ -68,7 +68,6 @@ nav:
           - store/shared-tables.md
           - store/spark.md
           - operations/archiving.md
-          - telemetry.md
       - Move from another broker:
           - store/migration.md
           - store/mosquitto.md

@@ -11,7 +11,7 @@ spec:
   durability: always
 ---
 # Devices connect to its UDP port, 7448. In a cluster, that is the Service gateway-conduit-0.
-# Before you expose it, set `authentication` and give the devices the key, as docs/telemetry.md shows.
+# Before you expose it, set `authentication` and give the devices the key, as examples/telemetry/README.md shows.
 apiVersion: forebay.dev/v1alpha1
 kind: ConduitNode
 metadata:

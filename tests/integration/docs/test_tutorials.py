@@ -17,9 +17,12 @@ from support.common.tour import VARYING, assert_memory_was_freed
 from support.spark.jvm import JAVA_OPTIONS
 
 PAGES = sorted(
-    str(path.relative_to(DOCS).with_suffix("")) for path in DOCS.rglob("*.md") if "\n## Tutorial\n" in path.read_text()
+    os.path.relpath(path.with_suffix(""), DOCS)
+    for path in (*DOCS.rglob("*.md"), *CHECKOUT.glob("examples/*/README.md"))
+    if "\n## Tutorial\n" in path.read_text()
 )
 RESULTS = {
+    "../examples/telemetry/README": "oven-3 ",
     "getting-started": "one compass\n",
     "guides/accounts": "600 duplicates skipped, 100 of 100 balances right\n",
     "guides/devices": "cool down\n",

@@ -188,7 +188,8 @@ def test_default_broker_causes_no_warning(tmp_path):
 
 
 def test_manifests_in_the_manual_cause_no_warning():
-    pages = CHECKOUT / "README.md", CHECKOUT / "charts/forebay/templates/NOTES.txt", *(CHECKOUT / "docs").rglob("*.md")
+    patterns = "README.md", "charts/forebay/templates/NOTES.txt", "docs/**/*.md", "examples/telemetry/README.md"
+    pages = [page for pattern in patterns for page in CHECKOUT.glob(pattern)]
     snippets = [(page, "".join(groups)) for page in pages for groups in SNIPPET.findall(page.read_text())]
     complete = [(page, snippet) for page, snippet in snippets if API_VERSION in snippet]
     assert len(complete) > 15

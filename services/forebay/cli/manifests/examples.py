@@ -122,6 +122,8 @@ def write_examples(examples: Sequence[Example], directory: Path) -> int:
         for path in sorted((examples_root() / source).iterdir())
         if path.is_file()
     }
+    # An example's own page links into the repository, and the directory may have a README already.
+    files.pop(directory / "README.md", None)
     for file in files:
         taken = file.parent if file.parent.is_file() else file
         if os.path.lexists(taken):

@@ -52,6 +52,13 @@ def test_cluster_only_features_of_the_telemetry_example_are_reported(demo):
     assert "Compaction archive needs Kubernetes" in list(cluster_only(read_files([demo])))[1]
 
 
+def test_readme_of_the_directory_does_not_conflict_with_that_of_the_example(demo):
+    demo.mkdir()
+    (demo / "README.md").write_text("My project")
+    init(["telemetry", "demo"])
+    assert (demo / "README.md").read_text() == "My project"
+
+
 def test_user_without_credentials_is_reported_unless_it_is_the_anonymous_user(demo):
     init(["mqtt", "demo"])
     assert list(cluster_only(read_files([demo]))) == []
