@@ -44,9 +44,13 @@ def reasons_in_code() -> set[str]:
 
 @pytest.mark.slow
 def test_every_condition_reason_is_documented():
-    table = (DOCS / "reference" / "conditions.md").read_text().split("| Reason |")[1].split("\n\n")[0]
-    documented = re.findall(r"^\| ([A-Z][A-Za-z]+) \|", table, re.MULTILINE)
-    assert documented == sorted(documented, key=str.lower)
+    sections = (DOCS / "reference" / "conditions.md").read_text().partition("\n## Reasons\n")[2].split("\n### ")
+    *tables, normal_states = sections[1:]
+    lists = [re.findall(r"^\| (?!Reason )([A-Z][A-Za-z]+) \|", table, re.MULTILINE) for table in tables]
+    lists.append(re.findall(r"`(\w+)`", normal_states))
+    assert lists == [sorted(reasons, key=str.lower) for reasons in lists]
+    documented = [reason for reasons in lists for reason in reasons]
+    assert len(documented) == len(set(documented))
     conduit = {reason for reason, _ in peer_problems.DEGRADATIONS.values()}
     refusals = {
         reason for each in (DEGRADATIONS, switch.DEGRADATIONS, tracker.DEGRADATIONS) for reason in each.values()
@@ -55,9 +59,15 @@ def test_every_condition_reason_is_documented():
     assert set(documented) == reasons_in_code() | conduit | refusals | KUBERNETES_OWN | LOSSES | ALARMS | CAUSES
 
 
-def test_every_alert_is_documented():
-    listed = re.findall(r"^\| `(Forebay\w+)` \|", (DOCS / "reference" / "alerts.md").read_text(), re.MULTILINE)
-    assert listed == re.findall(r"alert: (\w+)", (CHART / "files" / "alerts.yaml").read_text())
+def test_every_alert_is_documented_with_its_severity():
+    documented = [
+        (name, section.split()[0].lower())
+        for section in (DOCS / "reference" / "alerts.md").read_text().split("\n## ")
+        for name in re.findall(r"^\| `(Forebay\w+)` \|", section, re.MULTILINE)
+    ]
+    groups = yaml.safe_load((CHART / "files" / "alerts.yaml").read_text())["groups"]
+    defined = [(rule["alert"], rule["labels"]["severity"]) for group in groups for rule in group["rules"]]
+    assert sorted(documented) == sorted(defined)
 
 
 @pytest.mark.parametrize("path", re.findall(r"--set '?([A-Za-z.]+)=", PAGES))
