@@ -2,6 +2,9 @@
 
 kopf's own indexes cannot serve. They keep an object that was deleted while a watch was interrupted, and do not tell an
 empty namespace from one that has not been listed yet. The first would keep a revoked user, the second detach queues.
+
+This index therefore compares its size with the API server's count at intervals, and lists a kind again while its watch
+is down, or before a resource is refused because its grant, Secret or password line seems to be missing.
 """
 
 import asyncio

@@ -1,4 +1,12 @@
-"""The spill queue of one publisher: an ordered queue that spans a write buffer, a Redis spool and a read buffer."""
+"""The spill queue of one publisher: an ordered queue that spans a write buffer, a Redis spool and a read buffer.
+
+- Samples leave in the order read buffer, Redis, write buffer. While any is queued, new ones queue behind it.
+- An entry stays in Redis until its receipt is settled, so a node that crashes sends it again.
+- If the only subscriber loses its session, its entries are sent again. With several subscribers they are not, because
+  the others would get duplicates. The loss is reported instead.
+- After a lost lease, Redis returns the entries in flight again. They are recognized by their IDs, and not sent twice.
+- While Redis is unusable, the write buffer takes no more samples once it holds some, so the publisher waits.
+"""
 
 from __future__ import annotations
 
@@ -116,11 +124,7 @@ class _SentBatch(NamedTuple):
 
 
 class PublisherSpillQueue:
-    """A publisher's spilled samples.
-
-    Entries are deleted from Redis only after the peers acknowledge them, so a node that crashes sends them again. So
-    does one whose only subscriber loses its session.
-    """
+    """A publisher's spilled samples."""
 
     def __init__(
         self, handle: PublisherHandle, spool: Spool, limit: int, wake: Callable[[], None], owner: str = ""

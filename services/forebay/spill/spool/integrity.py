@@ -1,4 +1,12 @@
-"""Verifies the metadata of a Redis queue (spool) against its streams, and repairs it after Redis lost data."""
+"""Verifies the metadata of a Redis queue (spool) against its streams, and repairs it after Redis lost data.
+
+- The generation has advanced: a compaction has replaced streams. That is no loss, and the metadata is reloaded.
+- A stream's length differs from its record, or a script has missed entries: the lease is voided. The next `load`
+  counts what is left, so that it can be delivered, and reports the difference as lost.
+- The turn counter is lower than under the previous lease: Redis has returned to an earlier state. That is reported
+  even if the metadata and the streams agree.
+- A stream has outlived its record: it is listed again, because its entries may never have been delivered.
+"""
 
 import json
 from collections.abc import Awaitable, Callable, Sequence

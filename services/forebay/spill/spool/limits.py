@@ -1,4 +1,11 @@
-"""Enforces the size and age limits of a Redis queue (spool) by dropping its oldest entries."""
+"""Enforces the size and age limits of a Redis queue (spool) by dropping its oldest entries.
+
+- The oldest entry is chosen by its append time, among the resend stream, the backlog and the deferred queue.
+- An entry that has been read stays, because the receiver may already have it. Dead letters are not dropped here.
+- The size limit spares the newest entry, so that one which exceeds the limit alone is not dropped on arrival.
+- Sizes are those before packing, so a compaction does not change what a limit drops.
+- Dropped entries are returned to the service, which counts them and releases what they refer to.
+"""
 
 from bisect import bisect_left
 from collections.abc import Callable

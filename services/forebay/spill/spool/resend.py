@@ -1,4 +1,11 @@
-"""Drains a Redis queue (spool): promotes the oldest segment to the resend stream, reads it and saves its position."""
+"""Drains a Redis queue (spool): promotes the oldest segment to the resend stream, reads it and saves its position.
+
+- The backlog goes before deferred entries, which must also have waited for a minimum time.
+- Entries are acknowledged in any order, but the checkpoint stops at the first unacknowledged one. A crash can therefore
+  repeat entries, but not skip any.
+- A compaction cannot work on the resend stream. At its request, the unread end returns to the front of the backlog.
+- If the stream ends before its recorded size, Redis has lost its tail. It is finished, so that later segments follow.
+"""
 
 from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple

@@ -1,4 +1,16 @@
-"""The spool: one owner's ordered queue in Redis, with acknowledgements, deferral, dead letters and limits."""
+"""The spool: one owner's ordered queue in Redis, with acknowledgements, deferral, dead letters and limits.
+
+    append, replay --> BACKLOG ---promote--> RESEND --read, ack--> deleted
+                                              ^ | |
+                       DEFERRED ---promote----+ | +--dead_letter--> DEAD
+                           ^                    |
+                           +-------defer--------+
+
+- Entries are read only from the resend stream, so a compaction can replace the other segments meanwhile.
+- Delivery is at least once. After `load`, reading restarts at the checkpoint, and repeats what was read since.
+- Every change needs the lease, so that two processes never drain one spool.
+- A failed operation may have taken effect in Redis. The next one therefore reads the metadata again.
+"""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence

@@ -1,4 +1,12 @@
-"""Appends entries to a Redis queue (spool), and moves them between its streams."""
+"""Appends entries to a Redis queue (spool), and moves them between its streams.
+
+- Batches are pipelined, and each carries a turn number. If one fails, Redis ignores the later ones, which keeps the
+  order. The error says how many entries were stored, so the caller repeats only the rest.
+- If the metadata in memory is outdated, for example after a compaction, it is reloaded and the rest is sent again.
+- A move of plain entries frees about as much as it adds, so a full Redis allows it.
+- A move out of a packed stream adds memory, and can be refused. Only its first batch can be, so that a refused move
+  has moved nothing.
+"""
 
 from collections.abc import Sequence
 from itertools import chain
