@@ -1,4 +1,14 @@
-"""Consumes from a queue over a stream that reconnects automatically."""
+"""Consumes from a queue over a stream that reconnects automatically.
+
+When a stream breaks:
+
+- Buffered deliveries are discarded, and unsent settlements are lost, because the Store delivers those messages again.
+  A worker's jobs continue; see `jobs.py`.
+- With `no_ack`, the buffer is kept, because nothing is delivered again. The gap counts in `interruptions`.
+- After an `ACK_TIMEOUT`, it reconnects only when the application wants a delivery, so that a stuck one takes no more.
+
+When it closes, it reports the last delivery that the application saw, so that the others use up no delivery limit.
+"""
 
 import asyncio
 from collections import deque

@@ -1,4 +1,13 @@
-"""Publishes messages with confirms over a stream that reconnects and retransmits automatically."""
+"""Publishes messages with confirms over a stream that reconnects and retransmits automatically.
+
+- A message was sent, and the stream broke. It is sent again with its number, so the Store can skip a duplicate. If it
+  fails later, its error has `may_arrive`.
+- The Store is disconnected or blocked. Messages stay here, so that a caller that gives up can still withdraw its own.
+- The Store refuses a message. That is its outcome. With `keeps_key_order`, the held keys go to the next stream, because
+  the Store forgets them.
+- A proxy keeps refusing a message; see `resending.py`. That holds all keys, because only the Store could tell its key.
+- An older Store ends the stream at an invalid message. The suspects are sent one by one, so that only that one fails.
+"""
 
 import asyncio
 import math

@@ -1,4 +1,13 @@
-"""Runs a handler on the messages of a queue, and settles them according to its outcome."""
+"""Runs a handler on the messages of a queue, and settles them according to its outcome.
+
+- The handler returns. Its replies are sent first, so that an acknowledged request has been answered.
+- The handler raises, or its reply is denied. The job is requeued, since a retry may succeed. If it keeps failing and
+  the Store would deliver it again at once, the worker pauses first.
+- Its reply is invalid. The job is rejected, because a retry would fail in the same way.
+- The handler calls `sys.exit`. The job is requeued, and the worker ends after its other jobs.
+- The worker is cancelled, or its `shutdown_timeout` ends. Running jobs return to the queue, even if a handler swallows
+  its cancellation, because it may not have done its work.
+"""
 
 import asyncio
 import inspect

@@ -1,4 +1,4 @@
-"""The fractions that divide the memory budget. docs/reference/store.md states them, so they are part of a release.
+"""The fractions that divide the memory budget. Users size their Stores by them, so they are part of a release.
 
 From the bottom up, as parts of the budget:
 

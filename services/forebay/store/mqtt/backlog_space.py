@@ -1,4 +1,11 @@
-"""Measures the space of the backlogs, and holds up the publishers that would add to the large ones when it is full."""
+"""Measures the space of the backlogs, and holds up the publishers that would add to the large ones when it is full.
+
+While the space is full, a message with QoS 1 or 2 depends on the backlogs that it would join:
+
+- Subscribers that are connected and keep up need no space, so they hold up nobody.
+- A short backlog may grow within a margin, so that abandoned sessions do not stop the other devices.
+- Any other backlog makes an MQTT publisher wait. Publishers of other protocols are refused.
+"""
 
 from collections.abc import Container
 from functools import cache

@@ -1,4 +1,11 @@
-"""Applies the limits of each session, and frees the shared space at the expense of those that hold the most."""
+"""Applies the limits of each session, and frees the shared space at the expense of those that hold the most.
+
+- A session drops what has expired, and then its oldest messages beyond its own limits.
+- When the shared space is full, connected sessions first drop their stored messages with QoS 0, which promise nothing.
+- With `TrimOffline`, the largest offline backlogs are then cut until a tenth of the space is free. One below `KEPT` of
+  the average is spared, since it has not caused the shortage. So is a client that may still reconnect after a restart.
+- If connected clients hold most of the space, offline backlogs no larger than theirs are spared, and publishers wait.
+"""
 
 import asyncio
 from collections.abc import Callable, Collection

@@ -1,4 +1,12 @@
-"""Enforces the length limits of a queue with the `drop-head` overflow policy."""
+"""Enforces the length limits of a queue with the `drop-head` overflow policy.
+
+- Messages that consumers can take at once do not count, unless the limit includes unacknowledged ones. Otherwise a
+  burst would lose messages although the consumers keep up.
+- Messages that were requeued to the back are the oldest, so they are dropped first.
+- Dead letters without a target give way to newer messages, and are set aside rather than dropped.
+- If a size limit counts only bodies, nothing is dropped after a start until the overhead of a message is known. Whole
+  sizes would drop too much.
+"""
 
 from collections.abc import Callable, Sequence
 

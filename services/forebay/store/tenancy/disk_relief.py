@@ -1,4 +1,12 @@
-"""Has data give way, in one order, when virtual hosts are short of disk space."""
+"""Has data give way, in one order, when virtual hosts are short of disk space.
+
+1. Undo copies, because somebody has already deleted their queues.
+2. Refused MQTT messages, which were never accepted for delivery.
+3. Dead letters that are set aside, which RabbitMQ would have dropped.
+4. Backlogs of offline MQTT sessions, if `TrimOffline` allows it. They come last, because a device may return for them.
+
+Within a kind, the largest source loses its oldest data first, so that whoever has used the space pays for it.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping

@@ -1,4 +1,10 @@
-"""Keeps the retries of consumers with `backoff` from taking the turns of later messages. No I/O."""
+"""Keeps the retries of consumers with `backoff` from taking the turns of later messages. No I/O.
+
+- After a retry has failed, the ready messages are served for as long as that retry took. Otherwise slow failures,
+  which return to the front, would take all of the consumers' time.
+- A message whose consumer ends is delivered again at once `SPARED_ENDS` times, so that a restart keeps the order.
+  After that it is delayed, because it may be what ends them.
+"""
 
 from math import inf
 

@@ -1,4 +1,12 @@
-"""A queue's consumers: credit, prefetch, exclusive access, and the choice of who receives the next batch."""
+"""A queue's consumers: credit, prefetch, exclusive access, and the choice of who receives the next batch.
+
+Among the consumers that have capacity, the highest priority is served first. Within a priority:
+
+- Normally, it is the one that has waited longest, so that they take turns.
+- With an ordering key, it is the one with the lowest load, because a key would wait inside a busy consumer.
+
+A single active consumer that is preempted first settles what it holds, so that its successor cannot overtake it.
+"""
 
 import heapq
 from collections import Counter

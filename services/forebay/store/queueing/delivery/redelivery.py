@@ -1,4 +1,21 @@
-"""Returns unacknowledged messages to their queue: delivery counts, the delivery limit and the redelivery delay."""
+"""Returns unacknowledged messages to their queue: delivery counts, the delivery limit and the redelivery delay.
+
+A delivery counts only if the application may have failed on it, or an innocent message would reach the limit:
+
+- `failed`, `postpone`: the application saw the message and did not finish it. The delivery counts.
+- `unseen`: the message never reached the application. It does not count.
+- `uncertain`, `too_large`: a count of 0 becomes 1, which warns the next consumer. It rises no further, and never to
+  the limit.
+
+The first case that applies decides where a failed message goes:
+
+1. It has reached the delivery limit, and becomes a dead letter.
+2. Its requeue has a delay, from the consumer or `requeueDelay`. That is stored, since it may be long.
+3. The queue has `redelivery`, or the consumer has requeued it with `backoff`. It waits in memory, because an early
+   retry after a restart does no harm.
+4. It has returned to the front too often, and goes behind the ready messages, so that it cannot stop them.
+5. It returns to its place, which keeps the order.
+"""
 
 import heapq
 from collections.abc import Callable, Iterator, Sequence

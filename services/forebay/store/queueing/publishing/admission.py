@@ -1,4 +1,12 @@
-"""Decides which messages of a batch a queue accepts. Has no side effects, so all queues can be asked first."""
+"""Decides which messages of a batch a queue accepts. Has no side effects, so all queues can be asked first.
+
+- A message with a TTL of 0 expires unless a consumer can take it now. If the queue has a dead-letter target, it is
+  stored first, so that its dead letter cannot be lost.
+- A full queue that refuses publishers takes the leading messages that fit, so that no smaller one overtakes. Those
+  that consumers can take at once need no room.
+- A message above the whole size limit is refused alone, because no retry can help it.
+- A message that repeats the ID of a refused one is refused too, since the queue has neither.
+"""
 
 from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass

@@ -1,4 +1,8 @@
-"""Remembers a checksum of each numbered message, which tells a repetition from another message with its number."""
+"""Remembers a checksum of each numbered message, which tells a repetition from another message with its number.
+
+Old checksums are forgotten. A message under such a number is presumed to be a repetition, unless the last comparison
+for its publisher has failed. That publisher is evidently reusing numbers, and a confirm would lose its message.
+"""
 
 from collections.abc import Callable, Container, Mapping, Sequence
 from enum import Enum, auto

@@ -1,4 +1,9 @@
-"""Collects the outcomes of published batches from their target queues, and releases them in publish order."""
+"""Collects the outcomes of published batches from their target queues, and releases them in publish order.
+
+- If queues report different outcomes for a message, a refusal wins, because the publisher must send it again.
+- A queue that crashes before its commit refuses its messages, because it may have lost them.
+- A finished batch waits for all earlier ones, so that a confirm also says that every earlier message has an outcome.
+"""
 
 from collections import deque
 from collections.abc import Callable, Collection, Container, Iterable, Sequence

@@ -1,4 +1,13 @@
-"""Routes batches of messages to the queues that their exchanges select, storing each body once."""
+"""Routes batches of messages to the queues that their exchanges select, storing each body once.
+
+All queues are asked before any message enters one, because a refusal can affect other messages and queues:
+
+- A message that is too large, invalid or denied is refused before any queue sees it.
+- A refusal extends to later messages with the same ID, and as `key_holding` and `resends` decide.
+- The number of a message that no queue took is not recorded as stored, or its retry would pass for a duplicate.
+- A forwarded message that its publisher will send again is withheld from MQTT subscribers, who would otherwise get it
+  with each attempt.
+"""
 
 import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
