@@ -1,4 +1,10 @@
-"""Buffers messages to unknown threads during a grace period, while processes may still be attaching."""
+"""Buffers messages to unknown threads during a grace period, while processes may still be attaching.
+
+- After a restart, messages for any thread wait. Dropping them would fail senders whose recipients are still alive.
+- After the loss of a peer or of a process's connection, messages for its threads wait for the same reason.
+- Nothing waits for a thread that is known to have ended.
+- Broadcasts are not retransmitted, so their senders are paused before the buffer is full.
+"""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field

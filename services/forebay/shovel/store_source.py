@@ -1,4 +1,8 @@
-"""A Store queue as a source."""
+"""A Store queue as a source.
+
+- A message is acknowledged only when the pump says so. If the stream ends first, the queue delivers it again.
+- A message that expires in the shovel is requeued, so that its queue expires, counts and dead-letters it.
+"""
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence

@@ -1,4 +1,14 @@
-"""Decides from a forwarder's failures when to suspend it, and for how long."""
+"""Decides from a forwarder's failures when to suspend it, and for how long.
+
+One bad torrent must not suspend a working tracker, so only some failures count:
+
+- An unknown host, a refused connection or a missing route suspends it at once, because no request can succeed.
+- A timeout or a broken connection counts each time.
+- An invalid response or an HTTP error counts once per torrent. HTTP 400, 403 and 404 do not count soon after a success.
+- A failure reason from the tracker does not count, because it shows that the tracker works. Nor does a local problem.
+
+After a suspension, one request is sent as a probe. If that fails, the suspension doubles.
+"""
 
 from forebay.announcer.forwarding.outcome import FailureCause
 

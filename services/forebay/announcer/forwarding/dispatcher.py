@@ -1,5 +1,13 @@
 """Decides which announces go to which forwarders and when, and handles the results.
 
+- A regular announce goes to the forwarders that are due. The client repeats it, so a suspended forwarder can miss it.
+- An event goes to those that know the client. The client does not repeat it, so it is held during a suspension.
+- A client's next event replaces its waiting job, or cancels it if the client stops before the tracker has heard of it.
+- Without room in the queue or the overflow, a first announce is refused, so that its client retries. Others are
+  answered, but not forwarded.
+- A job that its forwarder has no room to hold is discarded if it would delay another forwarder. Otherwise, it stays
+  in the queue.
+
 The dispatcher does no I/O and has no clock: `now` is always monotonic seconds. Its driver calls `tick` every `TICK`
 seconds, `scale` every second, and `check_requests` frequently while any are in flight. Workers call `take` and
 `finish_job`.

@@ -1,4 +1,9 @@
-"""Buffers job changes that have not been written to Redis yet."""
+"""Buffers job changes that have not been written to Redis yet.
+
+- Only the latest change of a job is kept, because its row holds only its current state.
+- Changes that free memory can be taken apart from the others, so that a full Redis can still be drained.
+- A batch whose write has failed returns to the buffer. It may have been written, so its rows are assumed to exist.
+"""
 
 from __future__ import annotations
 

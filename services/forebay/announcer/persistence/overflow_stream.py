@@ -1,4 +1,10 @@
-"""Stores jobs that do not fit in the queue in a Redis stream, and returns them to the queue in order."""
+"""Stores jobs that do not fit in the queue in a Redis stream, and returns them to the queue in order.
+
+- A job leaves the write buffer for the queue only if Redis holds no older one, which keeps the order.
+- An entry is deleted only once its job has a row in the timetable, so a crash can repeat a stored job but not lose it.
+- While Redis is full, the stream takes no jobs but is still read, because that frees memory.
+- A job whose client has stopped meanwhile is skipped, because it would announce a peer that has left.
+"""
 
 from __future__ import annotations
 

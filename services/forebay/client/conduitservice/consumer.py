@@ -1,4 +1,8 @@
-"""Reads a durable subscription through the service's Consume stream, and acknowledges its samples."""
+"""Reads a durable subscription through the service's Consume stream, and acknowledges its samples.
+
+- After a reconnect, the node sends the unacknowledged samples again. Those that were already received are skipped.
+- A subscription that was created again has a new incarnation, so earlier positions no longer apply.
+"""
 
 import asyncio
 import math

@@ -1,4 +1,9 @@
-"""The client side of the Offer stream: sends batches, yields verdicts, and reconnects after failures."""
+"""The client side of the Offer stream: sends batches, yields verdicts, and reconnects after failures.
+
+- After a disconnect, articles without a verdict are sent again before new ones. The service skips the duplicates.
+- After a cut that a proxy's size limit may have caused, they go in calls of their own, as `resending` decides.
+- An article that a proxy keeps refusing is reported as rejected, because it would block all later ones.
+"""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Sequence

@@ -1,4 +1,8 @@
-"""Opens an `Attach` stream over a socket that a router has offered, with the interface of a gRPC call."""
+"""Opens an `Attach` stream over a socket that a router has offered, with the interface of a gRPC call.
+
+A process that has dialed another port than the router's own stays on gRPC, so that it does not bypass a proxy or a
+tunnel. One that dials loopback, or uses no TLS, accepts only the router that made the offer.
+"""
 
 import asyncio
 import socket

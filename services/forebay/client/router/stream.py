@@ -1,4 +1,11 @@
-"""A process's `Attach` stream: connects to a router, fails over and exchanges heartbeats."""
+"""A process's `Attach` stream: connects to a router, fails over and exchanges heartbeats.
+
+- When a router is unavailable, the next one is tried at once. The process backs off only after all have failed.
+- The first attachment gives up after `retry_timeout`. Later ones never do, because the process holds messages.
+- After a cut that a proxy's size limit may have caused, the next stream is paced. A message that a proxy keeps refusing
+  is dropped with a notice, because it would block all later ones.
+- If a socket that the router has offered fails, the process uses gRPC, which either works or reports the cause.
+"""
 
 import asyncio
 import math

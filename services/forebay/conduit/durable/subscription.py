@@ -1,4 +1,12 @@
-"""A durable subscription: takes samples from the node, stores them, and deletes them when they are acknowledged."""
+"""A durable subscription: takes samples from the node, stores them, and deletes them when they are acknowledged.
+
+- The acknowledgement of a sample is withheld until Redis has it, so that its publisher learns of a loss in a crash.
+- With `block`, samples are refused while the subscription is full or Redis is unusable. Their senders keep them.
+- With `drop-oldest`, an outage of Redis must not delay senders. Samples are then acknowledged from memory, and dropped
+  once the buffer is full.
+- A refused unreliable sample is counted as dropped, because no sender keeps it.
+- A consumer's acknowledgement is applied even while Redis is full, because it frees memory.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""A peerfeed: tracks each article routed to one peer, from the feed log to the peer's final reply."""
+"""A peerfeed: tracks each article routed to one peer, from the feed log to the peer's final reply.
+
+- A new article goes to the memory queue, or to the backlog if the peer is down. With `backlog_first`, it also goes
+  there while older articles wait, which it would otherwise overtake.
+- If neither has room, the article stays in the feed log and is read later, so a slow peer never delays the others.
+- A final reply releases the article. A deferral or an error retries it, until it becomes a dead letter.
+- A dead letter that the backlog cannot take is deferred instead, so that it is not lost.
+- An article whose body or record is damaged is dropped and counted, because no retry can succeed.
+- The checkpoint passes only articles that are settled or in Redis, so a restart reads all others from the feed log.
+"""
 
 import asyncio
 from collections.abc import Callable, Iterable, Sequence

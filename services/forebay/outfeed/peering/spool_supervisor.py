@@ -1,4 +1,12 @@
-"""Supervises a peer's spool: acquires it, and audits and repairs it if Redis may have lost entries."""
+"""Supervises a peer's spool: acquires it, and audits and repairs it if Redis may have lost entries.
+
+- After a start, a restart of Redis or a write of unknown outcome, the spool is audited before it is drained.
+- An article that the peer needs, but that is neither in Redis nor in memory, is restored from the feed log. If Redis is
+  full, it is parked.
+- A spool that was written from another history of the data directory is rebuilt, because its tokens name other
+  articles.
+- A lost lease alone needs no audit, as after a compaction: Redis' run ID and the spool's epoch reveal any loss.
+"""
 
 import asyncio
 from array import array

@@ -1,4 +1,10 @@
-"""Drops a peer's oldest articles, wherever they wait, to keep a size limit or to free disk space."""
+"""Drops a peer's oldest articles, wherever they wait, to keep a size limit or to free disk space.
+
+- Dead letters go first, because they are not sent anyway.
+- Articles in flight are never dropped, because their replies settle them.
+- Without Redis, articles are released in the feed log alone, so that the disk cannot fill. Their entries are skipped
+  when they are read, and an audit corrects the counters.
+"""
 
 from collections import deque
 from collections.abc import Callable, Iterable

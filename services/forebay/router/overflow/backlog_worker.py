@@ -1,4 +1,10 @@
-"""Moves the broadcasts of one slow thread to and from Redis."""
+"""Moves the broadcasts of one slow thread to and from Redis.
+
+- An entry is deleted only once it is confirmed, so a router that takes over the backlog reads the rest again.
+- While Redis is full, writes wait but reading goes on, because it frees memory.
+- A backlog that is handed over is released even if its unwritten part does not fit, so the stored part is not lost.
+- A damaged entry is logged and deleted, because it would block the others.
+"""
 
 import asyncio
 import time

@@ -1,4 +1,9 @@
-"""Timer-driven session work: scouting, OPEN retries, lease expiry, suspension, keepalives and cleanup."""
+"""Timer-driven session work: scouting, OPEN retries, lease expiry, suspension, keepalives and cleanup.
+
+- When its lease expires, a resumable session is suspended and keeps its unacknowledged samples. Any other ends.
+- A suspended session resumes when its peer is heard again, and ends after the resume period.
+- Expired peers are removed before new ones are added, so that a session never overlaps the one that it replaces.
+"""
 
 from __future__ import annotations
 

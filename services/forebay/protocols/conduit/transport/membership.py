@@ -1,4 +1,8 @@
-"""Keeps a node in its multicast group. The kernel ties a membership to one interface, and never moves or renews it."""
+"""Keeps a node in its multicast group. The kernel ties a membership to one interface, and never moves or renews it.
+
+The node therefore asks to join again at every check, which needs no netlink. `EADDRINUSE` means that nothing has
+changed, and success means that the settings now select another interface.
+"""
 
 from __future__ import annotations
 

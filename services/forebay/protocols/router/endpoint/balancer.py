@@ -5,6 +5,10 @@ routers forward like a multicast, and then sends ordinary confirmed messages, wi
 
 Members report their load from all senders with every answer. A report may be outdated, and several senders may choose
 the same idle member at once, so a member that was taken for idle may decline the message.
+
+- A member is gone before it has started a message: another member gets the message.
+- A member crashes: its messages are not sent again, because they may have been handled.
+- A member declines: the message goes to another, so later messages can overtake it.
 """
 
 import asyncio
