@@ -89,9 +89,6 @@ nav:
       - outfeed/operations.md
   - Announcer:
       - announcer/index.md
-      - announcer/clients.md
-      - announcer/forwarding.md
-      - announcer/migration.md
       - announcer/operations.md
   - Router:
       - router/index.md

@@ -98,7 +98,7 @@ PAGES = {
     "Outfeed": KindPage("outfeed/index.md", "pathIdentity storage listeners clients"),
     "Peerfeed": KindPage("outfeed/peers.md", "hosts target port pathIdentity groups maxSize auth tls pause backlog"),
     "Announcer": KindPage("announcer/index.md", "externalService spillRef memory listeners torrents"),
-    "Forwarder": KindPage("announcer/forwarding.md", "externalIp timeout pause"),
+    "Forwarder": KindPage("announcer/index.md#add-upstream-trackers", "externalIp timeout pause"),
     "Router": KindPage("router/index.md", "domain replicas peers spillRef queues memory clients"),
     "RouterLink": KindPage("router/links.md", "transport cost suspended"),
     "ConduitNode": KindPage("conduit/index.md", "peers externalService spillRef authentication listeners clients"),

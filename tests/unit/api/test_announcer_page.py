@@ -39,7 +39,7 @@ def model_parameters(kind):
 
 def test_retracker_migration_guide_names_only_existing_fields():
     known = model_parameters("Announcer") | model_parameters("Forwarder")
-    named = set(re.findall(r"`(spec\.[A-Za-z.]+)`", (DOCS / "announcer/migration.md").read_text()))
+    named = set(re.findall(r"`(spec\.[A-Za-z.]+)`", (DOCS / "announcer/index.md").read_text()))
     assert named
     assert named <= known
 
