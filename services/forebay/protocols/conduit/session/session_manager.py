@@ -1,4 +1,13 @@
-"""Handling of received session messages: SCOUT, HELLO, OPEN, ACCEPT, CLOSE and KEEPALIVE."""
+"""Handling of received session messages: SCOUT, HELLO, OPEN, ACCEPT, CLOSE and KEEPALIVE.
+
+zhe identifies neither itself in a SCOUT nor its session, and does not repeat its declarations within a session. A reset
+(CLOSE, twice, then HELLO) is therefore the only way to get them again:
+
+- A SCOUT from an address without a session gets a reset, which ends any session from before this node restarted.
+- An ACCEPT that may belong to an earlier session gets a reset. A client ignores its HELLO and scouts again.
+- A SCOUT from an established peer gets a SCOUT, which zhe answers with HELLO only if it has restarted.
+- A SCOUT for brokers only marks a client. It gets a reset, and an existing session at its address ends.
+"""
 
 from __future__ import annotations
 
