@@ -138,7 +138,8 @@ def row(parameter: Any) -> Row:
 def spelling(parameter: Any) -> str:
     """Return a parameter's command-line form."""
     if parameter.param_type_name == "argument":
-        return f"`{parameter.metavar}`"
+        # GitHub ends a table cell at a bar, even inside code.
+        return " or ".join(f"`{form}`" for form in parameter.metavar.split("|"))
     value = f" {parameter.metavar}" if parameter.metavar else ""
     return ", ".join(f"`{option}{value}`" for option in parameter.opts)
 
