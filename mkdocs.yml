@@ -7,7 +7,9 @@ exclude_docs: _generate/
 theme:
   name: material
   font: false
-  features: [content.code.copy, navigation.indexes, navigation.sections]
+  features: [content.code.copy, navigation.sections]
+
+extra_css: [site.css]
 
 validation:
   omitted_files: warn
@@ -15,9 +17,10 @@ validation:
   anchors: warn
 
 markdown_extensions:
+  - md_in_html
   - pymdownx.superfences
   - pymdownx.tasklist
-  - toc: {permalink: true, toc_depth: 3}
+  - toc: {permalink: true, toc_depth: 4}
 
 plugins:
   - search
@@ -29,24 +32,25 @@ plugins:
             heading_level: 3
             inherited_members: true
             merge_init_into_class: true
-            filters:
-              - "!^_"
-              # Former names, which still work.
-              - "!^(NotKeptError|OverflowingError|Tally|PublishTally|Offering|Consumption|Answering|Published)$"
-            extensions: [docs/_generate/former_names.py, docs/_generate/lazy_exports.py]
-            show_root_toc_entry: false
+            filters: ["!^_"]
+            extensions:
+              - docs/_generate/error_members.py
+              - docs/_generate/former_names.py
+              - docs/_generate/internal_members.py
+            separate_signature: true
+            line_length: 88
+            show_root_heading: true
             show_source: false
 
 nav:
-  - index.md
+  - Home: index.md
   - Start:
       - getting-started.md
       - tour.md
       - concepts.md
       - guarantees.md
-      - performance.md
   - Store:
-      - store/index.md
+      - Store overview: store/index.md
       - Write applications:
           - store/workers.md
           - clients.md
@@ -81,17 +85,17 @@ nav:
           - store/disk.md
           - store/management.md
   - Outfeed:
-      - outfeed/index.md
+      - Outfeed tutorial: outfeed/index.md
       - outfeed/peers.md
       - outfeed/inn.md
       - outfeed/migration.md
       - outfeed/reports.md
       - outfeed/operations.md
   - Announcer:
-      - announcer/index.md
+      - Announcer tutorial: announcer/index.md
       - announcer/operations.md
   - Router:
-      - router/index.md
+      - Router tutorial: router/index.md
       - router/messaging.md
       - router/groups.md
       - router/flow-control.md
@@ -100,20 +104,21 @@ nav:
       - router/links.md
       - router/operations.md
   - Conduit:
-      - conduit/index.md
+      - Conduit tutorial: conduit/index.md
       - conduit/publishing.md
       - conduit/durable.md
       - conduit/networks.md
       - conduit/bridge.md
       - conduit/operations.md
+  - Spill queues and compaction:
+      - operations/redis.md
+      - operations/compaction.md
   - Deploy:
       - operations/installation.md
       - operations/kubernetes.md
       - operations/pods.md
       - operations/host.md
       - operations/proxies.md
-      - operations/redis.md
-      - operations/compaction.md
       - operations/object-storage.md
       - shovel.md
       - operations/security.md
@@ -131,7 +136,7 @@ nav:
   - Reference:
       - reference/cli.md
       - Resources:
-          - reference/resources/index.md
+          - Resource overview: reference/resources/index.md
           - reference/resources/store.md
           - reference/resources/storequeue.md
           - reference/resources/storeexchange.md
@@ -151,10 +156,20 @@ nav:
           - reference/resources/scheduledbackup.md
           - reference/resources/shared.md
       - reference/limits.md
+      - performance.md
       - reference/conditions.md
       - reference/metrics.md
       - reference/alerts.md
-      - reference/python-api.md
+      - Python API:
+          - API overview: reference/python-api.md
+          - reference/python-api/store.md
+          - reference/python-api/outfeed.md
+          - reference/python-api/announcer.md
+          - reference/python-api/router.md
+          - reference/python-api/conduit.md
+          - reference/python-api/conduit-node.md
+          - reference/python-api/common.md
+          - reference/python-api/errors.md
       - reference/grpc-api.md
       - Exact rules:
           - reference/queues.md

@@ -1,4 +1,4 @@
-"""A Griffe extension that leaves former names, which still work, out of the Python API's page."""
+"""A Griffe extension that leaves former names, which still work, out of the Python API's pages."""
 
 import re
 from typing import Any

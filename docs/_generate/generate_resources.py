@@ -208,8 +208,9 @@ def example(name: str) -> str:
 
 
 def table(lines: Iterable[Row]) -> str:
-    """Return rows as a Markdown table."""
-    return "\n".join([*HEADER, *(f"| {' | '.join(row)} |" for row in lines), ""])
+    """Return rows as a Markdown table, in the element by which docs/site.css recognizes it."""
+    body = (f"| {' | '.join(row)} |" for row in lines)
+    return "\n".join(['<div class="fields" markdown>', "", *HEADER, *body, "", "</div>", ""])
 
 
 def bullets(sentences: Iterable[str]) -> str:
