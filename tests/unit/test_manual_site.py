@@ -1,0 +1,89 @@
+"""The manual's site shows each page as GitHub does, and its Python API has exactly the public names."""
+
+import html
+import re
+from importlib import import_module
+from pkgutil import resolve_name
+
+import griffe
+import pytest
+import yaml
+from markdown import Markdown
+from markdown_it import MarkdownIt
+
+from compat import surface
+from support.common.environment import CHECKOUT
+
+DOCS = CHECKOUT / "docs"
+SETTINGS = yaml.safe_load((CHECKOUT / "mkdocs.yml").read_text())
+
+
+def words(page: str) -> list[str]:
+    """Return the words and tags of HTML, without the differences that a reader does not see."""
+    page = re.sub(r"<!--.*?-->|</?(p|div|tbody)\b[^>]*>", " ", page, flags=re.DOTALL)
+    page = re.sub(r'<(/?\w+)( start="\d+")?[^>]*>', r" <\1\2> ", page)
+    return html.unescape(page).split()
+
+
+def first_difference(text: str) -> str | None:
+    """Return the first place where the site's Markdown differs from CommonMark with tables, which GitHub uses."""
+    # Only the site shows the title of a code block.
+    text = re.sub(r"(```\w+) title=.*", r"\1", text)
+    site = Markdown(
+        extensions=["tables", "md_in_html", "pymdownx.superfences", "pymdownx.highlight"],
+        extension_configs={"pymdownx.highlight": {"use_pygments": False}},
+    )
+    on_site = [*words(site.convert(text)), "(end)"]
+    on_github = [*words(MarkdownIt().enable(["table", "strikethrough"]).render(text)), "(end)"]
+    for index, (ours, theirs) in enumerate(zip(on_site, on_github, strict=False)):
+        if ours != theirs:
+            before = " ".join(on_site[:index][-12:])
+            return f"after '{before}', the site has '{ours}' and GitHub has '{theirs}'"
+    return None
+
+
+@pytest.mark.slow
+def test_site_and_github_render_every_page_alike():
+    differences = {str(page.relative_to(DOCS)): first_difference(page.read_text()) for page in DOCS.rglob("*.md")}
+    assert {page: difference for page, difference in differences.items() if difference} == {}
+
+
+@pytest.mark.parametrize(
+    ("broken", "repaired"),
+    [
+        ("1. One\n\n   More\n\n2. Two\n", "1. One\n\n    More\n\n2. Two\n"),
+        ("1. One\n\nText\n\n2. Two\n", "1. One\n\n    Text\n\n2. Two\n"),
+        ("Steps:\n- One\n", "Steps:\n\n- One\n"),
+        ("- One\n  - Inner\n", "- One\n    - Inner\n"),
+        ("Text\n| A |\n|---|\n| b |\n", "Text\n\n| A |\n|---|\n| b |\n"),
+        ("| A |\n|---|\n| `b|c` |\n", "| A |\n|---|\n| `b` or `c` |\n"),
+    ],
+)
+def test_markdown_that_renders_differently_is_found(broken, repaired):
+    assert first_difference(broken)
+    assert not first_difference(repaired)
+
+
+@pytest.mark.slow
+def test_python_api_lists_every_export_of_the_clients():
+    pages = "".join(page.read_text() for page in (DOCS / "reference/python-api").iterdir())
+    listed = [resolve_name(name) for name in re.findall(r"(?m)^::: (\S+)", pages)]
+    packages = [name for name in surface.PACKAGES if name.startswith(("forebay.client", "forebay.testing"))]
+    exports = {f"{package}.{name}" for package in packages for name in import_module(package).__all__}
+    missing = {name for name in exports if resolve_name(name) not in listed}
+    # The page of the gRPC API describes the protobuf types.
+    assert {name for name in missing if not hasattr(resolve_name(name), "DESCRIPTOR")} == set()
+
+
+def test_python_api_omits_the_members_that_are_not_pinned():
+    code = '''
+class Thread:
+    def send(self): """Send a message to an internal thread."""
+    def push(self): """Accept a message. Internal."""
+    def join(self): """Internal: use `send`."""
+'''
+    options = SETTINGS["plugins"][-1]["mkdocstrings"]["handlers"]["python"]["options"]
+    extensions = griffe.load_extensions(*(str(CHECKOUT / path) for path in options["extensions"]))
+    module = griffe.visit("example", CHECKOUT / "example.py", code, extensions=extensions)
+    assert list(module["Thread"].members) == ["send"]
+    assert surface.INTERNAL.pattern in (DOCS / "_generate/internal_members.py").read_text()
