@@ -1,4 +1,16 @@
-"""RabbitMQ as the target of a move: the way back from a Store."""
+"""RabbitMQ as the target of a move: the way back from a Store.
+
+RabbitMQ does not recognize a message that is sent again, so the writer avoids attempts whose outcome is unknown:
+
+- A refusal closes the channel, and costs the confirms of other messages. So a message that may be refused goes alone:
+  one that is larger than any before, has a new `user_id`, or is for a queue that rejects publishes when it is full.
+- After a lost connection, the unconfirmed messages are sent again and reported as repeated. That waits while RabbitMQ
+  has an alarm, because a blocked connection keeps its messages for later, and each attempt would add duplicates.
+- A full queue is retried, and no later message overtakes the refused one. With `reject-publish-dlx` it is an error
+  instead, because each attempt would dead-letter another copy.
+- A queue that drops its oldest messages still confirms. `expected` reveals such drops while it has no consumers.
+- Nothing is sent if RabbitMQ would refuse the retries that the queue's consumers publish; see `refused_retries`.
+"""
 
 import re
 from collections.abc import Callable, Collection, Container, Iterable, Iterator
