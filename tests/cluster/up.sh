@@ -1,6 +1,16 @@
 #!/bin/bash
 # Starts a single-node Kubernetes cluster for the end-to-end tests.
-# docs/contributing/testing.md lists what it needs and changes.
+# docs/contributing/testing.md lists what it needs.
+#
+# down.sh undoes these changes to the machine:
+# - State, logs and volumes in /var/tmp/forebay-cluster (CLUSTER_DIR).
+# - The network namespace forebay-cluster, and the link forebay0 with 10.87.0.1/30 (CLUSTER_SUBNET=10.87.0).
+#
+# These changes stay:
+# - Kubernetes and Helm 3.19 (HELM_VERSION) in ~/.cache/forebay-cluster (CLUSTER_CACHE).
+# - Images in buildah's store, until `buildah rmi`.
+# - The kubepods cgroups, and kernel settings such as vm.overcommit_memory and kernel.panic, until a reboot.
+# - Small runtime directories, such as /var/lib/kubelet, /var/lib/cni and /run/containerd.
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd)
 . "$HERE/lib.sh"

@@ -1,1 +1,5 @@
-"""Seeded workloads for the Outfeed, Announcer, Router and ConduitNode: real processes with default settings."""
+"""Seeded workloads for the Outfeed, Announcer, Router and ConduitNode: real processes with default settings.
+
+Each sends four bursts, with a restart, a Redis failure, a dead participant or a compaction. Healthy participants must
+make progress, every message must be delivered or reported, space must be freed, and the status must be true.
+"""
