@@ -41,9 +41,8 @@ def test_each_recorded_record_belongs_to_exactly_one_kind():
     assert sorted(key for kind in KINDS.values() for key in recorded(kind)) == sorted(RECORDED)
 
 
-def test_manual_lists_each_prefix():
-    manual = (CHECKOUT / "docs/contributing/formats.md").read_text()
-    assert [prefix for prefix in KINDS if f"`{prefix}`" not in manual] == []
+def test_docstrings_list_each_prefix():
+    assert [prefix for prefix in KINDS if f"`{prefix}`" not in broker.__doc__ + mqtt.__doc__] == []
 
 
 def test_tables_are_changed_only_through_the_kinds_of_the_two_modules():

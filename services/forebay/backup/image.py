@@ -3,6 +3,9 @@
 Files written through `RealDisk` only grow, so a file's state is its length. The image records that length before the
 first change, and hard-links a file before it is deleted. The result is what SIGKILL would have left at the moment the
 image was opened, which the services recover from. Writers never wait for the copy.
+
+The links stay in `.backup` until their files are sent. The backup is aborted if they exceed 8 MiB while free space is
+below a Store's `spec.storage.freeLimit`, or below 32 MiB for an Outfeed.
 """
 
 import os

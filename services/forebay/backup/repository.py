@@ -3,6 +3,12 @@
 NAME.tar     the archive
 NAME.json    its backup.json, written once the archive has been read back; without it, the archive does not count
 writer       the identity of the only installation that may add backups, if the location is exclusive
+
+Other objects and subdirectories are left alone.
+
+Two services must not share a location. A service that starts without data therefore gives itself a random origin, which
+mirrors and restores keep. A backup's name ends in a hash of the origin and of the service's kind, namespace and name.
+A backup is refused if its location contains a backup with another hash.
 """
 
 import re

@@ -1,4 +1,7 @@
-"""Restores a verified archive atomically, and never over existing data."""
+"""Restores a verified archive atomically, and never over existing data.
+
+A restore rejects links, paths that leave the directory, and unknown format versions.
+"""
 
 import fcntl
 import os

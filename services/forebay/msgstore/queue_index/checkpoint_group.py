@@ -1,4 +1,8 @@
-"""Runs the checkpoints of many indexes side by side, so that their number of syncs does not depend on how many."""
+"""Runs the checkpoints of many indexes side by side, so that their number of syncs does not depend on how many.
+
+A checkpoint has three steps, each of which must be durable before the next: write the segments, write a new journal,
+and remove the old journal. A group takes one step for all its indexes, and then syncs the file system once.
+"""
 
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager

@@ -1,4 +1,18 @@
-"""In-memory state of a Redis queue (spool): a copy of its `meta` hash, and the entries awaiting acknowledgement."""
+"""In-memory state of a Redis queue (spool): a copy of its `meta` hash, and the entries awaiting acknowledgement.
+
+These fields of `meta` concern packed streams:
+
+- `N:entries`, `N:bytes`: the remaining entries of segment N and their size before packing, as for any segment.
+- `N:opened`: `packed:` and the time. Releases before 0.7.0 cannot parse it, and so refuse the whole spool. A packed
+  stream of dropped entries has that prefix in `N:kind`.
+- `N:blocks`, `N:stored`: the length of the stream, and the size of its blocks.
+- `N:removed`: the positions of the entries that were dropped or moved, as ranges: `1-500 502-502`.
+- `reader`: the lease whose holder can read blocks. A job packs only while this equals `lease`, and has not expired.
+- `header`: the size of the header from which the holder can rebuild an entry, or 0.
+- `name`: the name by which users know the backlog.
+- `split:wanted`, `split:done`: the last resend segment whose unread end a job has asked for, and the last one that the
+  holder has returned to the backlog.
+"""
 
 from collections import deque
 from collections.abc import Iterable, Sequence

@@ -1,6 +1,22 @@
 """Defines every record of the table `amq.definitions`, and converts those of earlier releases.
 
 A pod of an older release reads these records after a failover. docs/contributing/formats.md says how they may change.
+
+Each prefix, with the rest of the key in parentheses, and the value:
+
+- `queue/` (name). JSON object: the data ID, the declaration, and since 0.5.0 `ownId`.
+- `quorum/` (data ID of a StoreQueue). Empty; a client has declared it as a quorum queue.
+- `requeue/` (data ID, level and sequence number). Number: when the message's delay ends.
+- `share/` (queue of a shared subscription). Two numbers: the messages and bytes of its allowance.
+- `delayed-bytes`. JSON object: the size of the delayed messages, by virtual host.
+- `undo/` (data ID). JSON object: a deleted queue and what it holds.
+- `undo-uptime`. Number: the uptime by which undo copies age.
+- `exchange/`, `hash-exchange/` (name). Protobuf `Exchange`; the second is for consistent-hash exchanges.
+- `binding/`, `forwarding/` (JSON array of a binding, or of a dead-letter or alternate exchange's route). JSON array of
+  owners, each an array.
+- `publisher/` (publisher name). Text: the name's last owner.
+- `imported/` (first digest). Digests of imported objects, of 16 bytes each.
+- `import-entry/` (digest of a queue or exchange). Digest of the entry in effect, `differs` or `renewing`.
 """
 
 import json

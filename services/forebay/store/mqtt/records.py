@@ -1,6 +1,27 @@
 """Defines every record of the table `amq.mqtt.sessions`.
 
 A pod of an older release reads these records after a failover. docs/contributing/formats.md says how they may change.
+
+Each prefix, with the rest of the key in parentheses, and the value:
+
+- `session/` (JSON array of virtual host, user, device and client ID). JSON array: the session ID, the expiry interval
+  and the time of expiry.
+- `progress/` (session ID). JSON array: the cursor, the last packet ID, the messages in flight and the unsent retained
+  messages.
+- `filter/` (session ID and filter). JSON array: the first position and the options.
+- `grants/` (session ID and filter). JSON array of the parts of the filter that the client may read, each with its
+  positions.
+- `receipt/` (session ID and packet ID). A binary header, then the protobuf `Message` of QoS 2 until its outcome is
+  known.
+- `will/` (random ID). A binary header, then the protobuf `Message`.
+- `interrupted/will/`, `keep-alive/will/` (ID of a will). Number: a position in `amq.mqtt.messages`, or the client's
+  keep-alive.
+- `presence/` (connection ID). JSON object: the last presence message.
+- `host/` (login name). Text: the login's default virtual host.
+- `feeds/` (range of positions). Compressed labels and rows: the feeds in which each message waits.
+- `loaded/` (positions, message IDs and serial number of a request). Digests of items from another broker, of 8 bytes
+  each.
+- `loading/` (digest of an unfinished request). Words: the request's publisher, its first number and the refused items.
 """
 
 import json

@@ -1,4 +1,8 @@
-"""Tells when dead letters without a target may have got one, without reading them."""
+"""Tells when dead letters without a target may have got one, without reading them.
+
+If the route depends on headers, or there are too many routing keys to check one by one, any change of the bindings
+makes the queue read all such letters again.
+"""
 
 from collections.abc import Callable
 

@@ -1,4 +1,11 @@
-"""Deduplicates messages by the IDs that their publishers gave them, within a queue's time window."""
+"""Deduplicates messages by the IDs that their publishers gave them, within a queue's time window.
+
+The IDs of a batch are stored as one pinned mark, in the commit of their messages. The mark is removed when its window
+has passed, so a commit writes only new and expired IDs.
+
+An ID is remembered only if its message enters the queue. If the first of two equal IDs in a batch is refused, the
+second is refused too, because confirming it would lose the message.
+"""
 
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence

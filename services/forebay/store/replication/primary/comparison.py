@@ -2,6 +2,10 @@
 
 The primary describes a part of its replica at an instant when it has sent all of its changes, and requests the same
 part as the next step. A mirror applies the steps in order, so both describe the same commit.
+
+A part has the sequence numbers of the persistent messages, and a digest of the marks. The last step also compares the
+list of queues and the catalog. Delivery counts are omitted, because they may be higher on a mirror, and so are messages
+that a move is removing or that await repair. A primary with pending damage discards the result.
 """
 
 import asyncio

@@ -1,4 +1,15 @@
-"""Tracks the messages that a primary has set aside, and which mirrors have answered for them. No I/O."""
+"""Tracks the messages that a primary has set aside, and which mirrors have answered for them. No I/O.
+
+A damaged primary without an in-sync mirror keeps serving, but an outdated mirror may still have the unreadable
+messages. The primary lists them in the catalog before any mirror catches up. The list's key, `set_aside`, is unrelated
+to the queue `amq.set-aside`. Four rules repair the listed messages:
+
+1. Neither a catch-up nor a commit removes a listed message from a mirror. A full copy preserves it from the data that
+   it replaces.
+2. Once a mirror that holds a listed message is in sync, the primary hands over to it, and gets a full copy.
+3. Before its queues open, a new primary removes the messages that it can read from the list.
+4. When every mirror has been compared and holds none of them, the remaining messages are recorded as lost.
+"""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
