@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from compat.released_code import extract
-from compat.released_tests import COMMITS, PUBLIC, QUICK, excluded, with_moved_imports
+from compat.released_tests import COMMITS, PUBLIC, QUICK, excluded, with_moved_imports, with_present_wording
 from support.common.commands import run_command
 from support.common.environment import CHECKOUT
 from support.common.prerequisites import missing
@@ -32,7 +32,7 @@ def tree(version, tmp_path_factory):
     for name in packages:
         (tree / name).symlink_to(CHECKOUT / name)
     for file in tree.glob("tests/**/*.py"):
-        file.write_text(with_moved_imports(file.read_text()))
+        file.write_text(with_present_wording(with_moved_imports(file.read_text())))
     return tree
 
 

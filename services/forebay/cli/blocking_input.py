@@ -1,17 +1,33 @@
 """Waits for input in a way that Ctrl-C can interrupt."""
 
 import asyncio
+import errno
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from io import BufferedReader
 from pathlib import Path
 from typing import TypeVar
 
+from forebay.cli.errors import CliError
+
 T = TypeVar("T")
 
 STANDARD_INPUT = Path("-")
+
+
+def check_readable(paths: Iterable[Path], remedy: str) -> None:
+    """Raise `OSError` if a file cannot be read, or `CliError` with `remedy` if its name may have been meant as text."""
+    for path in paths:
+        try:
+            # Opening and closing a pipe would disconnect its writer.
+            if path != STANDARD_INPUT and not path.is_fifo():
+                path.open("rb").close()
+        except OSError as error:
+            if error.errno in (errno.ENOENT, errno.ENOTDIR, errno.ENAMETOOLONG):
+                raise CliError(f"{path}: {error.strerror}", remedy) from error
+            raise
 
 
 def open_input(path: Path) -> BufferedReader:

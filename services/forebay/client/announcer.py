@@ -6,6 +6,7 @@ from forebay.client.channels import service_errors
 from forebay.client.service_client import ServiceClient
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from forebay.pb.announcer.v1.announcer_pb2_grpc import AnnouncerServiceStub
+from forebay.util.misuse import FROM_HEX, check_separate, refuse_text
 
 TIMEOUT = 30.0
 """Deadline of each call, in seconds."""
@@ -35,6 +36,8 @@ class AnnouncerClient(ServiceClient):
             InvalidArgumentError: The batch is empty or too large.
             ServiceError: The call failed for another reason.
         """
+        if isinstance(announces, pb.ClientAnnounce):
+            raise TypeError("announces is a single announce: put it into a list")
         with service_errors(self._channel):
             response = await self._stub().Announce(pb.AnnounceRequest(announces=announces), timeout=TIMEOUT)
         return list(response.answers)
@@ -52,6 +55,8 @@ class AnnouncerClient(ServiceClient):
             InvalidArgumentError: The number of info hashes or the length of one is invalid.
             ServiceError: The call failed for another reason.
         """
+        for info_hash in check_separate("info hashes", info_hashes):
+            refuse_text("an info hash", info_hash, FROM_HEX)
         with service_errors(self._channel):
             response = await self._stub().Scrape(pb.ScrapeRequest(info_hashes=info_hashes), timeout=TIMEOUT)
         return list(response.swarms)

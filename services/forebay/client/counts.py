@@ -43,7 +43,7 @@ class PublishCounts:
 
     confirmed: int = 0
     unrouted: int = 0
-    """No queue is bound to their address."""
+    """No queue is bound to their routing key."""
     refused: int = 0
     duplicate: int = 0
     """Already stored. This includes resent messages whose first confirm was lost with the connection."""

@@ -28,8 +28,8 @@ class NotStoredError(ClientError):
         reason = confirm.reason
         if confirm.outcome == store_pb2.OUTCOME_UNROUTED:
             named = f" {message_address!r}" if message_address else ""
-            remedy = "bind one, or use the exchange '' to publish to a queue by its name"
-            reason = f"no queue is bound to its address{named}: {reason or remedy}"
+            remedy = 'bind one, or set exchange="" to publish to a queue by its name'
+            reason = f"no queue is bound to its routing key{named}: {reason or remedy}"
         if confirm.forwarded:
             reason = f"connected MQTT subscribers got it, but {reason}"
         others = f" (and {count - 1} more like it)" if count > 1 else ""

@@ -38,6 +38,21 @@ CAUSES = (
 """Patterns in gRPC's description of a connection failure, each with a reason and an explanation."""
 HUNG_UP = re.compile(r"last error.*(Socket closed|Connection reset|Broken pipe|End of TCP|TSI_)", re.I | re.S)
 """A TLS server closes the connection without saying why."""
+NOT_GRPC = re.compile(r"Failed parsing HTTP/2.*Expected SETTINGS frame|missing selected ALPN property", re.S)
+"""The server has answered in another protocol, such as HTTP/1.1 or NNTP."""
+OTHER_PROTOCOLS = {
+    "119": "NNTP",
+    "563": "NNTP",
+    "1883": "MQTT",
+    "8883": "MQTT",
+    "5671": "AMQP",
+    "5672": "AMQP",
+    "6969": "BitTorrent announces",
+    "15671": "the management API",
+    "15672": "the management API",
+}
+"""By their usual ports. An AMQP or MQTT listener hangs up just as a TLS server does, so only its port tells."""
+GRPC_PORT_REMEDY = "use the service's gRPC port, which for a Store is 7672 by default"
 METHOD_NOT_FOUND = "Method not found"
 """gRPC's own text, from an older service or from a server that is not Forebay."""
 PROXY_SIZE_REMEDY = "raise the proxy's limit, in nginx with `client_max_body_size 0`"
@@ -90,6 +105,9 @@ def explain(error: AioRpcError, channel: ClientChannel | None) -> ServiceError:
         _set_cause(failure, "METHOD_NOT_FOUND", f"the service at {failure.address} {cause}", failure.message)
     elif error.code() is StatusCode.UNAVAILABLE and not details_of(error).message:
         reason, cause = _connection_cause(failure.message, channel.secure)
+        port = failure.address.rpartition(":")[2]
+        if port in OTHER_PROTOCOLS and reason in ("NOT_GRPC", "CONNECTION_CLOSED", "TLS_NOT_OFFERED"):
+            cause = f"port {port} is normally for {OTHER_PROTOCOLS[port]}: {GRPC_PORT_REMEDY}"
         if cause:
             _set_cause(failure, reason, f"cannot connect to {failure.address}: {cause}", failure.message)
     return failure
@@ -137,6 +155,9 @@ def _connection_cause(details: str, secure: bool) -> tuple[str, str]:
     for pattern, reason, cause in CAUSES:
         if re.search(pattern, details, re.IGNORECASE):
             return reason, cause
+    if NOT_GRPC.search(details):
+        protocol = "HTTP/1" if "http1.x" in details else "another protocol"
+        return "NOT_GRPC", f"the port answers in {protocol}: {GRPC_PORT_REMEDY}"
     if not HUNG_UP.search(details):
         return "", ""
     if secure:
@@ -144,5 +165,6 @@ def _connection_cause(details: str, secure: bool) -> tuple[str, str]:
             "the service closed the connection: check that tls.crt has not expired, and that the service trusts its CA"
         )
     return "CONNECTION_CLOSED", (
-        "the service closed the connection: if it requires TLS, give a directory with a client certificate"
+        "the service closed the connection: check that this is its gRPC port, and not one for AMQP or MQTT; "
+        "if it requires TLS, give a directory with a client certificate"
     )

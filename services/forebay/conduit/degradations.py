@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from forebay.api.v1alpha1.conduitnode import SampleDurability
 from forebay.protocols.conduit.audience import describe_absence
 from forebay.runtime.service import Degradation
+from forebay.util.plurals import Count
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -34,7 +35,8 @@ def degradations(node: ServiceNode, resource: ConduitNode) -> list[Degradation]:
         found += node.spill_manager.losses.degradations("samples stored only there are lost")
         if detached := node.spill_manager.detached:
             owner, reason = next(iter(detached.items()))
-            problem = f"{len(detached)} spools stay in Redis because they cannot be published ({owner}: {reason})"
+            spools = Count(len(detached), "spool stays in Redis because it", "spools stay in Redis because they")
+            problem = f"{spools} cannot be published ({owner}: {reason})"
             found.append(Degradation("SpoolDetached", f"{problem}; correct the configuration and restart the node"))
     if spill_error:
         problem = f"samples cannot be spilled ({spill_error}); publishers that spill are blocked"
@@ -53,7 +55,8 @@ def _blocked_subscriptions(node: ServiceNode) -> Iterator[Degradation]:
     blocked = [(name, each) for name, each in node.durable or () if each.full or each.refusal or each.problem]
     if blocked and node.spill_manager and not node.spill_manager.problem:
         name, first = blocked[0]
-        problem = f"{len(blocked)} durable subscriptions take no samples ({name}: {first.obstacle})"
+        subject = Count(len(blocked), "durable subscription takes", "durable subscriptions take")
+        problem = f"{subject} no samples ({name}: {first.obstacle})"
         yield Degradation("SubscriptionBlocked", f"{problem}; see `forebay conduit subscriptions list`")
 
 

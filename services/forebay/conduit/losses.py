@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from forebay.runtime.monitoring.throttled_log import ThrottledLog
 from forebay.runtime.service import Degradation
 from forebay.spill.metrics import REPORT_SECONDS
+from forebay.util.plurals import Count
 
 if TYPE_CHECKING:
     from forebay.runtime.clock import Clock
@@ -33,5 +34,6 @@ class LossReport:
         """Return a degradation if there was a recent loss."""
         if self._clock.monotonic() >= self._last + REPORT_SECONDS:
             return []
-        problem = f"{self._samples} samples were lost since the node started; most recently, {self._reason}"
+        subject = Count(self._samples, "sample was", "samples were")
+        problem = f"{subject} lost since the node started; most recently, {self._reason}"
         return [Degradation("SamplesLost", problem)]

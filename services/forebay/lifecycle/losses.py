@@ -9,6 +9,7 @@ from prometheus_client.metrics_core import GaugeMetricFamily, Metric
 from pydantic import Field
 
 from forebay.runtime.service import Degradation
+from forebay.util.plurals import Count
 
 MESSAGES_LOST = "MessagesLost"
 DATA_MISSING = "DataMissing"
@@ -41,9 +42,10 @@ class Loss:
         if self.reason == DATA_MISSING:
             problems.append("its data was not on disk at a start, so any messages in it are lost")
         if self.messages:
-            problems.append(f"{self.messages} messages could not be read from disk")
+            problems.append(f"{Count(self.messages, 'message')} could not be read from disk")
         if self.records:
-            problems.append(f"{self.records} records or files on disk were damaged, so messages may be missing")
+            subject = Count(self.records, "record or file on disk was", "records or files on disk were")
+            problems.append(f"{subject} damaged, so messages may be missing")
         return f"{'; '.join(problems)} (found {datetime.fromtimestamp(self.time, UTC):%Y-%m-%dT%H:%M:%SZ})"
 
     def __str__(self) -> str:

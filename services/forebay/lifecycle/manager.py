@@ -28,6 +28,7 @@ from forebay.runtime.errors import (
     UnavailableError,
 )
 from forebay.runtime.tasks import Supervisor
+from forebay.util.plurals import Count
 
 TICK_SECONDS = 1.0
 SAVE_SECONDS = 60.0
@@ -500,7 +501,8 @@ class LifecycleManager:
                 problem = f"{kind} {name} cannot open this data"
                 raise FailedPreconditionError(f"{problem}: {' '.join(conflict)}", reason="IMMUTABLE_CONFLICT")
         if current and current.id != entry.id and not swap and (messages := await self._backend.count(current.id)):
-            problem = f"{kind} {name} holds {messages} messages: let it drain, or use --swap to detach them in exchange"
+            content = Count(messages, "message")
+            problem = f"{kind} {name} holds {content}: let it drain, or use --swap to detach them in exchange"
             raise FailedPreconditionError(problem, reason="TARGET_NOT_EMPTY")
 
 

@@ -15,6 +15,7 @@ from forebay.lifecycle.catalog import CatalogEntry
 from forebay.lifecycle.losses import DATA_MISSING, Loss
 from forebay.runtime.clock import Clock
 from forebay.runtime.service import Degradation
+from forebay.util.plurals import Count
 
 EXPIRY_SHOWN_SECONDS = 24 * 3600
 NAMES_SHOWN = 5
@@ -38,7 +39,9 @@ class DetachedData(NamedTuple):
         return not (self.messages or self.error or self.claimed)
 
     def __str__(self) -> str:
-        content = "unreadable" if self.error else f"{self.messages} messages{', claimed' if self.claimed else ''}"
+        content = (
+            "unreadable" if self.error else f"{Count(self.messages, 'message')}{', claimed' if self.claimed else ''}"
+        )
         return f"{self.entry.name or self.entry.id} ({content})"
 
 

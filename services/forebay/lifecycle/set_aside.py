@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field
 
 from forebay.lifecycle.losses import MESSAGES_LOST, Loss
+from forebay.util.plurals import Count
 
 
 @dataclass(frozen=True)
@@ -36,5 +37,5 @@ class SetAside:
         return Loss(MESSAGES_LOST, self.name, self.kind, self.messages, self.records)
 
     def __str__(self) -> str:
-        content = f"{self.records} damaged records" if self.records else f"{self.messages} messages"
+        content = f"{Count(self.records, 'damaged record')}" if self.records else f"{Count(self.messages, 'message')}"
         return f"{content} of queue {self.name!r}"

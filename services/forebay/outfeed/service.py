@@ -51,6 +51,7 @@ from forebay.runtime.tasks import Supervisor
 from forebay.spill.binding import SpillBinding
 from forebay.spill.resource import planned_url
 from forebay.util.aliases import renamed
+from forebay.util.plurals import Count
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -331,7 +332,7 @@ def spill_degradations(components: OutfeedComponents, name: str) -> list[Degrada
     failing = {peer.options.name: peer.backlog.error for peer in components.peers if peer.backlog.error}
     if failing:
         peer, error = next(iter(failing.items()))
-        problem = f"the backlogs of {len(failing)} peers cannot be used ({peer}: {error})"
+        problem = f"the backlogs of {Count(len(failing), 'peer')} cannot be used ({peer}: {error})"
         found.append(Degradation("SpillUnavailable", f"{problem}; articles wait in the feed log", "Spill", name))
     elif not components.spill.available:
         problem = f"Redis cannot be used ({components.spill.problem})"

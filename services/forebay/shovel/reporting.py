@@ -10,6 +10,7 @@ from forebay.pb.shovel.v1 import shovel_pb2 as pb
 from forebay.runtime.service import GRACE_SECONDS, Degradation
 from forebay.shovel.configuration import ResolvedEndpoint
 from forebay.shovel.progress import Progress
+from forebay.util.plurals import Count
 
 PREFIX = "forebay_shovel"
 STALL_SECONDS = 60.0
@@ -74,7 +75,9 @@ def degradations(shovel: Shovel, progress: Progress, now: float, busy_since: flo
     for role, endpoint in shovel.spec.endpoints().items():
         health = progress.health[role]
         where = f"{role} {endpoint.kind} {endpoint.name or '(remote)'}, {endpoint.target}"
-        waiting = "messages" if role == "destination" else f"{progress.dead_letters_waiting} undeliverable messages"
+        waiting = (
+            "messages" if role == "destination" else f"{Count(progress.dead_letters_waiting, 'undeliverable message')}"
+        )
         if health.problem and health.undeliverable:
             remedy = "set spec.deadLetter" if role == "destination" else "choose another Store in spec.deadLetter"
             problem = (

@@ -118,7 +118,7 @@ def _ttl_field(envelope: Envelope, now: float) -> bytes:
 
 
 def _returned(address: str) -> str:
-    problem = f"the message came back, because the source queue is bound to the address {address!r:.300}"
+    problem = f"the message came back, because the source queue is bound to the routing key {address!r:.300}"
     return f"{problem}: publish to another address, or change the binding and remove the message from the queue"
 
 
@@ -126,7 +126,7 @@ def _unrouted(exchange: str, address: str) -> str:
     host, name = split(exchange)
     if not name:
         return f"{describe('queue', qualify(host, address))} does not exist: create it"
-    problem = f"no queue is bound to the address {address!r:.300} on {describe('exchange', exchange)}"
+    problem = f"no queue is bound to the routing key {address!r:.300} on {describe('exchange', exchange)}"
     observers = ", or give MQTT subscribers with wildcards persistent sessions" if name == TOPIC_EXCHANGE else ""
     return f"{problem}: create or bind one{observers}"
 

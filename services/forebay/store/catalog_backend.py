@@ -30,6 +30,7 @@ from forebay.store.queueing.dead_letters.set_aside import is_set_aside_queue
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.serving import ServingStore
+from forebay.util.plurals import Count
 from forebay.util.qualified_names import DEFAULT_HOST
 from forebay.util.turns import in_turns
 
@@ -208,9 +209,8 @@ class QueueBackend(LifecycleBackend):
         if current := queues.by_name.get(name):
             declaration: pb.QueueDeclaration | None = current.declaration
             if (messages := current.process.inspect().messages) and not swap:
-                problem = (
-                    f"queue {name} holds {messages} messages: let it drain, or use --swap to detach them in exchange"
-                )
+                content = Count(messages, "message")
+                problem = f"queue {name} holds {content}: let it drain, or use --swap to detach them in exchange"
                 raise FailedPreconditionError(problem, reason="TARGET_NOT_EMPTY")
         elif declaration := saved_declaration(entry.spec):
             declaration.name = name

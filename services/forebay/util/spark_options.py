@@ -45,6 +45,8 @@ class Option:
     """The shortest and the longest duration."""
     attribute: str = ""
     """Its name in the job's parsed options, if that is not the flag's."""
+    aliases: tuple[str, ...] = ()
+    """Its former flags, which still work."""
     alternatives: str = ""
     """Names a group of options that exclude one another. If they are required, one of them is."""
     may_be_empty: bool = False
@@ -268,7 +270,13 @@ JOB_OPTIONS: dict[str, tuple[Option, ...]] = {
         Option("--from", "TIME", "First date or time of receipt to include.", Kind.MOMENT, attribute="since"),
         Option("--until", "TIME", "First date or time of receipt to exclude.", Kind.MOMENT),
         Option("--where", "SQL", "A condition on the columns, e.g. 'priority > 0'."),
-        Option("--address", "KEY", "Routing key to publish with. Default: each message's own."),
+        Option(
+            "--routing-key",
+            "KEY",
+            "Routing key to publish with. Default: each message's own.",
+            attribute="address",
+            aliases=("--address",),
+        ),
         Option("--to-exchange", "NAME", "Publish to this exchange."),
         Option("--to-queue", "NAME", "Publish only to this queue."),
         Option("--run-id", "ID", "Skip the messages that an earlier run with the same ID and selection has published."),

@@ -6,6 +6,8 @@ from datetime import datetime
 from enum import StrEnum
 from typing import Any, Self
 
+from forebay.util.plurals import Count
+
 MAX_GAPS = 100
 """Gaps that stay apart for one queue. Their record is written again with each batch."""
 
@@ -42,8 +44,9 @@ class Gap:
     def explanation(self) -> str:
         """What the cause has done, and how to get the rows back. Empty without a cause."""
         if self.cause == Cause.TABLE_RESTORED:
+            removed = Count(self.messages, "archived message")
             return (
-                f"the RESTORE of version {self.version} has removed {self.messages} archived messages from the table: "
+                f"the RESTORE of version {self.version} has removed {removed} from the table: "
                 f"within the table's retention, insert their rows again from version {self.version - 1}"
             )
         if self.cause == Cause.COMMIT_OVERWRITTEN:

@@ -8,6 +8,7 @@ from functools import partial
 from forebay.client.store.client import Store
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError
+from forebay.util.plurals import Count
 from forebay_spark.connector.connection import StoreConnection
 from forebay_spark.connector.missing import LOSS_CAUSES, Missing, missing_between, missing_in_page, report_loss
 from forebay_spark.connector.queue_lane import first_time
@@ -124,7 +125,9 @@ class QueueCursor:
         if last is None or last == stale or replaced or self._is_stale(last, positions, verify=verify):
             return QueueRanges.at_head(positions)
         if lost := missing_between(last, [level.first for level in positions.levels], positions).lost:
-            report_loss(f"queue {self.queue} lost {lost} unread messages: {LOSS_CAUSES}", fail=self._fail_on_gap)
+            report_loss(
+                f"queue {self.queue} lost {Count(lost, 'unread message')}: {LOSS_CAUSES}", fail=self._fail_on_gap
+            )
         return last
 
     def with_last_times(self, previous: QueueRanges, batch: QueueRanges) -> QueueRanges:

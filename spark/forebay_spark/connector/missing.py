@@ -7,6 +7,7 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.util.plurals import Count
 from forebay_spark.connector.errors import DataLossError
 from forebay_spark.connector.ranges import QueueRanges, count_outside, overlap
 
@@ -58,7 +59,7 @@ def check_page(queue: str, start: int, page: pb.ReadRangeResponse, gaps: Sequenc
     """Like `missing_in_page`, and report a loss."""
     missing = missing_in_page(start, page, gaps)
     if missing.lost:
-        problem = f"queue {queue} lost {missing.lost} unread messages from position {start} to {page.next - 1}"
+        problem = f"queue {queue} lost {Count(missing.lost, 'unread message')} from position {start} to {page.next - 1}"
         report_loss(f"{problem}: {LOSS_CAUSES}", fail=fail)
     return missing
 

@@ -14,6 +14,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from forebay.api.table_schema import check_event_time
+from forebay.util.plurals import Count
 from forebay_spark.archive.archiver import ArchiveRun
 from forebay_spark.archive.arguments import body_schema
 from forebay_spark.archive.destination import Archive, Destination
@@ -108,7 +109,7 @@ def _announce(destination: Destination, sources: Sequence[Source], interval: flo
 def _describe_new_gaps(queue: QueueStatus) -> str:
     problems = [gap.explanation for gap in queue.new_gaps if gap.explanation]
     if lost := sum(gap.messages for gap in queue.new_gaps if not gap.explanation):
-        problems.append(f"the queue lost {lost} unread messages: {LOSS_CAUSES}")
+        problems.append(f"the queue lost {Count(lost, 'unread message')}: {LOSS_CAUSES}")
     if not problems:
         return ""
     return (

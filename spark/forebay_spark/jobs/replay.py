@@ -84,7 +84,8 @@ def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
 
 
 def _target(options: argparse.Namespace) -> PublishTarget:
-    address, exchange = _text("--address", options.address), _text("--to-exchange", options.to_exchange)
+    address = _text("--routing-key", options.address)
+    exchange = _text("--to-exchange", options.to_exchange)
     queue = _text("--to-queue", options.to_queue)
     try:
         return PublishTarget(address, exchange, queue)

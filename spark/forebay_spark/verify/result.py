@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from forebay.msgstore.record import FILE_HEAD_SIZE
+from forebay.util.plurals import Count
 
 MAX_LINES = 40
 """Maximum number of files, and of problems, that the output lists."""
@@ -53,8 +54,8 @@ class VerifyResult:
         for file in sorted(self.files, key=lambda file: (-file.damaged, -file.garbage, file.number))[:MAX_LINES]:
             yield f"{file.number:>10}  {file.size:>15,}  {file.garbage:>15,}  {file.damaged:>7,}"
         if len(self.files) > MAX_LINES:
-            yield f"and {len(self.files) - MAX_LINES:,} more files, with less garbage"
+            yield f"and {Count(len(self.files) - MAX_LINES, 'more file'):,}, with less garbage"
         for problem in self.listed[:MAX_LINES]:
             yield f"{problem.kind}: {problem.description}"
         if (others := sum(self.problems.values()) - len(self.listed[:MAX_LINES])) > 0:
-            yield f"and {others:,} more problems"
+            yield f"and {Count(others, 'more problem'):,}"

@@ -171,7 +171,7 @@ async def test_a_durable_subscription_is_created_read_and_deleted(example):
     assert read.out == "one\n\x1btwo\n"
     [listed] = (await example.conduit("subscriptions", "list", "-o", "json")).json()
     assert (listed["name"], listed["samples"], listed["max_bytes"]) == ("archive", 1, 1 << 20)
-    assert "its 1 samples" in (await example.conduit("subscriptions", "delete", "archive")).err
+    assert "its 1 sample." in (await example.conduit("subscriptions", "delete", "archive")).err
 
 
 async def test_peers_watch_prints_connects_and_disconnects(example):
@@ -218,4 +218,4 @@ async def test_query_prints_replies_and_names_peers_that_did_not_reply(node):
             "conduit", "query", "/recipe/*", "-o", "json", "--deadline", "1", "--address", node.address
         )
         assert silent.status == 1
-        assert f"1 peers did not reply in full: {edge.peer_id.hex()}" in silent.err
+        assert f"1 peer did not reply in full: {edge.peer_id.hex()}" in silent.err

@@ -183,3 +183,13 @@ async def test_thread_that_reuses_a_name_receives_only_its_own_messages(attach):
         await inbox.wait_for_messages(1)
         assert inbox.bodies == [bytes([turn])]
         await bob.end()
+
+
+async def test_text_as_a_body_is_refused_with_the_remedy(attach):
+    process = await attach("one")
+    alice = await process.thread("alice")
+    await process.thread("bob", Inbox())
+    for send in (alice.send, alice.send_confirmed):
+        for recipient, balanced in (("bob", False), ("elsewhere", False), ("workers", True)):
+            with pytest.raises(TypeError, match="body is of type str: use bytes"):
+                send(recipient, "greeting", "text", balanced=balanced)

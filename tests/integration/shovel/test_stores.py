@@ -169,7 +169,7 @@ async def test_a_message_that_comes_back_to_the_source_queue_does_not_circulate(
     async def stopped():
         return (await reasons(shovel)).get("MessageUndeliverable")
 
-    assert "the source queue is bound to the address 'in.again'" in await eventually(stopped)
+    assert "the source queue is bound to the routing key 'in.again'" in await eventually(stopped)
     view = await shovel.view()
     assert view.delivered + view.dead_lettered == 1
     shovel.spec |= spec("safe")

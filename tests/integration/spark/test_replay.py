@@ -206,7 +206,7 @@ def test_read_archive_opens_only_the_dates_in_its_range(spark):
         (["--queue", "ordres"], "has no queue ordres: use one of orders, returns"),
         (["--input", FIXTURE / "queue=orders"], "is not an archive"),
         (["--from", "2026-03-02", "--until", "2026-03-01"], "is not before --until"),
-        (["--address", " "], "--address is empty"),
+        (["--address", " "], "--routing-key is empty"),
         (["--address", "a", "--to-queue", "b"], "invalid --to-queue: .* specify only the queue"),
     ],
 )

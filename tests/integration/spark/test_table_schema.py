@@ -224,7 +224,7 @@ def test_preview_of_a_table_reads_old_and_new_rows_and_says_what_it_left_out(tab
     assert "Version 1 of the table's schema: n INT" in output
     assert "Fields that no column reads: new, old.b" in output
     assert "Not sampled: 3 messages" in output
-    assert "Skipped: 1 rows without a body" in output
+    assert "Skipped: 1 row without a body" in output
 
 
 def test_preview_of_a_table_without_bodies_says_so(table):

@@ -190,3 +190,30 @@ print([name for name in heavy if name in sys.modules])
 def test_help_and_version_do_not_import_heavy_modules(arguments):
     command = [sys.executable, "-c", LIST_HEAVY_IMPORTS, *arguments]
     assert subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()[-1] == "[]"
+
+
+def test_validate_counts_one_resource_in_the_singular(forebay, tmp_path):
+    manifest = "apiVersion: forebay.dev/v1alpha1\nkind: Store\nmetadata: {name: main}\nspec: {}"
+    (tmp_path / "store.yaml").write_text(manifest)
+    assert "1 resource, no errors" in forebay("validate", "-f", tmp_path)[1]
+
+
+@pytest.mark.parametrize(
+    ("arguments", "remedy"),
+    [
+        (["store", "publish", "orders", "hello"], "write --body before it"),
+        (["store", "publish", "orders", "long" * 100], "write --body before it"),
+        (["outfeed", "explain", "a1@example.com"], "give its message ID as '<ID>'"),
+    ],
+)
+def test_text_in_place_of_a_file_gets_a_remedy(forebay, arguments, remedy):
+    status, _, err = forebay(*arguments, "--address", "127.0.0.1:1")
+    assert status == 1
+    assert remedy in err
+
+
+def test_url_in_place_of_its_file_is_refused_without_its_password(forebay):
+    status, _, err = forebay("spill", "purge", "outfeed", "u", "--url-file", "redis://:secret@127.0.0.1:1")
+    assert status == 2
+    assert "use --url" in err
+    assert "secret" not in err

@@ -54,3 +54,25 @@ def test_a_services_own_error_keeps_its_message_and_gains_the_address(sent):
     error = explain(failed_with_status(sent.code, sent), open_channel("store:7672"))
     assert (type(error), error.message, error.address) == (type(sent), sent.message, "store:7672")
     assert str(error) == f"{sent.message} (service at store:7672)"
+
+
+NOT_HTTP2 = "Failed parsing HTTP/2 (Expected SETTINGS frame as the first frame, got frame type 80)"
+
+
+@pytest.mark.parametrize(
+    ("port", "details", "cause", "explanation"),
+    [
+        (5672, "Socket closed", "CONNECTION_CLOSED", "port 5672 is normally for AMQP"),
+        (1883, "Socket closed", "CONNECTION_CLOSED", "port 1883 is normally for MQTT"),
+        (5672, "WRONG_VERSION_NUMBER", "TLS_NOT_OFFERED", "port 5672 is normally for AMQP"),
+        (119, NOT_HTTP2, "NOT_GRPC", "port 119 is normally for NNTP"),
+        (4000, "Socket closed", "CONNECTION_CLOSED", "check that this is its gRPC port"),
+        (4000, NOT_HTTP2, "NOT_GRPC", "the port answers in another protocol"),
+        (4000, f"{NOT_HTTP2} (Trying to connect an http1.x server)", "NOT_GRPC", "the port answers in HTTP/1"),
+        (5672, "Connection refused", "CONNECTION_REFUSED", "connection refused"),
+    ],
+)
+def test_port_of_another_protocol_is_explained(port, details, cause, explanation):
+    error = explain(failed(f"last error: {details}"), open_channel(f"store:{port}"))
+    assert explanation in str(error)
+    assert error.facts["cause"] == cause

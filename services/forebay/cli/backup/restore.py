@@ -17,6 +17,7 @@ from forebay.cli.errors import InputError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json
 from forebay.cli.terminal import echo
+from forebay.util.plurals import Count
 
 STANDARD_STREAM = Path("-")
 
@@ -56,7 +57,7 @@ def print_result(action: str, archive: ArchiveReader, location: str, output: Out
         print_json({**info.model_dump(mode="json"), **counts, "location": location})
     else:
         subject = f"{info.kind} {info.namespace}/{info.name} as of {info.created:%Y-%m-%d %H:%M:%S %Z}"
-        echo(f"{action} {subject} ({archive.files} files, {decimal(archive.bytes_read)}): {location}")
+        echo(f"{action} {subject} ({Count(archive.files, 'file')}, {decimal(archive.bytes_read)}): {location}")
 
 
 @contextmanager

@@ -22,6 +22,7 @@ from forebay.client import AddressedArticle, Offering, OfferSettings, Outcome, O
 from forebay.migration.inn.site_names import resource_name
 from forebay.runtime import ServiceError
 from forebay.runtime.signals import Signals
+from forebay.util.plurals import Count
 
 READ_BATCH = 100
 """Number of articles to read from the spool at once."""
@@ -110,7 +111,9 @@ class ChannelFeeder:
             await asyncio.gather(following, ended, return_exceptions=True)
             self.unconfirmed = len(await self._finish_input())
         if self.unconfirmed:
-            raise IncompleteError(f"{self.unconfirmed} articles were not confirmed", self._remedy())
+            raise IncompleteError(
+                f"{Count(self.unconfirmed, 'article was', 'articles were')} not confirmed", self._remedy()
+            )
 
     async def _makes_progress(self, following: "asyncio.Future[None]", grace: float) -> bool:
         """Return whether a verdict arrives, or the stream ends, within `grace` seconds."""

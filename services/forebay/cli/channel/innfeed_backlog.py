@@ -14,6 +14,7 @@ from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.output import print_table
 from forebay.client import OutfeedClient
 from forebay.migration.inn.site_names import resource_name
+from forebay.util.plurals import Count
 
 DROPPED = "innfeed-dropped."
 """Prefix of the files in which innfeed lists articles that it had no peer for, each followed by its sites."""
@@ -107,7 +108,9 @@ async def take_over(target: ChannelTarget, spool: NewsSpool, directory: Path) ->
     # A wrong spool looks like one whose articles have expired, and after a success the user deletes the files.
     if missing and not found:
         problems.append("none of the articles is in the spool: unless all have expired, check --articles and --sm")
-    print_table(f"{len(files)} backlog files in {directory}", ("file", "peer", "queued", "missing", "failed"), rows)
+    print_table(
+        f"{Count(len(files), 'backlog file')} in {directory}", ("file", "peer", "queued", "missing", "failed"), rows
+    )
     if problems:
         raise IncompleteError("; ".join(problems), "Fix the cause and run the command again; peers refuse duplicates.")
 

@@ -17,6 +17,7 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.audience import POLL_INTERVAL
 from forebay.protocols.conduit.errors import SamplesLostError
 from forebay.runtime.errors import UnimplementedError
+from forebay.util.plurals import Count
 
 CONGESTIONS = {
     CongestionChoice.BLOCK: pb.CONGESTION_BLOCK,
@@ -46,7 +47,7 @@ class PublishOptions:
         """Return the samples from the arguments and files. Raises `InputError` if there are neither."""
         if not (samples or paths):
             raise InputError("there is nothing to publish", "Specify samples or --file; - is standard input.")
-        return read_bodies(samples, paths, lines)
+        return read_bodies(samples, paths, lines, "To publish text, give it as an argument, without --file.")
 
 
 @dataclass
@@ -79,7 +80,9 @@ class PublishCounts:
         else:
             print_table("", [f">{name}" for name in counts], [tuple(counts.values())])
         if lost := self.dropped + self.expired + self.refused:
-            raise IncompleteError(f"{lost} samples were not accepted{f': {self.problem}' if self.problem else ''}")
+            raise IncompleteError(
+                f"{Count(lost, 'sample was', 'samples were')} not accepted{f': {self.problem}' if self.problem else ''}"
+            )
         if self.problem:
             raise IncompleteError(self.problem)
 

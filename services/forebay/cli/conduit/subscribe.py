@@ -12,6 +12,7 @@ from forebay.cli.output import print_json_line
 from forebay.cli.terminal import echo, echo_body
 from forebay.client.conduitservice import ConduitClient
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.util.plurals import Count
 
 MODES = {ModeChoice.PUSH: pb.SUBSCRIPTION_MODE_PUSH, ModeChoice.PULL: pb.SUBSCRIPTION_MODE_PULL}
 SLOW = {SlowChoice.DROP: pb.SLOW_DROP, SlowChoice.HOLD: pb.SLOW_HOLD, SlowChoice.END: pb.SLOW_END}
@@ -59,7 +60,10 @@ class SamplePrinter:
     def report_missed(self, missed: int, cause: str) -> None:
         """Print a notice if the total of dropped samples has increased. It stays out of machine-readable output."""
         if missed > self._missed:
-            echo(f"({missed - self._missed} samples dropped: {cause})", err=self._raw or self._output is Output.JSON)
+            echo(
+                f"({Count(missed - self._missed, 'sample')} dropped: {cause})",
+                err=self._raw or self._output is Output.JSON,
+            )
         self._missed = missed
 
     def _print(self, uri: str, peer_id: bytes, sample: bytes, position: int) -> None:

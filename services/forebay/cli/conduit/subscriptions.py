@@ -10,6 +10,7 @@ from forebay.cli.output import message_to_dict, print_json, print_table
 from forebay.cli.terminal import echo
 from forebay.client.conduitservice import ConduitClient
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.util.plurals import Count
 
 OVERFLOWS = {OverflowChoice.BLOCK: pb.OVERFLOW_BLOCK, OverflowChoice.DROP_OLDEST: pb.OVERFLOW_DROP_OLDEST}
 MAX_BYTES = 1 << 40
@@ -60,7 +61,7 @@ async def delete_subscription(name: str, address: str, tls: Path | None) -> None
     """Delete a subscription and report how many samples it had."""
     async with ConduitClient.connect(address, tls) as client:
         samples = await client.delete_subscription(name)
-    echo(f"Deleted subscription {name} and its {samples} samples.", err=True)
+    echo(f"Deleted subscription {name} and its {Count(samples, 'sample')}.", err=True)
 
 
 def _parse_max_bytes(text: str) -> int:

@@ -11,6 +11,7 @@ from forebay.cli.output import enum_name, message_to_dict, print_json, print_jso
 from forebay.cli.terminal import echo
 from forebay.client.conduitservice import ConduitClient
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.util.plurals import Count
 
 _CHANGE = pb.PeerEvent.DESCRIPTOR.fields_by_name["change"]
 _KIND = pb.Declaration.DESCRIPTOR.fields_by_name["kind"]
@@ -119,7 +120,7 @@ async def run_query(
                 print_reply(reply, output)
             silent += [peer_id.hex() for peer_id in response.unanswered]
     if silent:
-        raise IncompleteError(f"{len(silent)} peers did not reply in full: {', '.join(silent)}")
+        raise IncompleteError(f"{Count(len(silent), 'peer')} did not reply in full: {', '.join(silent)}")
 
 
 def print_reply(reply: pb.Reply, output: Output) -> None:

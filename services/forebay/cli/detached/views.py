@@ -8,6 +8,7 @@ from forebay.cli.output import message_to_dict, print_json, print_table
 from forebay.cli.terminal import echo, echo_line
 from forebay.client import LifecycleClient
 from forebay.pb.lifecycle.v1 import lifecycle_pb2 as pb
+from forebay.util.plurals import Count
 
 
 async def list_detached(address: str, tls: Path | None, output: Output) -> None:
@@ -31,9 +32,9 @@ async def reattach(source: str, target: str, swap: bool, address: str, tls: Path
     if output is Output.JSON:
         print_json(message_to_dict(response))
     elif response.attached:
-        echo_line(f"Moved {data.messages:,} detached messages to {owner}.")
+        echo_line(f"Moved {Count(data.messages, 'detached message'):,} to {owner}.")
     else:
-        echo_line(f"{owner} is not configured. Apply it, and it adopts the {data.messages:,} messages.")
+        echo_line(f"{owner} is not configured. Apply it, and it adopts the {Count(data.messages, 'message'):,}.")
 
 
 async def purge_detached(source: str, address: str, tls: Path | None, output: Output) -> None:
@@ -43,7 +44,7 @@ async def purge_detached(source: str, address: str, tls: Path | None, output: Ou
     if output is Output.JSON:
         print_json(message_to_dict(data))
     else:
-        content = "the unreadable data" if data.error else f"{data.messages:,} messages"
+        content = "the unreadable data" if data.error else f"{Count(data.messages, 'message'):,}"
         echo_line(f"Purged {content} of {data.kind} {data.name or data.id}.")
 
 

@@ -21,11 +21,15 @@ from forebay.hosting.service_kind import service_resources
 from forebay.pb.config.v1 import config_pb2 as pb
 from forebay.runtime import AbortedError, ConfigDocument, Secret, UnimplementedError
 from forebay.runtime.config.changes import Identity
+from forebay.util.plurals import Count
 
 _EFFECTS = {
-    pb.ACTION_ADOPT: "{:,} detached messages are served again",
-    pb.ACTION_DETACH: "{:,} messages are retained",
-    pb.ACTION_REMOVE: "{:,} messages are dropped: the queue is not durable",
+    pb.ACTION_ADOPT: ("detached message is served again", "detached messages are served again"),
+    pb.ACTION_DETACH: ("message is retained", "messages are retained"),
+    pb.ACTION_REMOVE: (
+        "message is dropped: the queue is not durable",
+        "messages are dropped: the queue is not durable",
+    ),
 }
 
 
@@ -185,7 +189,7 @@ def result_rows(responses: Sequence[ServiceResponse]) -> list[tuple[str, ...]]:
         remarks[result_identity(result)] += result.warnings
     for identity, change in changes.items():
         if change.messages and change.action in _EFFECTS:
-            remarks[identity].append(_EFFECTS[change.action].format(change.messages))
+            remarks[identity].append(f"{Count(change.messages, *_EFFECTS[change.action]):,}")
     return [
         (
             identity[0],

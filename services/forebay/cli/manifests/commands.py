@@ -8,6 +8,7 @@ import typer
 from forebay.cli.manifests.examples import next_steps, select, write_examples
 from forebay.cli.options import DataOption, FilesOption, Output, OutputOption, TlsOption
 from forebay.cli.terminal import echo
+from forebay.util.plurals import Count
 
 ProtectOption = Annotated[
     bool,
@@ -35,7 +36,7 @@ def init(
     *names, directory = words
     examples = select(names, directory)
     count = write_examples(examples, Path(directory))
-    echo(f"Wrote {count} file{'s' * (count != 1)} to {directory}.\n\n{next_steps(examples, Path(directory))}")
+    echo(f"Wrote {Count(count, 'file')} to {directory}.\n\n{next_steps(examples, Path(directory))}")
 
 
 def validate(files: FilesOption, output: OutputOption = Output.TABLE) -> None:

@@ -31,6 +31,7 @@ from forebay.migration.rabbitmq.definitions import is_definitions
 from forebay.migration.rabbitmq.resources import DEFAULT_STORE
 from forebay.migration.retracker import lists_trackers, read_forwarders
 from forebay.outfeed.errors import MigrationError
+from forebay.util.plurals import Count
 
 Source = tuple[Path, str]
 """A file's path and content."""
@@ -91,7 +92,7 @@ class ImportReport:
         resources = self.imported.resources
         if self.changes is None:
             place = "would be written" if self.dry_run else f"in {self.directory}"
-            print_table(f"{len(resources)} resources {place}", ("kind", "name"), resources)
+            print_table(f"{Count(len(resources), 'resource')} {place}", ("kind", "name"), resources)
         elif self.changes:
             title = f"{'Planned changes' if self.dry_run else 'Changes'} in {self.directory}:"
             print_table(title, ("action", "subject", "detail"), self.changes)

@@ -20,6 +20,7 @@ from forebay.outfeed import OutfeedEnvironment
 from forebay.runtime.config.changes import Identity
 from forebay.runtime.network.listeners import loopback_listeners
 from forebay.spill.resource import placeholder_url
+from forebay.util.plurals import Count
 
 
 def validate_files(files: Sequence[Path], output: Output) -> None:
@@ -48,7 +49,7 @@ def validate_files(files: Sequence[Path], output: Output) -> None:
         resources = [{"kind": kind, "namespace": namespace, "name": name} for kind, namespace, name in identities]
         print_json({"valid": True, "problems": [], "warnings": warnings, "resources": resources})
     else:
-        print_table(f"{len(identities)} resources, no errors", ("kind", "namespace", "name"), identities)
+        print_table(f"{Count(len(identities), 'resource')}, no errors", ("kind", "namespace", "name"), identities)
         for warning in warnings:
             echo(f"Warning: {warning}", err=True)
 

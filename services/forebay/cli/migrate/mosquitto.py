@@ -20,6 +20,7 @@ from forebay.migration.mosquitto.counts import COLUMNS, Account
 from forebay.migration.mosquitto.database import MAGIC, Database, DatabaseError, parse_database
 from forebay.migration.mosquitto.migration import Migration, read_totals
 from forebay.runtime import ServiceError, SystemClock, configure_logs
+from forebay.util.plurals import Count
 
 FILE_NAME = "mosquitto.db"
 STORE_PROBE_SECONDS = 3.0
@@ -73,7 +74,7 @@ async def _load(
     migration = Migration(store, account, SystemClock(), job.retry_seconds, warn)
     await migration.start()
     try:
-        async with showing_progress(lambda: describe_progress(account, "items")):
+        async with showing_progress(lambda: describe_progress(account, "item")):
             await migration.move(database)
         await migration.reconcile()
     finally:
@@ -95,12 +96,15 @@ def _check_complete(account: Account, job: Job) -> None:
     left = sum(each.left for each in account)
     if job.dry_run and (lost or left):
         remedy = "Change the manifests, and repeat the dry run before you stop Mosquitto."
-        raise IncompleteError(f"{lost + left:,} items would be refused or dropped", remedy)
+        raise IncompleteError(f"{Count(lost + left, 'item'):,} would be refused or dropped", remedy)
     if lost:
         remedy = "Raise the limit that the Store's log names, and load the file into a new Store."
-        raise IncompleteError(f"{lost:,} messages were dropped during the load, and no rerun restores them", remedy)
+        dropped = Count(lost, "message was", "messages were")
+        raise IncompleteError(f"{dropped:,} dropped during the load, and no rerun restores them", remedy)
     if left:
-        raise IncompleteError(f"{left:,} items were not loaded", "Remove the causes, and run the command again.")
+        raise IncompleteError(
+            f"{Count(left, 'item was', 'items were'):,} not loaded", "Remove the causes, and run the command again."
+        )
 
 
 def read_database(path: Path) -> Database:
@@ -142,14 +146,16 @@ def _show(
 
 def _warnings(database: Database, account: Account) -> Iterator[str]:
     if count := account.queued.discarded:
-        yield f"sessions dropped {count:,} messages for lack of room meanwhile, which may be among the moved ones"
+        dropped = Count(count, "message")
+        yield f"sessions dropped {dropped:,} for lack of room meanwhile, which may be among the moved ones"
     for reason, count in account.queued.undeliverable.items():
-        yield f"{count:,} queued messages will be dropped: {reason}"
+        yield f"{Count(count, 'queued message'):,} will be dropped: {reason}"
     if not database.is_final:
         yield f"the file {SNAPSHOT}"
     if database.unused:
         causes = "they were on their way to clients with clean sessions, or the file is cut off"
-        yield f"{database.unused:,} messages in the file are neither retained nor queued: {causes}"
+        unused = Count(database.unused, "message in the file is", "messages in the file are")
+        yield f"{unused:,} neither retained nor queued: {causes}"
     if database.doubtful:
-        problem = f"the file does not tell whether {database.doubtful:,} clients were anonymous"
+        problem = f"the file does not tell whether {Count(database.doubtful, 'client was', 'clients were'):,} anonymous"
         yield f"{problem}, so each counts twice: with and without a user name"

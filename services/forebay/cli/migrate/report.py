@@ -6,6 +6,7 @@ from forebay.cli.output import print_listing
 from forebay.cli.terminal import echo, echo_line
 from forebay.migration.counts import QueueCounts
 from forebay.migration.rabbitmq.dependencies import HASHED, Dependency
+from forebay.util.plurals import Count
 
 NAMED_QUEUES = 10
 
@@ -15,13 +16,15 @@ def warn(text: str) -> None:
     echo(text, err=True)
 
 
-def describe_progress(queues: Sequence[QueueCounts], unit: str = "messages") -> str:
+def describe_progress(queues: Sequence[QueueCounts], unit: str = "message") -> str:
     """Return one line with the totals."""
-    line = f"Moved {sum(each.moved for each in queues):,} {unit}; {sum(each.left for each in queues):,} are left"
+    moved = Count(sum(each.moved for each in queues), unit)
+    left = Count(sum(each.left for each in queues), "is", "are")
+    line = f"Moved {moved:,}; {left:,} left"
     stuck = [each for each in queues if each.may_have_messages and each.problem]
     if not stuck:
         return line
-    others = f" (and {len(stuck) - 1:,} more queues)" * (len(stuck) > 1)
+    others = f" (and {Count(len(stuck) - 1, 'more queue'):,})" * (len(stuck) > 1)
     return f"{line}. {stuck[0].queue!r}{others}: {stuck[0].problem}"
 
 
@@ -32,7 +35,8 @@ def print_plan(queues: Sequence[QueueCounts]) -> None:
         print_listing(("queue", ">messages", "plan"), ((each.queue, each.left_text, _plan(each)) for each in waiting))
     movable = sum(each.left for each in waiting if not each.problem)
     total = sum(each.left for each in waiting)
-    echo(f"{movable:,} of {total:,} messages can move now. {len(queues) - len(waiting):,} queues are empty.")
+    empty = Count(len(queues) - len(waiting), "queue is", "queues are")
+    echo(f"{movable:,} of {total:,} messages can move now. {empty:,} empty.")
 
 
 def _plan(counts: QueueCounts) -> str:

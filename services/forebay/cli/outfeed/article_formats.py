@@ -13,6 +13,7 @@ from io import BufferedIOBase, BufferedReader, RawIOBase
 from typing import Any
 
 from forebay.cli.options import ArticleForm
+from forebay.util.plurals import Count
 
 TERMINATOR = b"\r\n.\r\n"
 MAX_COMPRESSION_LAYERS = 2
@@ -112,7 +113,9 @@ def _split_rnews(line: bytes, file: BufferedIOBase, max_bytes: int) -> Iterator[
         # The size counts a line ending as one byte, also if the whole batch was converted to CRLF.
         article = _read_with_lf(file, size) if line.endswith(b"\r\n") else file.read(size)
         if len(article) < size:
-            raise ArticleFormatError(f"ends {size - len(article):,} bytes before article {number} does; copy it again")
+            raise ArticleFormatError(
+                f"ends {Count(size - len(article), 'byte'):,} before article {number} does; copy it again"
+            )
         yield _plain(article)
         line = _skip_blank_lines(file.readline(MAX_LINE_BYTES), file)
         number += 1

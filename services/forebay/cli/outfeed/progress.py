@@ -13,6 +13,7 @@ from forebay.cli.outfeed.peer_table import PeerTable
 from forebay.cli.output import stdout
 from forebay.cli.terminal import echo
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
+from forebay.util.plurals import Count
 
 STARTUP_UPDATES = 10
 """Updates (five per second) before failures are printed: the peers in this process have only just started."""
@@ -52,7 +53,7 @@ class LineDisplay:
 
     def show(self, summary: DeliverySummary, offered: bool) -> None:  # noqa: D102
         self._updates += 1
-        self._once("offering", f"Offering {summary.files} articles")
+        self._once("offering", f"Offering {Count(summary.files, 'article')}")
         if offered:
             self._once("offered", headline(summary))
         for peer in summary.peers:
@@ -64,7 +65,10 @@ class LineDisplay:
             if offered and is_settled([peer]):
                 self._once(f"{name} done", f"{name}: done, accepted {counters.accepted} of {counters.offered}")
             elif offered and peer.reason and peer.backlog.entries == counters.queued:
-                self._once(f"{name} waiting", f"{name}: {counters.queued} articles wait in its backlog")
+                self._once(
+                    f"{name} waiting",
+                    f"{name}: {Count(counters.queued, 'article waits', 'articles wait')} in its backlog",
+                )
 
     def step(self, text: str) -> None:  # noqa: D102
         echo(text)

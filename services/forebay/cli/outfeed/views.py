@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from forebay.cli.blocking_input import check_readable
 from forebay.cli.options import ArticleForm, Output
 from forebay.cli.outfeed.article_files import ArticleSource
 from forebay.cli.outfeed.peer_table import PeerTable
@@ -11,6 +12,7 @@ from forebay.cli.output import enum_name, message_to_dict, print_json, print_tab
 from forebay.cli.terminal import echo
 from forebay.client import OutfeedClient
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
+from forebay.util.plurals import Count
 
 _REFUSED = pb.Refusal.DESCRIPTOR.fields_by_name["outcome"]
 _OUTCOME = pb.ExplainResponse.DESCRIPTOR.fields_by_name["outcome"]
@@ -36,6 +38,7 @@ async def explain_article(file: str, form: ArticleForm, address: str, tls: Path 
         if file.startswith("<") and file.endswith(">"):
             _print_explanation(await client.explain_stored(file), output)
         else:
+            check_readable([Path(file)], "To explain a stored article, give its message ID as '<ID>', with the quotes.")
             async for article in ArticleSource([Path(file)], form):
                 _print_explanation(await client.explain(article), output)
 
@@ -133,4 +136,4 @@ def _print_entries(entries: int, what: str, output: Output) -> None:
     if output is Output.JSON:
         print_json({"entries": entries})
     else:
-        echo(f"{entries} {'article' if entries == 1 else 'articles'} {what}")
+        echo(f"{Count(entries, 'article')} {what}")

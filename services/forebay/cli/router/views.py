@@ -9,6 +9,7 @@ from forebay.cli.output import enum_name, message_to_dict, print_json, print_jso
 from forebay.cli.terminal import echo
 from forebay.client.router import Flag, RouterClient
 from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.util.plurals import Count
 
 ALARM_COLUMNS = ("since", "severity", "alarm", "origin", "comment")
 _SEVERITY = pb.Alarm.DESCRIPTOR.fields_by_name["severity"]
@@ -109,7 +110,7 @@ async def trace_messages(target: str, limit: int | None, address: str, tls: Path
     async with RouterClient.connect(address, tls) as client:
         async for response in client.trace(target):
             if response.missed and output is Output.TABLE:
-                echo(f"({response.missed} messages skipped: they arrive faster than they are read)")
+                echo(f"({Count(response.missed, 'message')} skipped: they arrive faster than they are read)")
             for traced in response.messages:
                 print_traced(traced, output)
                 shown += 1

@@ -6,6 +6,7 @@ from forebay.cli.options import Output
 from forebay.cli.output import message_to_dict, print_json, print_table
 from forebay.cli.terminal import echo
 from forebay.client.shovel import BACKLOG_UNKNOWN, ShovelClient
+from forebay.util.plurals import Count
 
 
 async def show_status(address: str, tls: Path | None, output: Output) -> None:
@@ -19,7 +20,8 @@ async def show_status(address: str, tls: Path | None, output: Output) -> None:
     lag = f"{status.lag.seconds:,} s{' (above spec.maxLag)' if status.lagging else ''}"
     backlog = "backlog unknown" if status.state in BACKLOG_UNKNOWN else f"backlog {status.backlog:,}, lag {lag}"
     echo(f"Shovel {status.name} is {plain['state']}: {backlog}")
-    echo(f"delivered {status.delivered:,} ({status.duplicates:,} duplicates), dead-lettered {status.dead_lettered:,}")
+    duplicates = Count(status.duplicates, "duplicate")
+    echo(f"delivered {status.delivered:,} ({duplicates:,}), dead-lettered {status.dead_lettered:,}")
     for count, text in (
         (status.dead_letters_waiting, "dead letters waiting"),
         (status.expired, "expired"),

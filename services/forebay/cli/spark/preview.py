@@ -7,6 +7,7 @@ from typing import Any
 
 from forebay.cli.output import print_table
 from forebay.cli.terminal import echo
+from forebay.util.plurals import Count
 
 MAX_TABLE_COLUMNS = 8
 TRANSPOSED_ROWS = 3
@@ -38,9 +39,9 @@ def _print_omissions(result: Mapping[str, Any]) -> None:
         more = result["fieldsUnread"] - len(result["unread"])
         echo(f"\nFields that no column reads: {', '.join(result['unread'])}{f' and {more} more' if more else ''}")
     if result["notSampled"]:
-        echo(f"\nNot sampled: {result['notSampled']} messages. --sample reads more, up to 32 MiB.")
+        echo(f"\nNot sampled: {Count(result['notSampled'], 'message')}. --sample reads more, up to 32 MiB.")
     if result.get("rowsWithoutBody"):
-        echo(f"\nSkipped: {result['rowsWithoutBody']} rows without a body")
+        echo(f"\nSkipped: {Count(result['rowsWithoutBody'], 'row')} without a body")
 
 
 def _cell(value: object) -> str:

@@ -1,5 +1,6 @@
 """Builds the Spark job arguments that locate backlogs, from manifests or from command-line options."""
 
+import re
 import tempfile
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
@@ -18,12 +19,19 @@ Arguments = Sequence[str]
 """Spark job arguments. They are valid only inside the context that yields them."""
 
 
+def check_url_file(path: Path | None) -> None:
+    """Raise `InputError` if the value of --url-file is itself a URL. The error omits it, and so its password."""
+    if path and re.match(r"(rediss?(\+\w+)?|unix):/", str(path)):
+        raise InputError("--url-file is a URL", "Give the path of a file that contains the URL, or use --url.")
+
+
 def location_from_options(
     uid: str, url: str, url_file: Path | None, service: str = "outfeed"
 ) -> AbstractContextManager[Arguments]:
     """Return the arguments for an explicit UID and URL. Raises `InputError` if either is missing."""
     if not uid or bool(url) is (url_file is not None):
         raise InputError("specify the backlogs with manifests (-f), or with --uid and either --url or --url-file")
+    check_url_file(url_file)
     server = ["--url", url] if url_file is None else ["--url-file", str(url_file)]
     return nullcontext(["--service", service, "--uid", uid, *server])
 

@@ -9,10 +9,12 @@ from forebay.api.text_file import read_text
 from forebay.cli.errors import InputError, UnreachableError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json
+from forebay.cli.spill.location import check_url_file
 from forebay.cli.terminal import echo
 from forebay.runtime import Secret
 from forebay.spill import Depth, Spill, SpillSettings, purge
 from forebay.spill.redis.address import with_options
+from forebay.util.plurals import Count
 
 PROGRESS_INTERVAL = 100
 """Owners deleted between progress messages."""
@@ -22,6 +24,7 @@ def read_url(url: str, file: Path | None, options: str = "") -> Secret:
     """Return the URL from --url or --url-file. Raises `InputError` unless exactly one is set, or `ManifestError`."""
     if bool(url) is (file is not None):
         raise InputError("specify the Redis URL with exactly one of --url and --url-file")
+    check_url_file(file)
     return Secret(with_options(url if file is None else read_text(file), options))
 
 
@@ -35,11 +38,15 @@ async def purge_service(service: str, uid: str, url: Secret, wait: float, output
         async for depth in purge(spill, wait):
             owners, total = owners + 1, total + depth
             if owners % PROGRESS_INTERVAL == 0:
-                echo(f"{owners} owners deleted", err=True)
+                echo(f"{Count(owners, 'owner')} deleted", err=True)
     if output is Output.JSON:
         print_json({"owners": owners, "entries": total.entries, "bytes": total.bytes})
     else:
-        echo(f"{owners} owners with {total.entries} entries deleted" if owners else "there is nothing to delete")
+        echo(
+            f"{Count(owners, 'owner')} with {Count(total.entries, 'entry', 'entries')} deleted"
+            if owners
+            else "there is nothing to delete"
+        )
 
 
 @asynccontextmanager

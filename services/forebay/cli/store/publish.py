@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
 
-from forebay.cli.blocking_input import STANDARD_INPUT, in_daemon_thread, open_input, read_input
+from forebay.cli.blocking_input import check_readable, in_daemon_thread, open_input, read_input
 from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.marked_text import as_utf8
 from forebay.cli.options import Output
@@ -29,11 +29,13 @@ from forebay.client import (
 )
 from forebay.client.store.publish_window import MAX_MESSAGE_BYTES
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.util.plurals import Count
 from forebay.util.qualified_names import qualify, split
 
 B = TypeVar("B", bytes, bytearray)
 
 READ_BYTES = 256 * 1024
+BODY_REMEDY = "The arguments after the routing key are files. To publish text, write --body before it."
 
 
 @dataclass(frozen=True)
@@ -86,17 +88,24 @@ def _header(text: str) -> tuple[str, str]:
     return name, value
 
 
-async def read_bodies(bodies: Sequence[str], paths: Sequence[Path], lines: bool) -> AsyncIterator[bytes]:
+async def read_bodies(
+    bodies: Sequence[str], paths: Sequence[Path], lines: bool, remedy: str = BODY_REMEDY
+) -> AsyncIterator[bytes]:
     """Yield the bodies of `read_batches` one by one."""
-    async for batch in read_batches(bodies, paths, lines):
+    async for batch in read_batches(bodies, paths, lines, remedy):
         for body in batch:
             yield body
 
 
-async def read_batches(bodies: Sequence[str], paths: Sequence[Path], lines: bool) -> AsyncIterator[list[bytes]]:
-    """Yield the literal bodies, then one body per file or per line. Raises `OSError` or `InputError`."""
+async def read_batches(
+    bodies: Sequence[str], paths: Sequence[Path], lines: bool, remedy: str = BODY_REMEDY
+) -> AsyncIterator[list[bytes]]:
+    """Yield the literal bodies, then one body per file or per line. Raises `OSError` or `CliError`.
+
+    `remedy` is shown for a file that does not exist.
+    """
     # A mistyped path must not leave the earlier messages published.
-    await asyncio.to_thread(_check_readable, paths)
+    await asyncio.to_thread(check_readable, paths, remedy)
     if bodies:
         yield [body.encode(errors="surrogateescape") for body in bodies]
     for path in paths:
@@ -121,13 +130,6 @@ def _line_batches(path: Path) -> Iterator[list[bytes]]:
                 rest = bytearray(lines[-1])
     if rest:
         yield [bytes(rest).removesuffix(b"\r")]
-
-
-def _check_readable(paths: Sequence[Path]) -> None:
-    for path in paths:
-        # Opening and closing a pipe would disconnect its writer.
-        if path != STANDARD_INPUT and not path.is_fifo():
-            path.open("rb").close()
 
 
 def _checked(body: B, path: Path) -> B:
@@ -171,7 +173,7 @@ async def publish_messages(
 
 
 async def _routing_remedy(store: Store, template: MessageTemplate) -> str:
-    """Return what to do about an unrouted message, whose address may be meant as the name of a queue."""
+    """Return what to do about an unrouted message, whose routing key may be meant as the name of a queue."""
     host, exchange = split(template.exchange or "")
     queue = qualify(host, template.address)
     listing = "`forebay store bindings` lists what the queues receive."
@@ -180,7 +182,7 @@ async def _routing_remedy(store: Store, template: MessageTemplate) -> str:
     except NotFoundError:
         if exchange not in ("", "amq.topic"):
             return listing
-        return f"{listing} To create one for this address: forebay store declare-queue {shlex.quote(queue)}"
+        return f"{listing} To create one for this routing key: forebay store declare-queue {shlex.quote(queue)}"
     except ServiceError:
         return listing
     return f"{queue} is a queue. To publish directly to it, use --exchange {shlex.quote(qualify(host, ''))}. {listing}"
@@ -198,9 +200,9 @@ async def _send_all(publisher: Publisher, template: MessageTemplate, batches: As
 
 def _describe_progress(publisher: Publisher, sent: int, first: int) -> str:
     counts = publisher.counts
-    text = f"{counts.confirmed + counts.duplicate} messages were confirmed."
+    text = f"{Count(counts.confirmed + counts.duplicate, 'message was', 'messages were')} confirmed."
     if unknown := sent - sum(outcome_counts(counts).values()):
-        text += f" The last {unknown} that were read may or may not be stored."
+        text += f" The last {Count(unknown, 'that was', 'that were')} read may or may not be stored."
     options = shlex.join(["--publisher", publisher.name, *(["--first", str(first)] if first != 1 else [])])
     return f"{text} To continue without duplicates, publish the same input with {options}."
 

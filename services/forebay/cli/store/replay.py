@@ -17,6 +17,7 @@ from forebay.client.store.messages import exchange_of
 from forebay.client.store.replays import check_routable, is_dead_letter, replayed_message
 from forebay.client.store.target import PublishTarget
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.util.plurals import Count
 from forebay.util.qualified_names import DEFAULT_HOST
 
 BATCH_MESSAGES = 256
@@ -112,7 +113,7 @@ class Replay:
             except NotStoredError as error:
                 if message.only_queue and error.confirm.outcome == pb.OUTCOME_UNROUTED:
                     raise IncompleteError(
-                        f"queue {message.only_queue!r} is missing, or not bound to the address {message.address!r}",
+                        f"queue {message.only_queue!r} is missing, or not bound to the routing key {message.address!r}",
                         "Bind it, or choose another target with --to-queue, --to or --all-queues.",
                     ) from None
                 raise
@@ -128,7 +129,11 @@ class Replay:
                 async with asyncio.timeout(INTERRUPT_SECONDS):
                     await moving
             if unknown := sum(not letter.settled for letter, _ in batch):
-                echo(f"Warning: {unknown} messages that remain in {self._queue} may have been published.", err=True)
+                remaining = Count(unknown, "message that remains", "messages that remain")
+                echo(
+                    f"Warning: {remaining} in {self._queue} may have been published.",
+                    err=True,
+                )
             raise
         for outcome in outcomes:
             if outcome is not None:
@@ -154,4 +159,4 @@ async def replay_messages(
             if output is Output.JSON:
                 print_json({"replayed": replay.replayed})
             else:
-                echo(f"{replay.replayed} {'message' if replay.replayed == 1 else 'messages'} replayed from {queue}")
+                echo(f"{Count(replay.replayed, 'message')} replayed from {queue}")

@@ -21,6 +21,7 @@ from forebay.client.store.tables import (
     usage_rows,
 )
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.util.plurals import Count
 from forebay.util.printable import printable_line
 from forebay.util.queue_depth import total_bytes, total_messages
 
@@ -61,7 +62,7 @@ def _print_problems(queue: pb.QueueStatus) -> None:
     if queue.waiting_for_key:
         echo_line(f"{name}: {queue.waiting_for_key} of the ready messages wait for their ordering key")
     if queue.dead_letter_problem:
-        echo_line(f"{name}: {queue.dead_letters_pending} dead letters retained: {queue.dead_letter_problem}")
+        echo_line(f"{name}: {Count(queue.dead_letters_pending, 'dead letter')} retained: {queue.dead_letter_problem}")
     if queue.counters.lost or queue.counters.index_damage:
         echo_line(f"{name}: data is missing or damaged on disk; see `forebay store queue {shlex.quote(name)}`")
 
@@ -201,7 +202,7 @@ async def purge_queue(queue: str, address: str, tls: Path | None, output: Output
     if output is Output.JSON:
         print_json({"removed": removed})
     else:
-        echo_line(f"{removed} {'message' if removed == 1 else 'messages'} removed from {queue}")
+        echo_line(f"{Count(removed, 'message')} removed from {queue}")
 
 
 async def resend_letters(queue: str, source: str, address: str, tls: Path | None, output: Output) -> None:
@@ -212,7 +213,7 @@ async def resend_letters(queue: str, source: str, address: str, tls: Path | None
     if output is Output.JSON:
         print_json({"resent": resent, "remaining": remaining})
     else:
-        echo_line(f"{resent} {'message' if resent == 1 else 'messages'} resent; {remaining} still in {queue}")
+        echo_line(f"{Count(resent, 'message')} resent; {remaining} still in {queue}")
 
 
 async def release_queue(queue: str, address: str, tls: Path | None, output: Output) -> None:

@@ -41,6 +41,7 @@ class BridgeSettings:
     """Maximum zenoh samples queued per pattern before zenoh is blocked."""
 
     def __post_init__(self) -> None:
+        _wrap_strings(self, "outward", "inward")
         _check_patterns("outward", self.outward)
         _check_patterns("inward", self.inward)
         if self.prefix and not _PREFIX.fullmatch(self.prefix):
@@ -64,6 +65,16 @@ class ZenohSettings:
     """Endpoints to connect to, such as `tcp/router.example.com:7447`."""
     listen: tuple[str, ...] = ()
     """Endpoints to listen on."""
+
+    def __post_init__(self) -> None:
+        _wrap_strings(self, "connect", "listen")
+
+
+def _wrap_strings(settings: object, *names: str) -> None:
+    """Take a single string for a tuple of one, instead of for its characters."""
+    for name in names:
+        if isinstance(value := getattr(settings, name), str):
+            object.__setattr__(settings, name, (value,) if value else ())
 
 
 def _check_patterns(setting: str, patterns: Sequence[str]) -> None:

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from forebay.protocols.conduit.errors import ConduitError
 from forebay.util.aliases import renamed
+from forebay.util.plurals import Count
 
 
 class NodeClosedError(ConduitError):
@@ -26,7 +27,7 @@ class ExpiredError(ConduitError):
 
     def __init__(self, written: int, expired: int) -> None:
         super().__init__(
-            f"{expired} samples expired while the window was full, after {written} were sent: publish "
+            f"{Count(expired, 'sample')} expired while the window was full, after {written} were sent: publish "
             "more slowly, or raise the deadline or window_bytes"
         )
         self.written = written

@@ -30,6 +30,7 @@ from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 from forebay.protocols.conduit.unmatched import UnmatchedWarning
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.protocols.conduit.wire.properties import DEFAULT_NUMBER_BITS
+from forebay.util.misuse import NEEDS_ASYNC_WITH, Absent, MisuseError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Sequence
@@ -71,6 +72,11 @@ class Node:
         on_declaration: Callable[[DeclarationEvent], None] | None = None,
         on_loss: Callable[[DeliveryLoss], None] | None = None,
     ) -> None:
+        if isinstance(settings, str | list | tuple):
+            raise MisuseError(
+                f"Node() takes settings: use Node(ConduitNodeSettings(peers={settings!r})) to connect to peers, "
+                "or the setting `listen` to wait for them"
+            )
         self.settings = settings
         self.peer_id = settings.peer_id or os.urandom(PEER_ID_BYTES)
         """The node's peer ID."""
@@ -91,6 +97,9 @@ class Node:
         self._subscriptions: set[Subscription] = set()
         self._tasks: set[asyncio.Task[None]] = set()
         self._open = False
+
+    __enter__ = NEEDS_ASYNC_WITH
+    connect = Absent("a Node has no `connect`: use Node(ConduitNodeSettings(peers=[endpoint]))")
 
     async def __aenter__(self) -> Self:
         """Open the sockets and start scouting.

@@ -12,6 +12,7 @@ from forebay.protocols.conduit.audience import POLL_INTERVAL, UNRELIABLE
 from forebay.protocols.conduit.errors import SettingError
 from forebay.util.aliases import renamed
 from forebay.util.library_log import LibraryLogger
+from forebay.util.misuse import check_payloads
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -121,6 +122,7 @@ class Publisher:
         """
         if self._gatherer.add(self.number, samples):
             return len(samples)
+        check_payloads("samples", samples)
         in_burst = self._gatherer.is_gathering(self.number)
         await self._writer.discovered(self._congestion, self._deadline)
         if self._spilled_bytes >= self._limit:
@@ -159,6 +161,7 @@ class Publisher:
         """
         if not self._writer.is_reliable(self.number):
             raise SettingError(UNRELIABLE)
+        check_payloads("samples", samples)
         attempts, rest = 1, list(samples)
         while rest:
             before = await self._writer.settled(self.number), self.unmatched

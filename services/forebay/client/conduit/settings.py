@@ -12,6 +12,7 @@ from forebay.protocols.conduit.errors import SettingError
 from forebay.protocols.conduit.transport.endpoints import Endpoint, parse_endpoint
 from forebay.protocols.conduit.transport.settings import TransportSettings
 from forebay.util.aliases import renamed
+from forebay.util.misuse import FROM_HEX, refuse_text
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -87,6 +88,7 @@ class ConduitNodeSettings:
 
     def __post_init__(self) -> None:
         convert_durations(self)
+        refuse_text("peer_id", self.peer_id, FROM_HEX)
         if isinstance(self.peers, str):
             object.__setattr__(self, "peers", (self.peers,))
         for setting, text in (("listen", self.listen), ("group", self.group), ("streams", self.streams)):

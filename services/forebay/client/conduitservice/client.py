@@ -15,6 +15,7 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime.arguments import Seconds, as_integer, as_seconds
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
+from forebay.util.misuse import FROM_HEX, refuse_text
 
 TIMEOUT = 30.0
 """Timeout of unary calls in seconds. Streams have none."""
@@ -101,6 +102,7 @@ class ConduitClient(ServiceClient):
         Raises:
             ServiceError: The call failed.
         """
+        refuse_text("peer_id", peer_id, FROM_HEX)
         request = pb.ListDeclarationsRequest(prefix=prefix, peer_id=peer_id, kind=kind, page_size=PAGE)
         while True:
             with service_errors(self._channel):
@@ -127,6 +129,7 @@ class ConduitClient(ServiceClient):
         Raises:
             ServiceError: An argument is invalid, no peer supports queries, or too many queries are open.
         """
+        refuse_text("payload", payload)
         length = Duration()
         length.FromTimedelta(timedelta(seconds=as_seconds("deadline", deadline, high=MAX_QUERY_SECONDS)))
         call = self._stub().Query(pb.QueryRequest(uri=uri, payload=payload, deadline=length, heartbeats=True))
@@ -159,7 +162,7 @@ class ConduitClient(ServiceClient):
         if address:
             request.address = address
         else:
-            request.peer_id = peer_id
+            request.peer_id = refuse_text("peer_id", peer_id, FROM_HEX)
         with service_errors(self._channel):
             return (await self._stub().CloseSession(request, timeout=TIMEOUT)).peer_id
 

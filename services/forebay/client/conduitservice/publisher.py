@@ -29,6 +29,7 @@ from forebay.protocols.conduit.unmatched import UnmatchedWarning
 from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
 from forebay.runtime.grpc.heartbeats import HeartbeatWriter
 from forebay.util.library_log import LibraryLogger
+from forebay.util.misuse import check_payloads
 
 PUBLISH = f"/{pb.DESCRIPTOR.services_by_name['ConduitService'].full_name}/Publish"
 
@@ -143,6 +144,7 @@ class Publisher:
             ServiceError: The publisher or its attachment failed permanently.
             ClosedError: The publisher is closed.
         """
+        check_payloads("samples", samples)
         async with self._order_lock:
             await self._ready.wait()
             async with self._write_lock:
@@ -185,6 +187,7 @@ class Publisher:
             ServiceError: The publisher or its attachment failed permanently.
             ClosedError: The publisher is closed.
         """
+        check_payloads("samples", samples)
         attempts, rest = 1, list(samples)
         while rest:
             # A node that has restarted meanwhile may have other subscribers, and gets the batch again.

@@ -15,6 +15,7 @@ from forebay.runtime import from_rpc_error
 from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
 from forebay.runtime.grpc.heartbeats import HeartbeatWriter
 from forebay.util.library_log import LibraryLogger
+from forebay.util.misuse import refuse_text
 
 Answer = Callable[[pb.PeerQuery], Awaitable[Iterable[tuple[str, bytes]]]]
 """A coroutine function that returns the replies to a query, as pairs of URI and payload."""
@@ -108,7 +109,7 @@ class QueryResponder:
         """Return the replies to one query. If the handler raises, log the error and reply with nothing."""
         try:
             found = await self._answer(query)
-            replies = [pb.Reply(uri=uri, payload=payload) for uri, payload in found]
+            replies = [pb.Reply(uri=uri, payload=refuse_text("a reply", payload)) for uri, payload in found]
         except Exception:
             log.exception("a query could not be answered", uri=query.uri)
             replies = []

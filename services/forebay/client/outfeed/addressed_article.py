@@ -3,6 +3,8 @@
 from collections.abc import Iterable
 from typing import Self
 
+from forebay.util.misuse import refuse_text
+
 
 class AddressedArticle(bytes):
     """An article that `OutfeedClient.offer` queues for the named peers, whatever their rules and the history say.
@@ -18,7 +20,7 @@ class AddressedArticle(bytes):
     peers: tuple[str, ...]
 
     def __new__(cls, content: bytes, peers: Iterable[str]) -> Self:  # noqa: D102
-        article = super().__new__(cls, content)
+        article = super().__new__(cls, refuse_text("content", content))
         article.peers = tuple(peers)
         if not article.peers or isinstance(peers, str):
             raise ValueError("peers must be a list of at least one Peerfeed name")

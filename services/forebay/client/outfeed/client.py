@@ -13,6 +13,7 @@ from forebay.client.settings import OfferSettings
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceStub
 from forebay.runtime.arguments import Seconds, as_seconds
+from forebay.util.misuse import check_separate, refuse_text
 
 TIMEOUT = 30.0
 """Deadline in seconds for unary calls. Streams have none."""
@@ -55,7 +56,7 @@ class OutfeedClient(ServiceClient):
             ServiceError: The call failed.
         """
         with service_errors(self._channel):
-            request = pb.ExplainRequest(article=pb.Article(content=article))
+            request = pb.ExplainRequest(article=pb.Article(content=refuse_text("article", article)))
             return await self._stub().Explain(request, timeout=TIMEOUT)
 
     async def explain_stored(self, message_id: str) -> pb.ExplainResponse:
@@ -88,6 +89,7 @@ class OutfeedClient(ServiceClient):
         Raises:
             ServiceError: A peer does not exist (NOT_FOUND), or the call failed.
         """
+        check_separate("names", names)
         with service_errors(self._channel):
             response = await self._stub().ListRefusals(pb.ListRefusalsRequest(peers=names), timeout=TIMEOUT)
         return list(response.peers)
@@ -104,6 +106,7 @@ class OutfeedClient(ServiceClient):
         Raises:
             ServiceError: A peer does not exist (NOT_FOUND), or the call failed.
         """
+        check_separate("names", names)
         with service_errors(self._channel):
             response = await self._stub().ListPeers(pb.ListPeersRequest(peers=names), timeout=TIMEOUT)
         return list(response.peers)
@@ -121,6 +124,7 @@ class OutfeedClient(ServiceClient):
         Raises:
             ServiceError: A peer does not exist (NOT_FOUND), the interval is invalid, or the service stopped.
         """
+        check_separate("names", names)
         request = pb.WatchPeersRequest(peers=names, interval=_duration(as_seconds("interval", interval, 0.1, 3600)))
         request.heartbeats = True
         call = self._stub().WatchPeers(request)
@@ -192,6 +196,7 @@ class OutfeedClient(ServiceClient):
         Raises:
             ServiceError: The peer does not exist (NOT_FOUND), Redis is unavailable, or the call failed.
         """
+        check_separate("message IDs", message_ids)
         request = pb.ListDeadLettersRequest(peer=peer, page_size=PAGE, message_ids=message_ids, reason=reason)
         while True:
             with service_errors(self._channel):
@@ -216,6 +221,7 @@ class OutfeedClient(ServiceClient):
         Raises:
             ServiceError: The peer does not exist (NOT_FOUND), Redis is unavailable, or the call failed.
         """
+        check_separate("message IDs", message_ids)
         request = pb.ReplayDeadLettersRequest(peer=peer, message_ids=message_ids, reason=reason)
         with service_errors(self._channel):
             return (await self._stub().ReplayDeadLetters(request, timeout=TIMEOUT)).entries
@@ -234,6 +240,7 @@ class OutfeedClient(ServiceClient):
         Raises:
             ServiceError: The peer does not exist (NOT_FOUND), Redis is unavailable, or the call failed.
         """
+        check_separate("message IDs", message_ids)
         request = pb.PurgeDeadLettersRequest(peer=peer, message_ids=message_ids, reason=reason)
         with service_errors(self._channel):
             return (await self._stub().PurgeDeadLetters(request, timeout=TIMEOUT)).entries

@@ -29,9 +29,16 @@ class Process(BaseProcess):
     """
 
     def __init__(
-        self, name: str, routers: Sequence[str], tls: Directory | None, settings: ProcessSettings, clock: Clock
+        self,
+        name: str,
+        routers: Sequence[str] = (),
+        tls: Directory | None = None,
+        settings: ProcessSettings | None = None,
+        clock: Clock | None = None,
     ) -> None:
-        """See `connect`."""
+        """Applications use `connect`."""
+        if settings is None or clock is None:
+            raise TypeError("Process() does not take an address: use Process.connect(address, name)")
         super().__init__(name, settings, clock)
         self._stream = RouterStream(self, [open_channel(router, tls) for router in routers])
 

@@ -14,8 +14,8 @@ from forebay.client.secret import choose_host, read_secret
 from forebay.client.settings import ConsumeSettings, PublishSettings
 from forebay.client.store.consumer import Consumer, finish_settlements
 from forebay.client.store.delivery import Delivery
+from forebay.client.store.messages import check_messages, make_reply, serialize, serialized_chunks
 from forebay.client.store.messages import make_message as make_message
-from forebay.client.store.messages import make_reply, serialized_chunks
 from forebay.client.store.primary_discovery import PrimaryRoute, cut_off
 from forebay.client.store.publish_window import MESSAGES
 from forebay.client.store.publisher import Publisher
@@ -328,7 +328,7 @@ class Store(TopologyCalls, Closing):
         Raises:
             NotStoredError: No queue is bound to the routing key, or the request was refused.
             DeadlineExceededError: No reply came in time. With `may_arrive`, the request may still be handled.
-            UnimplementedError: The store is older than 0.5.0.
+            UnimplementedError: The store has no reply queues, and needs an upgrade.
         """
         seconds = as_seconds("timeout", timeout)
         message = make_message(
@@ -414,7 +414,7 @@ class Store(TopologyCalls, Closing):
             ServiceError: The call failed. The messages may or may not be stored.
             ProtocolError: The store left messages without an outcome.
         """
-        contents = [each if isinstance(each, bytes) else each.SerializeToString() for each in messages]
+        contents = [each if isinstance(each, bytes) else serialize(each) for each in check_messages(messages)]
         request = pb.PublishRequest(origin=origin, forwarding=forwarding).SerializeToString()
         request += proto_wire.repeated(MESSAGES, contents)
         return await self._publish_request(request, len(messages), on_blocked)
@@ -439,9 +439,9 @@ class Store(TopologyCalls, Closing):
 
         Raises:
             ServiceError: The call failed. The messages may or may not be stored.
-            ProtocolError: The store left messages without an outcome, as one before 0.5.0 does with all.
+            ProtocolError: The store left messages without an outcome.
         """
-        contents = [each if isinstance(each, bytes) else each.SerializeToString() for each in messages]
+        contents = [each if isinstance(each, bytes) else serialize(each) for each in check_messages(messages)]
         migration = pb.Migration(queue=as_name("queue", queue)).SerializeToString()
         migration += proto_wire.repeated(pb.Migration.MESSAGES_FIELD_NUMBER, contents)
         request = pb.PublishRequest(origin=origin).SerializeToString()
@@ -546,9 +546,9 @@ class Store(TopologyCalls, Closing):
             priority: Consumer priority. Higher priorities are served first.
             settings: Settlement batching and retry settings.
             backoff: Let a requeued message wait for a growing delay while later ones proceed, as in a worker.
-                Otherwise it is delivered again first. Stores before 0.5.0 ignore it.
+                Otherwise it is delivered again first.
             forwarding: The consumer only passes messages on, so the queue's `ackTimeout` and `deliveryLimit` do not
-                apply to it. It needs `exclusive`. Stores before 0.5.0 ignore it.
+                apply to it. It needs `exclusive`.
 
         Returns:
             The consumer, to be iterated with `async for` inside `async with`.

@@ -3,12 +3,16 @@
 import math
 from collections.abc import Iterable, Iterator, Mapping
 from io import BytesIO
-from typing import NamedTuple
+from itertools import chain, islice
+from typing import NamedTuple, TypeVar
 
 from forebay.client.chunks import chunks
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.arguments import MAX_UINT32, Body, Seconds, as_bytes, as_integer, as_name, as_seconds
+from forebay.util.misuse import MisuseError
 from forebay.util.qualified_names import qualify, split
+
+T = TypeVar("T")
 
 MAX_DELAY_SECONDS = 3650 * 86_400
 MAX_TTL_SECONDS = 2**53 // 1000
@@ -99,9 +103,30 @@ def _set_headers(message: pb.Message, headers: Mapping[str, str]) -> None:
             ) from None
 
 
+def serialize(message: pb.Message) -> bytes:
+    """Return a message's bytes. Raises `MisuseError` for anything else, such as a bare body."""
+    try:
+        return message.SerializeToString()
+    except AttributeError:
+        raise MisuseError(
+            f"a message is of type {type(message).__name__}: build it with make_message(routing_key, body)"
+        ) from None
+
+
+def check_messages(messages: T) -> T:
+    """Return `messages`. Raises `TypeError` for a single message or body."""
+    if isinstance(messages, pb.Message):
+        raise TypeError("messages is a single message: put it into a list, or call `publish`")
+    if isinstance(messages, str | bytes) and messages:
+        raise MisuseError(f"messages is a single {type(messages).__name__}: use [make_message(routing_key, body)]")
+    return messages
+
+
 def serialized_chunks(messages: Iterable[pb.Message]) -> Iterator[list[bytes]]:
     """Group messages, and serialize each as it is produced, because a generator may reuse one message object."""
-    return chunks(map(pb.Message.SerializeToString, messages), len)
+    rest = iter(check_messages(messages))
+    first = map(serialize, islice(rest, 1))  # It shows a wrong type. The others take the faster way.
+    return chunks(chain(first, map(pb.Message.SerializeToString, rest)), len)
 
 
 def make_reply(

@@ -10,6 +10,7 @@ from google.protobuf.message import DecodeError
 
 from forebay.client.errors import OversizedError, ProtocolError
 from forebay.client.settings import PublishSettings
+from forebay.client.store.messages import serialize
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc import proto_wire
 
@@ -108,7 +109,11 @@ class PublishWindow:
 
     def add(self, messages: Sequence[pb.Message]) -> int:
         """Add messages and return the last one's number. Stops with `OversizedError` at one above 64 MiB."""
-        return self.add_serialized(list(map(pb.Message.SerializeToString, messages)))
+        try:
+            contents = list(map(pb.Message.SerializeToString, messages))
+        except TypeError:
+            contents = list(map(serialize, messages))  # Slower, but its error has the remedy.
+        return self.add_serialized(contents)
 
     def add_serialized(self, contents: Sequence[bytes]) -> int:
         """Like `add`, for serialized messages."""

@@ -30,6 +30,7 @@ from forebay.client.retrying import StreamRetry, is_transport_error
 from forebay.client.settings import PublishSettings
 from forebay.client.size_probe import confirm_refusal
 from forebay.client.store.confirm_waiters import STORED_OUTCOMES, ConfirmWaiters, Waiter
+from forebay.client.store.messages import check_messages, serialize
 from forebay.client.store.primary_discovery import Endpoint, PrimaryRoute, Redirect, cut_off
 from forebay.client.store.publish_window import MAX_MESSAGE_BYTES, PublishWindow, oversized
 from forebay.client.store.publisher_name import PublisherName
@@ -40,6 +41,7 @@ from forebay.runtime.errors import ForebayError
 from forebay.runtime.grpc.cancellation import is_cancelled
 from forebay.runtime.grpc.status import is_from_service
 from forebay.util.library_log import LibraryLogger
+from forebay.util.misuse import NEEDS_ASYNC_WITH, check_payloads
 
 M = TypeVar("M")
 PUBLISH = f"/{pb.DESCRIPTOR.services_by_name['StoreService'].full_name}/Publish"
@@ -116,6 +118,8 @@ class Publisher:
         self._error: Exception = ClosedError("the publisher has not been started: use `async with`")
         self._running: asyncio.Task[None] | None = None
 
+    __enter__ = NEEDS_ASYNC_WITH
+
     async def __aenter__(self) -> Self:
         self.start()
         return self
@@ -175,9 +179,7 @@ class Publisher:
             ClientError: The publisher is not running, or the store violated the protocol.
         """
         if not isinstance(messages, list):
-            if isinstance(messages, pb.Message):
-                raise TypeError("messages is a single message: put it into a list, or call `publish`")
-            messages = list(messages)
+            messages = list(check_messages(messages))
         return await self._send(messages, self._window.add)
 
     async def send_serialized(self, contents: Sequence[bytes]) -> int:
@@ -194,6 +196,7 @@ class Publisher:
             ServiceError: The stream failed permanently.
             ClientError: The publisher is not running, or the store violated the protocol.
         """
+        check_payloads("contents", contents)
         return await self._send(contents, self._window.add_serialized)
 
     send_serialised = send_serialized  # its former name
@@ -241,7 +244,7 @@ class Publisher:
     async def _publish(self, message: pb.Message, timeout: Seconds | None) -> pb.Confirm:
         seconds = math.inf if timeout is None else as_seconds("timeout", timeout)
         outcome: asyncio.Future[pb.Confirm] = asyncio.get_running_loop().create_future()
-        single = SingleMessage(message.SerializeToString(), outcome)
+        single = SingleMessage(serialize(message), outcome)
         self._submit(single)
         try:
             if seconds == math.inf:

@@ -22,12 +22,14 @@ REPEAT_SECONDS = 0.05
 
 
 class TopologyCalls(ABC):
-    """A base class of `Store`. With a store of an earlier release, these calls raise `UnimplementedError`."""
+    """A base class of `Store`, with its calls for queues, exchanges, bindings, connections and MQTT sessions."""
 
     async def declare_queue(
         self, name: str, *, durable: bool = True, auto_delete: bool = False, arguments: Arguments | None = None
     ) -> pb.QueueStatus:
         """Create a queue, unless it exists with the same settings.
+
+        It has no binding yet. Publish to it with `publish(name, body, exchange="")`, or `bind` it to an exchange.
 
         Args:
             name: Name of the queue; `HOST::NAME` outside the virtual host `/`.

@@ -17,6 +17,7 @@ from forebay.runtime import DeadlineExceededError
 from forebay.runtime.arguments import Directory, Seconds, as_seconds, as_tls_directory
 from forebay.runtime.closing import Closing
 from forebay.runtime.grpc.process_checks import check_native_threads, check_not_forked
+from forebay.util.misuse import NEEDS_WITH, Absent
 
 C = TypeVar("C", bound=Closing)
 T = TypeVar("T")
@@ -130,6 +131,9 @@ class SyncClient(ABC, Generic[C]):
 
     def __getstate__(self) -> dict[str, object]:
         return vars(self) | {"_client": None}
+
+    __aenter__ = NEEDS_WITH
+    connect = Absent("a blocking client has no `connect`: use {name}(address)")
 
     def __enter__(self) -> Self:
         return self

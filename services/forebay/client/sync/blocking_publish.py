@@ -4,6 +4,7 @@ import math
 import threading
 from collections.abc import Callable
 
+from forebay.client.store.messages import serialize
 from forebay.client.store.publisher import Publisher, SingleMessage
 from forebay.client.sync.background import LOOP
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -15,8 +16,8 @@ class BlockingPublish:
     __slots__ = ("_address", "_finished", "_given_up", "_outcome", "_publisher", "_single")
 
     def __init__(self, message: pb.Message) -> None:
+        self._single = SingleMessage(serialize(message), self)
         self._address = message.address
-        self._single = SingleMessage(message.SerializeToString(), self)
         self._publisher: Publisher
         self._outcome: pb.Confirm | Exception | None = None
         self._given_up = False

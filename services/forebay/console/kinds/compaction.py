@@ -8,6 +8,7 @@ from forebay.console.model import Edge, Item, Snapshot
 from forebay.console.source import Ref, Resource
 from forebay.console.widgets import Badge, Cell, Number, Table
 from forebay.runtime.monitoring.status_page import Health
+from forebay.util.plurals import Count
 from forebay.util.stored_bytes import stored_bytes_by_backlog, total_stored_bytes
 
 HEALTH = {
@@ -53,7 +54,7 @@ def facts(item: Item) -> dict[str, Cell]:
         "Backlogs before the last run": Number(size.before, "bytes") if size else "",
         "Backlogs after the last run": Number(size.after, "bytes") if size else "",
         "Commit interval": item.spec("archive", "interval"),
-        "Lag": f"{archive['lag']:,} messages" if "lag" in archive else "",
+        "Lag": f"{Count(archive['lag'], 'message'):,}" if "lag" in archive else "",
         "Last commit": archive.get("lastCommit", ""),
         "Rows in this run": Number(figures["rows"]) if "rows" in figures else "",
         "Bodies that do not fit the schema": figures.get("bodyErrors") or "",

@@ -21,6 +21,7 @@ from forebay.console.urls import item_url
 from forebay.console.widgets import Cell, Message, Messages, Number
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ForebayError
+from forebay.util.plurals import Count
 from forebay.util.qualified_names import DEFAULT_HOST, qualify
 
 PAGE_SIZE = 25
@@ -157,7 +158,7 @@ async def replay(call: Call) -> str:
     except ForebayError as error:
         if not replayed:
             raise
-        problem = f"the replay stopped after {len(replayed):,} messages: {error}"
+        problem = f"the replay stopped after {Count(len(replayed), 'message'):,}: {error}"
         raise ConsoleError(problem, "The rest are kept.") from error
     warning = "" if removed else " The connection was lost, so some may also remain here."
     return f"Replayed: {len(replayed):,}.{warning}"

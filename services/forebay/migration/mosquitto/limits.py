@@ -11,6 +11,7 @@ from forebay.store.access.authenticator import FREE_GUESSES, GUESS_SECONDS
 from forebay.store.mqtt.fields import MAX_PROPERTIES_BYTES
 from forebay.store.mqtt.packets import MAX_CLIENT_ID_BYTES, MAX_CONTROL_BYTES
 from forebay.store.mqtt.topics import MAX_BYTES, MAX_LEVELS
+from forebay.util.plurals import Count
 from forebay.util.qualified_names import DEFAULT_HOST
 
 HOURS = {"h": 1, "d": 24, "w": 7 * 24, "m": 30 * 24, "y": 365 * 24}
@@ -47,7 +48,7 @@ def _backlog_limits(settings: Settings, notes: Notes) -> dict[str, int]:
     count = _within(messages, messages.number(), (1, MAX_SESSION_MESSAGES), "messages", notes)
     count = min(count + 2 * inflight, MAX_SESSION_MESSAGES)
     order = "a full session drops its oldest messages, where Mosquitto drops the newest"
-    notes.append(messages.note(f"{count:,} messages, with those that Mosquitto allows in flight; {order}"))
+    notes.append(messages.note(f"{Count(count, 'message'):,}, with those that Mosquitto allows in flight; {order}"))
     total = _within(size, size.number(), (1, MAX_SESSION_BYTES), "bytes", notes)
     if total < MAX_SESSION_BYTES:
         largest = min(total, limit) if (limit := _size_limit(settings).number()) > 0 else total

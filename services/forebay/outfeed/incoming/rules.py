@@ -9,6 +9,7 @@ from forebay.outfeed.incoming.hashfeed import HashShare
 from forebay.outfeed.incoming.path_header import count_hops, relays, sites
 from forebay.outfeed.incoming.traits import ALL, ArticleTraits, wanted
 from forebay.outfeed.incoming.wildmat import Match, Wildmat, compile_wildmat
+from forebay.util.plurals import Count
 
 _MAX_REPORTED_GROUPS = 5
 
@@ -190,20 +191,20 @@ class PeerRules:
 
     def _crosspost_refusal(self, count: int) -> Refusal | None:
         if count < self.min_crossposts:
-            return Refusal("minCrossposts", f"{count} groups, at least {self.min_crossposts} required")
+            return Refusal("minCrossposts", f"{Count(count, 'group')}, at least {self.min_crossposts} required")
         if self.max_crossposts is None or count <= self.max_crossposts:
             return None
-        return Refusal("maxCrossposts", f"{count} groups, at most {self.max_crossposts} allowed")
+        return Refusal("maxCrossposts", f"{Count(count, 'group')}, at most {self.max_crossposts} allowed")
 
     def _hops_refusal(self, article: Article) -> Refusal | None:
         if not self.min_hops and self.max_hops is None:
             return None
         hops = count_hops(article.path, sites(article.path))
         if hops < self.min_hops:
-            return Refusal("minHops", f"it passed through {hops} sites, at least {self.min_hops} required")
+            return Refusal("minHops", f"it passed through {Count(hops, 'site')}, at least {self.min_hops} required")
         if self.max_hops is None or hops <= self.max_hops:
             return None
-        return Refusal("maxHops", f"it passed through {hops} sites, at most {self.max_hops} allowed")
+        return Refusal("maxHops", f"it passed through {Count(hops, 'site')}, at most {self.max_hops} allowed")
 
     def traits_refusal(self, traits: ArticleTraits) -> Refusal | None:
         """Return the first followup, type or originator rule that excludes an article."""
@@ -212,7 +213,8 @@ class PeerRules:
     def _followups_refusal(self, traits: ArticleTraits) -> Refusal | None:
         if self.max_followups is not None and traits.followups > self.max_followups:
             return Refusal(
-                "maxFollowups", f"followups go to {traits.followups} groups, at most {self.max_followups} allowed"
+                "maxFollowups",
+                f"followups go to {Count(traits.followups, 'group')}, at most {self.max_followups} allowed",
             )
         if self.max_spread is not None and traits.spread > self.max_spread:
             return Refusal("maxSpread", f"spread is {traits.spread}, at most {self.max_spread} allowed")

@@ -13,6 +13,8 @@ ConduitError
 └── UnknownPeerError         there is no session with the peer
 """
 
+from forebay.util.plurals import Count
+
 
 class ConduitError(Exception):
     """Base class of all errors of a conduit node. They can be pickled."""
@@ -59,8 +61,9 @@ class WindowFullError(ConduitError):
     """A conduit's transmit window is full. Only the first `accepted` samples of the write were accepted."""
 
     def __init__(self, conduit: int, accepted: int, refused: int) -> None:
+        subject = Count(refused, "sample was", "samples were")
         super().__init__(
-            f"the window of conduit {conduit} is full: {refused} samples were refused; retry later or "
+            f"the window of conduit {conduit} is full: {subject} refused; retry later or "
             "choose another congestion policy"
         )
         self.conduit = conduit
@@ -72,7 +75,9 @@ class SamplesLostError(ConduitError):
     """Reliable samples were accepted but never acknowledged. They may or may not have arrived."""
 
     def __init__(self, samples: int, reason: str) -> None:
-        super().__init__(f"{samples} samples may not have arrived ({reason}): publish them again if they are needed")
+        super().__init__(
+            f"{Count(samples, 'sample')} may not have arrived ({reason}): publish them again if they are needed"
+        )
         self.samples = samples
         self.reason = reason
 

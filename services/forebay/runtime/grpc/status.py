@@ -10,6 +10,7 @@ from grpc import StatusCode
 from grpc.aio import AioRpcError
 
 from forebay.runtime.errors import FieldViolation, Resource, ServiceError, UnavailableError
+from forebay.util.plurals import Count
 
 DOMAIN = "forebay.dev"
 DETAILS_KEY = "grpc-status-details-bin"
@@ -25,7 +26,7 @@ def to_status(error: ServiceError, request_id: str = "") -> status_pb2.Status:
     violations, omitted = bad_request(error)
     message = truncate(error.message)
     if omitted:
-        message += f" (and {omitted} more fields)"
+        message += f" (and {Count(omitted, 'more field')})"
     status = status_pb2.Status(code=error.code.value[0], message=message)
     status.details.add().Pack(error_details_pb2.ErrorInfo(reason=error.reason, domain=DOMAIN, metadata=error.facts))
     if violations.field_violations:

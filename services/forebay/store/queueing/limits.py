@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from forebay.store.queueing.spec import QueueSpec
+from forebay.util.plurals import Count
 
 
 class QueueDepth(NamedTuple):
@@ -84,7 +85,7 @@ def refusal_reason(spec: QueueSpec, letters: int = 0) -> str:
         for limit, unit in ((spec.max_length, "messages"), (spec.max_bytes, "bytes"))
         if limit is not None
     ]
-    remedy = f"give its {letters} dead letters a target," if letters else "consume from it"
+    remedy = f"give its {Count(letters, 'dead letter')} a target," if letters else "consume from it"
     return f"queue {spec.name} is full ({' and '.join(limits)}): {remedy} or raise its limit, then republish"
 
 

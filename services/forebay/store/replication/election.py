@@ -16,6 +16,7 @@ from typing import NamedTuple
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.store.replication.lease import LeaseState, Position
 from forebay.store.replication.primary.disk_monitor import FAILING_SECONDS, FASTER
+from forebay.util.plurals import Count
 
 
 class Decision(NamedTuple):
@@ -118,9 +119,10 @@ def risks(own: pb.ReplicaStatus, replicas: Sequence[pb.ReplicaStatus], pods: Col
         found.append(f"{absent} did not answer, and may hold later messages.")
     for other in replicas:
         if other.name != own.name and other.has_data and (other.state.cluster or other.name) != own.state.cluster:
-            found.append(f"{other.name} holds {other.messages} messages that are not known to be of this cluster.")
+            content = Count(other.messages, "message that is", "messages that are")
+            found.append(f"{other.name} holds {content} not known to be of this cluster.")
         elif _position(other) > _position(own):
-            found.append(f"{other.name} has a later position, and holds {other.messages} messages.")
+            found.append(f"{other.name} has a later position, and holds {Count(other.messages, 'message')}.")
     return found
 
 

@@ -27,6 +27,7 @@ from forebay.store.replication.mirror.volume import Volume, boot_id
 from forebay.store.replication.primary.damage_survey import unrepaired
 from forebay.store.replication.primary.in_sync import MAX_WINDOW_BYTES
 from forebay.store.replication.primary.role import Primary, ServiceLinks
+from forebay.util.plurals import Count
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -158,7 +159,9 @@ class Pod:
             causes = "; ".join(f"{name}: {primary.connector.problems.get(name, 'catching up')}" for name in missing)
             yield Degradation("MirrorsMissing", f"not in sync, and so unable to take over: {causes}")
         if (waiting := primary.repairs.waiting) and (awaited := primary.awaited()):
-            more = f" and those of {len(waiting) - NAMES_SHOWN} more queues" if len(waiting) > NAMES_SHOWN else ""
+            more = (
+                f" and those of {Count(len(waiting) - NAMES_SHOWN, 'more queue')}" if len(waiting) > NAMES_SHOWN else ""
+            )
             problem = f"{', '.join(map(str, waiting[:NAMES_SHOWN]))}{more} cannot be read"
             yield Degradation("RepairPending", f"{problem}, and wait for a copy from {', '.join(awaited)}: {GIVE_UP}")
 

@@ -65,6 +65,10 @@ def test_replay_command_passes_its_options_to_the_job(options_of):
     assert (options.queue, options.where, options.address, options.run_id) == ([], "-priority<0", "again", "once")
 
 
+def test_replay_takes_the_routing_key_by_its_present_name(options_of):
+    assert options_of("replay --store s:1 --input lake --routing-key again").address == "again"
+
+
 def test_replay_rejects_an_empty_filter(options_of):
     with pytest.raises(InputError, match="empty"):
         options_of("replay --store s:1 --input lake --where ''")

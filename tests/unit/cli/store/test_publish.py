@@ -2,7 +2,7 @@ from pathlib import Path
 
 import pytest
 
-from forebay.cli.errors import InputError
+from forebay.cli.errors import CliError, InputError
 from forebay.cli.store.publish import MessageTemplate, outcome_counts, parse_headers, read_batches, read_bodies
 from forebay.client import PublishCounts
 
@@ -22,13 +22,13 @@ async def test_lines_option_reads_each_line_as_a_message_body(tmp_path):
 
 
 async def test_missing_body_file_is_an_error(tmp_path):
-    with pytest.raises(FileNotFoundError):
+    with pytest.raises(CliError, match="gone: No such file"):
         await bodies(paths=[tmp_path / "gone"])
 
 
-@pytest.mark.parametrize("name", ["gone", "."])
-async def test_a_wrong_path_is_found_before_anything_is_published(tmp_path, name):
-    with pytest.raises(OSError, match=tmp_path.name):
+@pytest.mark.parametrize(("name", "error"), [("gone", CliError), (".", OSError)])
+async def test_a_wrong_path_is_found_before_anything_is_published(tmp_path, name, error):
+    with pytest.raises(error, match=tmp_path.name):
         await anext(read_bodies(["first"], [tmp_path / name], lines=False))
 
 
@@ -69,3 +69,9 @@ def test_publish_counts_are_keyed_by_outcome_name():
 async def test_an_endless_line_is_refused_at_the_size_limit():
     with pytest.raises(InputError, match="/dev/zero: a message exceeds the limit"):
         await bodies(paths=[Path("/dev/zero")], lines=True)
+
+
+async def test_missing_file_has_the_remedy_of_the_calling_command(tmp_path):
+    with pytest.raises(CliError) as caught:
+        await anext(read_bodies([], [tmp_path / "21.5"], False, "Omit --file."))
+    assert caught.value.remedy == "Omit --file."

@@ -55,7 +55,7 @@ def article(
         ({"needs_distribution": True}, article(distributions=(b"world",)), "", ""),
         ({"path_identity": frozenset({"B.Example"})}, article(), "pathIdentity", "b.example"),
         ({"path_identity": frozenset({"c"}), "exclude_path": frozenset({"a.example"})}, article(), "excludePath", "a."),
-        ({"min_crossposts": 2}, article(), "minCrossposts", "1 groups, at least 2"),
+        ({"min_crossposts": 2}, article(), "minCrossposts", "1 group, at least 2"),
         ({"min_crossposts": 2}, article((b"a", b"b")), "", ""),
         ({"min_hops": 4}, article(), "minHops", "3 sites, at least 4"),
         ({"min_hops": 3}, article(), "", ""),

@@ -217,7 +217,7 @@ async def test_outcome_says_whether_a_connected_subscriber_got_the_message(store
 @pytest.mark.parametrize(
     ("fields", "reason"),
     [
-        ({}, "exchange 'amq.topic' in vhost '/' routes it to no queue: bind one, or use the exchange ''"),
+        ({}, "exchange 'amq.topic' in vhost '/' routes it to no queue: bind one, or set exchange=\"\""),
         ({"exchange": "amq.direct"}, "exchange 'amq.direct' in vhost '/' routes it to no queue: bind one"),
         ({"exchange": ""}, "the default exchange of vhost '/' has no queue of that name: declare it"),
         ({"address": "jobs", "only_queue": "other"}, "does not route it to the queue in only_queue: bind that"),

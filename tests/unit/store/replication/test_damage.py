@@ -245,7 +245,7 @@ def test_message_that_no_replica_can_read_is_a_loss_until_it_is_cleared():
         world.configure()
         await fail_over(world)
         assert losses(world) == {"source": 1}
-        assert "1 messages could not be read" in world.problems()[world.primary.name, "MessagesLost"]
+        assert "1 message could not be read" in world.problems()[world.primary.name, "MessagesLost"]
         await world.on(world.primary, world.primary.service._lifecycle.clear_losses())
         await fail_over(world)
         assert not losses(world)
@@ -325,7 +325,7 @@ def test_message_waits_for_the_mirror_that_is_away_while_the_others_are_served(s
             await world.until(lambda: world.primary)
             await asyncio.sleep(1)
         problem = world.problems()[world.primary.name, "RepairPending"]
-        assert f"1 messages of queue 'source' cannot be read, and wait for a copy from {mirror.name}" in problem
+        assert f"1 message of queue 'source' cannot be read, and wait for a copy from {mirror.name}" in problem
         assert not losses(world)
         await world.start()
         await settled(world)

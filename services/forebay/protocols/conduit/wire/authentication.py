@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from forebay.protocols.conduit.errors import SettingError
 from forebay.protocols.conduit.wire.header import AUTHENTICATED, ID_MASK, O
+from forebay.util.misuse import refuse_text
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -59,9 +60,10 @@ TOO_MANY_STREAMS: Final = Rejection("too many streams")
 
 
 def check_key(key_id: int, key: bytes) -> None:
-    """Raise `SettingError` if the key or its ID is invalid."""
+    """Raise `SettingError` if the key or its ID is invalid, and `TypeError` if the key is text."""
     if key_id not in KEY_IDS:
         raise SettingError(f"invalid key ID {key_id}: must be between 0 and 255")
+    refuse_text(f"key {key_id}", key)
     if len(key) not in KEY_SIZES:
         raise SettingError(f"key {key_id} is {len(key)} bytes long: use 16 to 64 random bytes")
 

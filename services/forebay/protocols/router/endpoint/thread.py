@@ -46,6 +46,7 @@ from forebay.protocols.router.skal import (
 from forebay.protocols.router.thread_queue import QueueLimits, ThreadQueue
 from forebay.runtime import Clock
 from forebay.runtime.arguments import as_seconds
+from forebay.util.misuse import not_bytes
 
 MAX_INCARNATIONS = 2**24
 """Incarnation numbers reserved for one thread's recipients."""
@@ -244,8 +245,12 @@ class Thread:
             self._post(to, name, body, fields, flags if flags & CONFIRM else flags | PROMPT_RECEIPT, ttl, 0)
             self._recipients.outbox(to).confirmations.add(marker.sequence, settle, handled=handled and not multicast)
         else:
+            try:
+                body = bytes(body)
+            except TypeError:
+                raise not_bytes("body", body) from None
             head = to.head._replace(ttl=ttl, flags=flags)
-            message = Message(head, marker.sequence, name, bytes(body), fields and check_fields(fields))
+            message = Message(head, marker.sequence, name, body, fields and check_fields(fields))
             to.sequence += 1
             to.target.push_confirmed(message, self, settle)
         return outcome
@@ -405,13 +410,17 @@ class Thread:
         target = recipient.target
         if target is None:
             return self._post(recipient, name, body, fields, flags, ttl, correlation, deadline)
+        try:
+            body = bytes(body)
+        except TypeError:
+            raise not_bytes("body", body) from None
         recipient.sequence = sequence = recipient.sequence + 1
         head = recipient.head
         if deadline:
             head = Header(self.address, recipient.address, recipient.number, ttl, flags, deadline)
         elif head.flags != flags or head.ttl != ttl:
             head = recipient.head = Header(self.address, recipient.address, recipient.number, ttl, flags)
-        target.push(Message(head, sequence, name, bytes(body), fields and check_fields(fields), correlation), self)
+        target.push(Message(head, sequence, name, body, fields and check_fields(fields), correlation), self)
         return _new_tuple(Marker, (self.address, recipient.number, sequence))
 
     def _post(
@@ -426,12 +435,14 @@ class Thread:
         deadline: float = 0.0,
     ) -> Marker:
         """Send through the router."""
+        try:
+            body = bytes(body)
+        except TypeError:
+            raise not_bytes("body", body) from None
         outbox = recipient.outbox or self._recipients.outbox(recipient)
         if outbox.full:
             self._check_overflow(outbox)
-        sequence = outbox.put(
-            name, bytes(body), fields and check_fields(fields), ttl, int(flags), correlation, deadline
-        )
+        sequence = outbox.put(name, body, fields and check_fields(fields), ttl, int(flags), correlation, deadline)
         if not outbox.queued:
             recipient.used = self._process.now
             self._process.outgoing.ready(outbox)
@@ -454,6 +465,10 @@ class Thread:
         deadline: float = 0.0,
     ) -> Marker:
         """Send to one member of a group. A failure goes to `outcome`, or is reported according to the flags."""
+        try:
+            body = bytes(body)
+        except TypeError:
+            raise not_bytes("body", body) from None
         self._check_overflow(balancer)
         marker, group = Marker(self.address, balancer.incarnation, balancer.next), balancer.recipient
 
@@ -463,7 +478,7 @@ class Thread:
             elif failure:
                 self.dropped(undelivered(failure, marker, group), flags)
 
-        balancer.put(bytes(body), fields and check_fields(fields), ttl, int(flags), correlation, settle, deadline)
+        balancer.put(body, fields and check_fields(fields), ttl, int(flags), correlation, settle, deadline)
         if balancer.full:
             self.gate.sent(balancer, len(body))
             self.gate.pause(balancer)

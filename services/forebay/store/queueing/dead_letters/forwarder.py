@@ -190,7 +190,7 @@ def _no_route(source: QueueSpec, letter: pb.Message) -> str:
     if not source.has_dead_letter_target:
         return "the queue has no dead-letter target any more: give it one, or purge"
     if letter.deaths and not letter.HasField("exchange"):
-        return f"no queue is bound to the dead-letter address {letter.address}: create or reattach one"
+        return f"no queue is bound to the dead-letter routing key {letter.address}: create or reattach one"
     exchange = letter.exchange if letter.HasField("exchange") else TOPIC_EXCHANGE
     return (
         f"exchange {exchange!r} is missing or has no queue for the routing key {letter.address!r}: bind one, or purge"

@@ -4,6 +4,7 @@ from math import inf
 
 from forebay.store.backing.run import Run, Span
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
+from forebay.util.plurals import Count
 
 FIRST_DELAY = 1.0
 MAX_DELAY = 600.0
@@ -49,7 +50,9 @@ class OversizedMessages:
         if not self.sizes:
             return ""
         needed = max(self.sizes.values()) + ENVELOPE_BYTES
+        subject = Count(len(self.sizes), "message exceeds", "messages exceed")
+        verb = "is" if subject.number == 1 else "are"
         return (
-            f"{len(self.sizes)} messages exceed a consumer's receive limit, and are held back: "
+            f"{subject} a consumer's receive limit, and {verb} held back: "
             f"raise the limit of its gRPC channel and its max_response_bytes to at least {needed}"
         )

@@ -43,6 +43,7 @@ def _reason(exchange: str, only_queue: str) -> str:
         problem = f"{describe('exchange', exchange)} does not route it to the queue in only_queue"
         return f"{problem}: bind that queue, or omit the field"
     if not name:
-        return f"the default exchange of vhost '{host}' has no queue of that name: declare it, or correct the address"
-    remedy = "bind one, or use the exchange '' to publish to a queue by its name"
+        problem = f"the default exchange of vhost '{host}' has no queue of that name"
+        return f"{problem}: declare it, or correct the routing key"
+    remedy = 'bind one, or set exchange="" to publish to a queue by its name'
     return f"{describe('exchange', exchange)} routes it to no queue: {remedy}"
