@@ -199,13 +199,13 @@ def plain_archive(store: StoreServiceStub, file: Path) -> None:
     store.CommitPositions(pb.CommitPositionsRequest(queue=QUEUE, token=token, positions=[level.next]))
 
 
-def plain_replay(store: StoreServiceStub, file: Path) -> None:
+def plain_replay(store: StoreServiceStub, file: Path, publisher: str = "plain") -> None:
     """Publish the file's rows on one stream, and wait for their confirms."""
 
     def requests() -> Iterator[pb.PublishRequest]:
         first = 1
         for batch in pq.ParquetFile(file).iter_batches(BATCH, columns=["address", "priority", "headers", "body"]):
-            request = pb.PublishRequest(publisher="plain", first=first)
+            request = pb.PublishRequest(publisher=publisher, first=first)
             for address, priority, headers, body in zip(*batch.to_pydict().values(), strict=True):
                 request.messages.add(address=address, priority=priority, headers=dict(headers), body=body)
             first += len(batch)

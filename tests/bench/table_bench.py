@@ -104,12 +104,12 @@ def session(cores):
         process = psutil.Process(driver.pid)
         return {each.pid: sum(each.cpu_times()[:2]) for each in (process, *process.children(recursive=True))}
 
-    def run(*words, misfits):
+    def run(*words, misfits=None):
         before = used()
         began = time.perf_counter()
         print(json.dumps(list(map(str, words))), file=driver.stdin, flush=True)
         figures = json.loads(driver.stdout.readline())
-        assert (figures["rows"], figures["bodyErrors"], figures["failures"]) == (ROWS, misfits, []), figures
+        assert (figures["rows"], figures.get("bodyErrors"), figures["failures"]) == (ROWS, misfits, []), figures
         return sum(seconds - before.get(pid, 0) for pid, seconds in used().items()), time.perf_counter() - began
 
     command = [sys.executable, "-c", DRIVER, str(cores)]

@@ -119,8 +119,9 @@ bench-tables: venv ## Measure typed archives and backfills against version 0.3.0
 	$(BENCH) bench.reread_bench $(ARGS)
 
 .PHONY: bench-archives
-bench-archives: venv ## Measure an archive's start and steady rate, its commits as the table grows, and real protobuf
+bench-archives: venv ## Measure an archive's start and steady rate, a replay's steady rate, commits as the table grows, and real protobuf
 	$(BENCH) bench.archive_rate_bench $(ARGS)
+	$(BENCH) bench.replay_rate_bench $(ARGS)
 	$(BENCH) bench.table_growth_bench
 
 .PHONY: bench-links
