@@ -10,6 +10,7 @@ from forebay.client.sync import SyncStore
 from forebay.testing import TemporaryStore
 from integration.backup.test_s3_access import LOCATION, FakeCloud
 from integration.runtime.test_tracing import collector
+from package.executors import install_executor
 from package.imports import missing_libraries
 from package.shell import LONG_TIMEOUT, PROGRAMS, TIMEOUT, project, warnings_in
 from support.common.environment import CHECKOUT
@@ -117,7 +118,7 @@ def hide_java(shell):
     shell.environment.pop("JAVA_HOME", None)
 
 
-def test_spark_extra_runs_the_jobs_and_the_connector_on_its_own_java(installed):
+def test_spark_extra_runs_the_jobs_and_the_connector_on_its_own_java(installed, client_wheel):
     hide_java(installed)
     installed("forebay init outfeed demo")
     assert "pyspark" in installed.remedy("python -m forebay_spark --help", 1)
@@ -137,6 +138,10 @@ def test_spark_extra_runs_the_jobs_and_the_connector_on_its_own_java(installed):
 
     python = write_python_wrapper(installed.directory, installed.directory / "venv/bin/python")
     installed.environment["PYSPARK_PYTHON"] = str(python)
+    light_python = install_executor(installed, client_wheel)
+    hint = installed(f"{light_python} -c 'from forebay.util.extras import *; print(install_hint(\"aws\"))'").stdout
+    assert "botocore" in hint
+    installed.environment["LIGHT_PYTHON"] = str(write_python_wrapper(installed.directory / "executor", light_python))
     with TemporaryStore(["orders", "clicks", "readings"]) as server, SyncStore(server.address) as store:
         store.publish("clicks", '{"page": 1}')
         assert "page BIGINT" in installed(f"forebay spark preview --store {server.address} --queue clicks").stdout

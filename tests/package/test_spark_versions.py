@@ -8,6 +8,7 @@ import os
 
 import pytest
 
+from package.executors import install_executor
 from package.shell import LONG_TIMEOUT, PROGRAMS, project
 from support.common.environment import CHECKOUT
 from support.spark.queues import blocking_store
@@ -27,19 +28,18 @@ def test_the_executors_distribution_has_the_same_version_and_license():
 
 def test_an_existing_pyspark_is_kept_and_works_with_light_executors(installed, tmp_path, wheel, client_wheel):
     shell = installed
-    shell('uv venv --python "$PYTHON" executor')
     # Alone, because uv may download and build it again to learn its dependencies.
     shell(f"uv pip install --no-deps {UNCOMPRESSED} pyspark=={VERSION}", timeout=LONG_TIMEOUT)
     shell(f'uv pip install {UNCOMPRESSED} "{wheel}[spark]"', timeout=LONG_TIMEOUT)
-    shell(f'uv pip install --python executor {client_wheel} "$CHECKOUT/spark"')
-    shell("ln -s $PWD/venv/lib/*/site-packages/pyspark $PWD/venv/lib/*/site-packages/py4j executor/lib/*/site-packages")
+    python = install_executor(shell, client_wheel)
+    shell("uv pip uninstall --python executor deltalake obstore")  # as release 0.6.0 installed it
     (tmp_path / "store").mkdir()
     server = StoreServer(tmp_path / "store")
     server.queue("orders")
     server.queue("clicks")
     with blocking_store(server) as store:
         store.publish("clicks", [b"one", b"two"])
-        shell.environment["PYSPARK_PYTHON"] = f"{tmp_path}/executor/bin/python"
+        shell.environment["PYSPARK_PYTHON"] = str(python)
         shell(f"python {PROGRAM} {server.address} $PWD 2>&1", timeout=LONG_TIMEOUT)
     seen = json.loads((tmp_path / "seen.json").read_text())
     streamed = seen.pop("streamed")

@@ -3,7 +3,7 @@
 import re
 import shlex
 import sys
-from importlib.metadata import requires
+from importlib.metadata import PackageNotFoundError, requires
 from importlib.util import find_spec
 
 
@@ -12,11 +12,18 @@ def install_command(extra: str) -> str:
 
     It names the extra's packages and not `forebay[extra]`, because Forebay is not on PyPI.
     """
-    declared = (requirement.partition(";") for requirement in requires("forebay") or ())
+    declared = (requirement.partition(";") for requirement in _requirements())
     packages = [package.strip() for package, _, marker in declared if re.search(f"extra == .{extra}.$", marker)]
     if find_spec("pip"):
         return shlex.join([sys.executable, "-m", "pip", "install", *packages])
     return shlex.join(["uv", "pip", "install", "--python", sys.executable, *packages])
+
+
+def _requirements() -> list[str]:
+    try:
+        return requires("forebay") or []
+    except PackageNotFoundError:  # Spark's executors
+        return requires("forebay-spark") or []
 
 
 def install_hint(extra: str) -> str:
