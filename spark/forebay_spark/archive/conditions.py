@@ -1,4 +1,4 @@
-"""Reads the conditions of DELETE statements from a table's log, and evaluates them as deltalake does."""
+"""Reads the conditions of DELETE statements from a table's log, and evaluates conditions with deltalake's SQL."""
 
 import json
 import re
@@ -8,17 +8,20 @@ from typing import Any, NamedTuple
 
 import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
-import pyarrow.parquet as pq  # type: ignore[import-untyped]
-from deltalake import DeltaTable, write_deltalake
+from deltalake import DeltaTable, QueryBuilder, write_deltalake
 from numpy.typing import NDArray
 
+from forebay_spark.archive.condition_text import prepare
 from forebay_spark.archive.delta_actions import ENGINE
 from forebay_spark.archive.table import delta_errors
 from forebay_spark.errors import StorageError
 
 _INDEX = "forebay_row_index"
+_SCRATCH = "forebay_scratch"
+_MALFORMED = "the condition is not one SQL expression: check its keywords and parentheses"
 _SPARK_COLUMN_ID = re.compile(r"#\d+L?")
 _DATE = re.compile(r"\d{4}-\d\d-\d\d")
+_SPARK_LITERAL = re.compile(rf"{_DATE.pattern}|(?<!\w)-?\d+")
 _SPARK_TOKEN = re.compile(r"[(),]|[^ (),]+")
 _EXACT_SPARK_TOKEN = re.compile(
     rf"<=>|[<>]=?|=|[(),]|AND|OR|NOT|IN|true|false|0|-?[1-9]\d*|{_DATE.pattern}|[A-Za-z_]\w*{_SPARK_COLUMN_ID.pattern}"
@@ -59,7 +62,7 @@ def _spark_condition(logged: Any) -> str:
     condition = " AND ".join(f"({part})" for part in parts) or "true"
     if not all(map(_EXACT_SPARK_TOKEN.fullmatch, _SPARK_TOKEN.findall(condition))):
         raise ConditionError("the logged condition is ambiguous")
-    return _DATE.sub(r"'\g<0>'", _SPARK_COLUMN_ID.sub("", condition))
+    return _SPARK_LITERAL.sub(r"'\g<0>'", _SPARK_COLUMN_ID.sub("", condition))
 
 
 def check_condition(schema: pa.Schema, condition: str) -> None:
@@ -70,18 +73,24 @@ def check_condition(schema: pa.Schema, condition: str) -> None:
 def remaining_rows(rows: pa.Table, condition: str) -> NDArray[np.bool_]:
     """Return whether each row stays. Raises `ConditionError` or `StorageError`.
 
-    A scratch table gives the condition the meaning that it has in Delta.
+    This is a query, because deltalake's `delete` ignores the text after a typing error, drops the fraction of a number
+    that is compared with integers, and refuses maps and many functions.
     """
-    stays = np.zeros(len(rows), np.bool_)
     with TemporaryDirectory(prefix="forebay-") as directory:
         with delta_errors("examine the rows to delete"):
             write_deltalake(directory, rows.append_column(_INDEX, pa.array(np.arange(len(rows)))))
-            scratch = DeltaTable(directory)
+            engine = QueryBuilder().register(_SCRATCH, DeltaTable(directory))
         try:
+            # Unlike parentheses or a plain WHERE, CASE admits nothing but one whole expression.
+            selection = f"CASE WHEN {prepare(condition, rows.column_names)}\nTHEN {_INDEX} END IS NOT NULL"
             with delta_errors("apply the condition"):
-                scratch.delete(condition)
-        except (StorageError, ValueError) as error:
-            raise ConditionError(str(error)) from None
-        for uri in scratch.file_uris():
-            stays[pq.ParquetFile(uri).read([_INDEX])[_INDEX].to_numpy()] = True
+                query = f"SELECT {_INDEX} FROM {_SCRATCH} WHERE {selection}"  # noqa: S608 - the caller's own SQL
+                matches = pa.table(engine.execute(query).read_all())
+        except StorageError as error:
+            is_malformed = "ParserError" in str(error)  # its message points at the words around the condition
+            raise ConditionError(_MALFORMED if is_malformed else str(error)) from None
+        except ValueError as error:
+            raise ConditionError(f"cannot apply the condition: {error}") from None
+    stays = np.ones(len(rows), np.bool_)
+    stays[matches[_INDEX].to_numpy()] = False
     return stays

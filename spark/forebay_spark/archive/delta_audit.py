@@ -14,7 +14,7 @@ from forebay_spark.archive.commit_copies import CommitCopy
 from forebay_spark.archive.delta_actions import append_entries
 from forebay_spark.archive.delta_deletion import TableDeletion
 from forebay_spark.archive.delta_log import Change, DeltaLog, Revision
-from forebay_spark.archive.delta_records import Records
+from forebay_spark.archive.delta_records import Records, lasting_transaction
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.gaps import Cause, Gap, append_gap
 from forebay_spark.archive.lost_rows import LostRows, removed_rows
@@ -45,7 +45,7 @@ class Audit:
 
     def transactions(self) -> list[Transaction]:
         """Return what a commit must include, so that the next run does not search the same versions."""
-        return [] if self._examined is None else [Transaction(_EXAMINED, self._examined)]
+        return [] if self._examined is None else [lasting_transaction(_EXAMINED, self._examined)]
 
     def run_if_due(self) -> None:
         """Check the recent commits, if `is_due` was set since the last call."""

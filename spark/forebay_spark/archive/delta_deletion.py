@@ -9,9 +9,11 @@ from uuid import uuid4
 import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable
 
+from forebay_spark.archive.condition_text import can_skip_files, prepare
 from forebay_spark.archive.conditions import check_condition
 from forebay_spark.archive.delta_actions import change_data_entry
 from forebay_spark.archive.delta_log import DeltaLog, Revision
+from forebay_spark.archive.delta_properties import has_change_feed
 from forebay_spark.archive.delta_protocol import check_removals
 from forebay_spark.archive.delta_rewrites import Replacement, Rewrite
 from forebay_spark.archive.destination import Destination
@@ -25,6 +27,8 @@ from forebay_spark.runtime.locations import Location
 MAX_PASSES = 10
 TASKS_PER_CORE = 8
 """The tasks of one Spark job."""
+NULL_PARTITION = "__HIVE_DEFAULT_PARTITION__"
+"""Names the directory of rows without a queue or date, so that no reader takes their partition from its name."""
 
 
 class TableDeletion:
@@ -47,11 +51,7 @@ class TableDeletion:
         with self._log.latest() as table:
             check_removals(table, self._root, [{"remove": {"dataChange": True}}])
             schema = table_schema(table)
-            has_null_partitions = any(None in each.values() or "" in each.values() for each in table.partitions())
         check_condition(schema, self._condition)
-        if has_null_partitions:  # only other engines write such files
-            condition = f"({self._condition}\n) AND (queue IS NULL OR date IS NULL)"
-            self._deleted += self._log.update(lambda latest: latest.delete(condition)).get("num_deleted_rows") or 0
         self._pass()
         for _ in range(MAX_PASSES):
             if self._pass():
@@ -65,14 +65,15 @@ class TableDeletion:
         """Rewrite the files that have matching rows, and return whether all of them were replaced."""
         with self._log.latest() as table:
             schema = table_schema(table)
-            has_feed = table.metadata().configuration.get("delta.enableChangeDataFeed", "").lower() == "true"
-            files = {StoredFile(each.location, each.queue, each.date): each for each in self._candidates(table)}
+            has_feed = has_change_feed(table)
+            files = {StoredFile(each.location, *each.partition): each for each in self._candidates(table, schema)}
         tag = uuid4().hex[:12]
         tasks = {}
         for file, kept in kept_rows(self._destination, schema, list(files), [self._condition]):
             if kept.false_count:
-                target = replace(self._destination.table_target(file.queue), tag=tag)
-                feed = replace(target, directory=QueueLayout(self._root / "_change_data", file.queue).table_data)
+                name = files[file].queue if files[file].is_replaceable else NULL_PARTITION
+                target = replace(self._destination.table_target(name), tag=tag)
+                feed = replace(target, directory=QueueLayout(self._root / "_change_data", name).table_data)
                 tasks[files[file]] = FilterTask(file, kept, schema, target, feed if has_feed else None)
             else:
                 self._clean.add(file.location)
@@ -81,14 +82,15 @@ class TableDeletion:
         self._clean.update(file.location for rewrite in replaced for file in rewrite.new)
         return len(replaced) == len(tasks)
 
-    def _candidates(self, table: DeltaTable) -> list[TableFile]:
+    def _candidates(self, table: DeltaTable, schema: pa.Schema) -> list[TableFile]:
         """Return the files that are not examined yet, unless their statistics rule out a match."""
-        files = [
-            each for each in table_files(table, self._root) if each.is_replaceable and each.location not in self._clean
-        ]
+        files = [each for each in table_files(table, self._root) if each.location not in self._clean]
+        condition = prepare(self._condition, schema.names)
+        if not can_skip_files(condition):
+            return files
         try:
             with delta_errors("skip files"):
-                names = {uri.rpartition("/")[2] for uri in table.file_uris(file_pruning_predicate=self._condition)}
+                names = {uri.rpartition("/")[2] for uri in table.file_uris(file_pruning_predicate=condition)}
         except (StorageError, ValueError):  # it skips files only by simple conditions
             return files
         names |= set(map(unquote, names))
@@ -99,13 +101,13 @@ class TableDeletion:
         replacement = Replacement(self._root, data_change=True)
         changes: dict[TableFile, list[DataFile]] = {}
 
-        def prepare(table: DeltaTable) -> Revision | None:
+        def revise(table: DeltaTable) -> Revision | None:
             if not set(schema) <= set(table_schema(table)):  # a column was widened
                 replacement.rewrites.clear()
             if (revision := replacement.prepare(table)) is None:
                 return None
             replaced = (rewrite.old[0] for rewrite in replacement.rewrites)
-            feed = [change_data_entry(self._root, old.queue, file) for old in replaced for file in changes[old]]
+            feed = [change_data_entry(self._root, old, file) for old in replaced for file in changes[old]]
             return Revision([*revision.entries, *feed], self._condition)
 
         try:
@@ -116,7 +118,7 @@ class TableDeletion:
             raise
         try:
             self._log.reload()
-            self._log.commit(prepare)
+            self._log.commit(revise)
         except (BusyError, ArchiveError):  # after any other error, the commit may still arrive
             self._discard(tasks.values(), ())
             raise
@@ -137,7 +139,9 @@ class TableDeletion:
     def _discard(self, tasks: Collection[FilterTask], used: Collection[Location]) -> None:
         """Delete the other files of these tasks, also those of their failed attempts."""
         storage = self._destination.storage
-        targets = ((target, task.file.date) for task in tasks for target in (task.target, task.changes) if target)
+        targets = (
+            (target, task.file.directory_date) for task in tasks for target in (task.target, task.changes) if target
+        )
         for directory, tag in {(target.directory / f"{DATE_PREFIX}{day}", target.tag) for target, day in targets}:
             with suppress(OSError):  # the vacuum deletes what remains
                 for file in storage.files(directory):

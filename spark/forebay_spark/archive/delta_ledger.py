@@ -13,6 +13,7 @@ from forebay_spark.archive.commit_group import CommitGroup, Submission
 from forebay_spark.archive.delta_actions import add_action
 from forebay_spark.archive.delta_audit import Audit
 from forebay_spark.archive.delta_log import Change, DeltaLog
+from forebay_spark.archive.delta_properties import retention
 from forebay_spark.archive.delta_records import Record, Records
 from forebay_spark.archive.delta_schema import add_optional_columns
 from forebay_spark.archive.destination import Count, Destination, RulesChangedError
@@ -20,7 +21,7 @@ from forebay_spark.archive.files import DataFile, Target
 from forebay_spark.archive.progress import ArchiveError, Progress
 from forebay_spark.archive.rows import TableRows
 from forebay_spark.archive.sources import Source
-from forebay_spark.archive.table import retention, table_schema
+from forebay_spark.archive.table import table_schema
 from forebay_spark.errors import BusyError
 
 Batch = Callable[[DeltaTable, Records], Sequence[AddAction]]

@@ -5,7 +5,7 @@ import logging
 import random
 import threading
 import time
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple, TypeVar
@@ -18,7 +18,8 @@ from forebay.api.table_schema import Column
 from forebay.runtime import ForebayError
 from forebay_spark.archive.columns import PARTITION_COLUMNS, full_schema
 from forebay_spark.archive.commit_copies import CommitCopies
-from forebay_spark.archive.delta_actions import Entry, append_entries, commit_entry
+from forebay_spark.archive.delta_actions import Entry, append_entries, commit_entry, metadata_entry
+from forebay_spark.archive.delta_properties import checkpoint_interval, respelled_retention
 from forebay_spark.archive.delta_protocol import check_removals, check_writable
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import sync
@@ -34,8 +35,6 @@ T = TypeVar("T")
 
 COMMIT_ATTEMPTS = 30
 MAX_BACKOFF_SECONDS = 2.0
-CHECKPOINT_VERSIONS = 100
-"""The distance between checkpoints, unless the table sets `delta.checkpointInterval`."""
 SYNCED_VERSIONS = 20
 """Versions before the loaded one that are made durable, in case their writer was killed before it did so."""
 
@@ -138,7 +137,7 @@ class DeltaLog:
             data = "".join(f"{json.dumps(entry, separators=(',', ':'))}\n" for entry in entries).encode()
             self._write(version, data)
             self.copies.add(str(table.metadata().id), version, data)
-            self._needs_checkpoint |= (version + 1) % _checkpoint_interval(table) == 0
+            self._needs_checkpoint |= (version + 1) % checkpoint_interval(table) == 0
 
         self.update(attempt)
         if self._needs_checkpoint:
@@ -147,6 +146,10 @@ class DeltaLog:
                 self.checkpoint()
             except (ForebayError, OSError) as error:  # the commit has succeeded nevertheless
                 log.warning("the table's log gets no checkpoint this time: %s", error)
+
+    def set_properties(self, choose: Callable[[DeltaTable], Mapping[str, str]]) -> None:
+        """Commit the properties that a function returns, if any. deltalake's own call would also clean the log."""
+        self.commit(lambda table: Revision([metadata_entry(table, chosen)]) if (chosen := choose(table)) else None)
 
     def update(self, operation: Callable[[DeltaTable], T]) -> T:
         """Apply an operation to the latest version, again and again while it conflicts with other writers."""
@@ -165,6 +168,7 @@ class DeltaLog:
     def checkpoint(self) -> None:
         """Summarize the latest version, without which no earlier one can ever leave the log."""
         self.reload()
+        self.set_properties(respelled_retention)  # or the checkpoint would forget files that are still retained
         with self.latest() as table:
             file = self._destination.root / LOG / f"{table.version():020}.checkpoint.parquet"
             if not self._destination.storage.exists(file):
@@ -209,8 +213,3 @@ def _entries(change: Change | Revision) -> list[Entry]:
         return [commit_entry("WRITE", {"mode": "Append"}), *append_entries(change.actions, change.transactions)]
     summary = commit_entry("DELETE", {"predicate": change.condition}) if change.condition else commit_entry("WRITE", {})
     return [summary, *change.entries]
-
-
-def _checkpoint_interval(table: DeltaTable) -> int:
-    text = table.metadata().configuration.get("delta.checkpointInterval", "")
-    return (text.isdecimal() and int(text)) or CHECKPOINT_VERSIONS

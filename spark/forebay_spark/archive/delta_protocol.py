@@ -4,7 +4,8 @@ import json
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from forebay_spark.archive.progress import ArchiveError
+from forebay_spark.archive.delta_properties import is_append_only, maps_columns
+from forebay_spark.archive.progress import START_ELSEWHERE, ArchiveError
 from forebay_spark.runtime.locations import Location
 
 if TYPE_CHECKING:
@@ -19,8 +20,10 @@ _COLUMN_FEATURES = {"delta.generationExpression": "generatedColumns", "delta.ide
 WRITER_FEATURES = {
     *READER_FEATURES,
     *_COLUMN_FEATURES.values(),
-    *("appendOnly", "changeDataFeed", "checkConstraints", "domainMetadata", "invariants"),
+    *("appendOnly", "changeDataFeed", "checkConstraints", "checkpointProtection", "domainMetadata", "invariants"),
 }
+DROPPABLE_FEATURES = {"columnMapping", "deletionVectors", "inCommitTimestamp", "typeWidening", "typeWidening-preview"}
+"""The unsupported features that delta-spark 4.0.1 can remove from a table."""
 _CONSTRAINT_PREFIX = "delta.constraints."
 
 
@@ -28,7 +31,7 @@ def check_readable(table: "DeltaTable", root: Location) -> None:
     """Raise `ArchiveError` unless the table's files can be read as they are."""
     protocol = table.protocol()
     unknown = set(protocol.reader_features or ()) - READER_FEATURES
-    if table.metadata().configuration.get("delta.columnMapping.mode", "none").lower() != "none":
+    if maps_columns(table):
         unknown.add("columnMapping")
     if protocol.min_reader_version > MAX_READER_VERSION:
         unknown.add(f"reader version {protocol.min_reader_version}")
@@ -46,11 +49,6 @@ def check_writable(table: "DeltaTable", root: Location) -> None:
     _refuse(unknown, root)
 
 
-def is_append_only(table: "DeltaTable") -> bool:
-    """Return whether the table's rows must not change."""
-    return table.metadata().configuration.get("delta.appendOnly", "").lower() == "true"
-
-
 def check_removals(table: "DeltaTable", root: Location, entries: Iterable[Mapping[str, Mapping[str, Any]]]) -> None:
     """Raise `ArchiveError` if entries of the log would change the rows of an append-only table."""
     if is_append_only(table) and any(entry.get("remove", {}).get("dataChange") for entry in entries):
@@ -58,11 +56,13 @@ def check_removals(table: "DeltaTable", root: Location, entries: Iterable[Mappin
 
 
 def _refuse(features: set[str], root: Location) -> None:
-    if features:
-        raise ArchiveError(
-            f"the table {root} requires {', '.join(sorted(features))}, which Forebay does not support: "
-            "use ALTER TABLE ... DROP FEATURE, or archive to another location"
-        )
+    if not features:
+        return
+    remedy = START_ELSEWHERE
+    if features <= DROPPABLE_FEATURES:
+        remedy = f"use ALTER TABLE ... DROP FEATURE in delta-spark 4.0.1 or later, or {remedy}"
+    names = ", ".join(sorted(features))
+    raise ArchiveError(f"the table {root} requires {names}, which Forebay does not support: {remedy}")
 
 
 def constraints(table: "DeltaTable") -> dict[str, str]:

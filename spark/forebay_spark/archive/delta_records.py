@@ -11,11 +11,12 @@ from collections.abc import Iterable, Mapping
 
 from deltalake import DeltaTable, Transaction
 
-from forebay_spark.archive.progress import ArchiveError, Progress, QueueLayout
+from forebay_spark.archive.progress import START_ELSEWHERE, ArchiveError, Progress, QueueLayout
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import Storage
 
 _PREFIX = "forebay/"
+_END_OF_TIME_MS = 253_402_300_799_000
 
 Record = Mapping[str, Progress]
 """The progress of one queue name, by Store."""
@@ -35,7 +36,7 @@ def read_record(storage: Storage, layout: QueueLayout, number: int) -> dict[str,
     except (FileNotFoundError, ValueError, KeyError, TypeError, AttributeError) as error:
         problem = "it is missing" if isinstance(error, FileNotFoundError) else error
         raise ArchiveError(
-            f"cannot read {file} ({problem}): upgrade Forebay, restore it from a backup, or archive to another location"
+            f"cannot read {file} ({problem}): upgrade Forebay, restore it from a backup, or {START_ELSEWHERE}"
         ) from None
 
 
@@ -45,7 +46,15 @@ def write_record(storage: Storage, layout: QueueLayout, previous: int, record: R
     number = max(previous, time.time_ns() // 1000) + 1 + secrets.randbelow(1_000_000)
     data = json.dumps({"stores": {store: progress.to_json() for store, progress in record.items()}})
     storage.replace(layout.positions / f"{number}.json", data.encode() + b"\n", None)
-    return Transaction(_application_id(layout.queue), number)
+    return lasting_transaction(_application_id(layout.queue), number)
+
+
+def lasting_transaction(application_id: str, number: int) -> Transaction:
+    """Return a transaction that `delta.setTransactionRetentionDuration` cannot expire.
+
+    With that property, delta-spark forgets the transactions that are older, and at once those that have no time.
+    """
+    return Transaction(application_id, number, _END_OF_TIME_MS)
 
 
 def largest_body(table: DeltaTable, storage: Storage, root: Location, queues: Iterable[str]) -> int:

@@ -43,7 +43,7 @@ def repair_statistics(destination: Destination, log: DeltaLog, stopping: Callabl
             actions = dict(pool.map(describe, pending[start : start + FILES_PER_COMMIT]))
         log.commit(partial(_of_live_files, root, actions))
     if wanted and wanted != listed:
-        log.update(lambda latest: latest.alter.set_table_properties({STATISTICS_PROPERTY: ",".join(wanted)}))
+        log.set_properties(lambda _: {STATISTICS_PROPERTY: ",".join(wanted)})
 
 
 def _of_live_files(root: Location, actions: Mapping[Location, Entry], table: DeltaTable) -> Revision | None:
@@ -56,7 +56,7 @@ def _describe(access: ArrowFiles, file_system: Any, schema: pa.Schema, file: Tab
         is_own = UNIQUE_NAME.fullmatch(file.location.name)
         footer = parquet.metadata if is_own else _measure(parquet, bounded_columns(schema))
     described = DataFile(file.location, file.date, file.size, footer)
-    return file.location, add_entry(file.logged_path, file.queue, described, schema, data_change=False)
+    return file.location, add_entry(file.logged_path, file.partition, described, schema, data_change=False)
 
 
 def _measure(parquet: pq.ParquetFile, columns: pa.Schema) -> pq.FileMetaData:

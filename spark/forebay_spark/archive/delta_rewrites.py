@@ -10,8 +10,9 @@ from deltalake import DeltaTable
 from forebay.runtime import ForebayError
 from forebay_spark.archive.delta_actions import Entry, add_entry, logged_path, remove_entry
 from forebay_spark.archive.delta_log import Revision
+from forebay_spark.archive.delta_properties import retention
 from forebay_spark.archive.files import DataFile
-from forebay_spark.archive.table import TableFile, live_paths, retention, table_schema
+from forebay_spark.archive.table import TableFile, live_paths, table_schema
 from forebay_spark.archive.tasks import SparkStoppedError
 from forebay_spark.runtime.locations import Location
 
@@ -26,8 +27,10 @@ class Rewrite(NamedTuple):
 
     def entries(self, root: Location, schema: pa.Schema, *, data_change: bool) -> Iterator[Entry]:
         """Yield the entries of the log that make the exchange."""
+        first = self.old[0]
         for file in self.new:
-            yield add_entry(logged_path(root, file), self.old[0].queue, file, schema, data_change=data_change)
+            partition = (first.queue, file.date) if first.is_replaceable else first.partition
+            yield add_entry(logged_path(root, file), partition, file, schema, data_change=data_change)
         yield from (remove_entry(file, data_change=data_change) for file in self.old)
 
 

@@ -11,14 +11,15 @@ from deltalake import DeltaTable, Schema
 
 from forebay.runtime import ForebayError
 from forebay_spark.archive.columns import file_schema, optional_fields
-from forebay_spark.archive.delta_actions import Entry
+from forebay_spark.archive.delta_actions import Entry, metadata_entry
 from forebay_spark.archive.delta_log import DeltaLog, Revision
+from forebay_spark.archive.delta_properties import retention
 from forebay_spark.archive.delta_rewrites import Rewrite
 from forebay_spark.archive.delta_settings import TableOptions
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import DataFile, verify_files
 from forebay_spark.archive.progress import WORK, ArchiveError
-from forebay_spark.archive.table import TableFile, retention, table_files, table_schema
+from forebay_spark.archive.table import TableFile, table_files, table_schema
 from forebay_spark.archive.tasks import MergeTask, SparkStoppedError, run_here
 from forebay_spark.archive.widening import needs_copy
 from forebay_spark.errors import OptionError
@@ -33,7 +34,9 @@ DRIVER_BYTES = 8 << 20
 
 
 def apply_options(destination: Destination, delta_log: DeltaLog, options: TableOptions, queues: Sequence[str]) -> None:
-    """Store a run's options in one commit. Raises `ForebayError` or `OSError`, and then has changed nothing."""
+    """Store a run's options in one commit. Raises `ForebayError` or `OSError`, and then has changed no column."""
+    # A longer retention comes first, because it keeps vacuums from deleting the files of a slow widening.
+    delta_log.set_properties(options.longer_retention)
     known = destination.storage.directories(destination.root / WORK)
     widening = Widening(destination)
 
@@ -104,20 +107,8 @@ class Widening:
 
 
 def _metadata_entry(table: DeltaTable, changed: Sequence[pa.Field], properties: Mapping[str, str]) -> Entry:
-    metadata = table.metadata()
     fields = json.loads(Schema.from_arrow(pa.schema(changed)).to_json())
-    return {
-        "metaData": {
-            "id": metadata.id,
-            "name": metadata.name,
-            "description": metadata.description,
-            "createdTime": metadata.created_time,
-            "format": {"provider": "parquet", "options": {}},
-            "partitionColumns": metadata.partition_columns,
-            "schemaString": json.dumps(_merged(json.loads(table.schema().to_json()), fields)),
-            "configuration": properties,
-        }
-    }
+    return metadata_entry(table, properties, json.dumps(_merged(json.loads(table.schema().to_json()), fields)))
 
 
 def _merged(old: Any, new: Any) -> Any:

@@ -10,11 +10,19 @@ import pyarrow as pa  # type: ignore[import-untyped]
 from forebay.api.quantities import format_duration, parse_duration
 from forebay.api.table_schema import Column, check_event_time
 from forebay_spark.archive.columns import TABLE_SCHEMA, arrow_type
+from forebay_spark.archive.delta_properties import (
+    DEFAULT_RETENTION,
+    LOG_RETENTION_PROPERTY,
+    RETENTION_PROPERTY,
+    format_interval,
+    retention,
+)
 from forebay_spark.archive.delta_protocol import constraints
+from forebay_spark.archive.progress import START_ELSEWHERE
 from forebay_spark.archive.rows import DEFAULT_MAX_EVENT_AGE, DEFAULT_MAX_EVENT_LEAD, TableRows
 from forebay_spark.archive.schema_history import BodySchema, SchemaHistory
 from forebay_spark.archive.statistics import ALWAYS_BOUNDED, STATISTICS_PROPERTY, bounded_columns
-from forebay_spark.archive.table import DEFAULT_RETENTION, EVENT_TIME_PROPERTY, RETENTION_PROPERTY, table_schema
+from forebay_spark.archive.table import EVENT_TIME_PROPERTY, table_schema
 from forebay_spark.archive.widening import common_type, widened
 from forebay_spark.errors import OptionError
 
@@ -23,7 +31,6 @@ if TYPE_CHECKING:
 
 MAX_EVENT_AGE_PROPERTY = "forebay.maxEventAge"
 MAX_EVENT_LEAD_PROPERTY = "forebay.maxEventLead"
-LOG_RETENTION_PROPERTY = "delta.logRetentionDuration"
 
 
 class Settings(NamedTuple):
@@ -58,7 +65,7 @@ class TableOptions:
         if self.event_time not in ("", event_time := stored.get(EVENT_TIME_PROPERTY) or self.event_time):
             raise OptionError(
                 f"--event-time is {self.event_time}, but the table is partitioned by {event_time}: "
-                "use that, or archive to another location"
+                f"use that, or {START_ELSEWHERE}"
             )
         if (self.max_event_age or self.max_event_lead) and not event_time:
             raise OptionError("--max-event-age and --max-event-lead need an event time: add --event-time")
@@ -76,13 +83,20 @@ class TableOptions:
         rules = {queue: self._rules(properties, schema, conditions, queue) for queue in queues}
         return Settings(schema, properties, rules)
 
+    def longer_retention(self, table: "DeltaTable") -> dict[str, str]:
+        """Return the properties of the retention, if the options raise it."""
+        return self._retention_properties() if self.retention and self.retention > retention(table) else {}
+
+    def _retention_properties(self) -> dict[str, str]:
+        interval = format_interval(self.retention or DEFAULT_RETENTION)
+        # Versions are of no use once their files are gone.
+        return dict.fromkeys((RETENTION_PROPERTY, LOG_RETENTION_PROPERTY), interval)
+
     def _limits(self, stored: Mapping[str, str]) -> dict[str, str]:
         limits = {MAX_EVENT_AGE_PROPERTY: self.max_event_age, MAX_EVENT_LEAD_PROPERTY: self.max_event_lead}
         wanted = {name: format_duration(limit) for name, limit in limits.items() if limit}
         if self.retention or RETENTION_PROPERTY not in stored:
-            interval = f"interval {(self.retention or DEFAULT_RETENTION).total_seconds():.0f} seconds"
-            # Versions are of no use once their files are gone.
-            wanted |= dict.fromkeys((RETENTION_PROPERTY, LOG_RETENTION_PROPERTY), interval)
+            wanted |= self._retention_properties()
         return wanted
 
     def _rules(

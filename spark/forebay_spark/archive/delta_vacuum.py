@@ -9,8 +9,10 @@ from datetime import timedelta
 from deltalake import DeltaTable
 
 from forebay_spark.archive.delta_log import Change, DeltaLog
+from forebay_spark.archive.delta_properties import respelled_retention, retention
 from forebay_spark.archive.delta_records import record_number
 from forebay_spark.archive.destination import Count, Destination
+from forebay_spark.archive.log_cleanup import clean_log
 from forebay_spark.archive.parts import PART_NAME
 from forebay_spark.archive.progress import DATE_PREFIX, QUEUE_PREFIX, WORK, QueueLayout, read_progress
 from forebay_spark.archive.rejected_rows import RejectedRows
@@ -21,7 +23,6 @@ from forebay_spark.archive.table import (
     logged_location,
     open_table,
     read_entries,
-    retention,
     table_files,
 )
 from forebay_spark.runtime.locations import Location
@@ -48,6 +49,7 @@ class Vacuum:
 
     def run(self, count: Count, stopping: Callable[[], bool]) -> None:
         """Delete what is older than the retention. Raises `ForebayError` or `OSError`."""
+        self._log.set_properties(respelled_retention)
         table = open_table(self._root, self._destination.spark)  # listing takes long, and must not delay commits
         kept = retention(table)
         with delta_errors(f"vacuum the table {self._root}"):
@@ -71,7 +73,7 @@ class Vacuum:
         self._log.checkpoint()
         with delta_errors(f"vacuum the table {self._root}"):
             table.update_incremental()
-            table.cleanup_metadata()
+        clean_log(self._storage, self._root, table, stopping)
 
     def _expired_files(self, table: DeltaTable, kept: timedelta) -> set[Location]:
         """Return the files that no retained version has. Those that were never the table's are left alone."""

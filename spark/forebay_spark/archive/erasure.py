@@ -14,7 +14,7 @@ def delete_rows(table: str | Location, condition: str, *, spark: "SparkSession |
 
     Args:
         table: The path or URI of an archive's Delta table.
-        condition: An SQL condition, as deltalake's `delete` takes it.
+        condition: A condition in the SQL of deltalake's queries, such as `headers['user'] = 'ann'`.
         spark: A session whose executors rewrite the files, and whose settings for S3 apply. Without one, this process
             rewrites them.
 
@@ -26,7 +26,7 @@ def delete_rows(table: str | Location, condition: str, *, spark: "SparkSession |
         BusyError: Other writers keep committing first.
         OSError: The location cannot be accessed, or the condition is invalid.
     """
-    # Executors import this package, and need not have deltalake.
+    # Every task imports this package, and few need deltalake.
     from forebay_spark.archive.conditions import Deletion
     from forebay_spark.archive.delta_audit import Audit
     from forebay_spark.archive.delta_deletion import TableDeletion
@@ -34,6 +34,7 @@ def delete_rows(table: str | Location, condition: str, *, spark: "SparkSession |
     from forebay_spark.archive.destination import Destination
     from forebay_spark.archive.rejected_rows import RejectedRows
 
+    condition = condition.rstrip().removesuffix(";")
     if not condition.strip():
         raise OptionError("the condition is empty: specify one such as customer_id = 42")
     destination = Destination.open(Location.parse(table) if isinstance(table, str) else table, spark)

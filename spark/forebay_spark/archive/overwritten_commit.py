@@ -1,4 +1,25 @@
-"""Decides how to repeat a commit that another engine has overwritten, so that no row is doubled or undeleted."""
+"""Decides how to repeat a commit that another engine has overwritten, so that no row is doubled or undeleted.
+
+The job's own commit:
+
+- A batch adds its files again and advances its progress, because its queue no longer has the messages. It is dropped
+  if another run has written the same batch since, which would double its rows.
+- If a DELETE or a schema change has followed, the batch's files are copied, without the rows that the DELETE would
+  have found and with the present types. They become a gap if that condition is not exact, or if a file is gone.
+- A merge, backfill or deletion is repeated if its inputs are still in the table, or if a later commit has used its
+  results. Otherwise its files would undo the other engine's change: a merge is dropped, and a backfill is lost.
+- A deletion also runs again, because the other engine may have moved its rows to new files.
+- A schema change is repeated, with the files that the table has now. It is lost if another one has followed, which it
+  would undo, or if a new value does not fit.
+
+The other engine's commit, if a checkpoint or a merge was written before it arrived and ignores it:
+
+- It is repeated as it is if its inputs are still in the table, and the schema has not changed.
+- Otherwise a DELETE with an exact condition runs again, on the messages up to its time. Any other change is lost.
+- If both its new files and those of the later merge are in the table, it is undone, because their rows are doubled.
+
+A lost change is recorded as a gap.
+"""
 
 import json
 import logging
@@ -195,13 +216,14 @@ class OverwrittenCommit:
     def _copy(self, table: DeltaTable, action: dict[str, Any], conditions: Sequence[str]) -> list[Entry]:
         """Copy a file with the table's present types, and without the rows that later deletions would have found."""
         destination, schema = self._destination, table_schema(table)
-        partition = action["partitionValues"]
-        file = StoredFile(self._location(action), partition["queue"], date.fromisoformat(partition["date"]))
+        queue = action["partitionValues"]["queue"]
+        file = StoredFile(self._location(action), queue, date.fromisoformat(action["partitionValues"]["date"]))
         ((_, kept),) = kept_rows(destination, schema, [file], conditions)
-        written, _ = FilterTask(file, kept, schema, destination.table_target(file.queue))()
+        written, _ = FilterTask(file, kept, schema, destination.table_target(queue))()
         copies = verify_files(destination.arrow_files(), written)
         entries = [
-            add_entry(logged_path(self._root, each), file.queue, each, schema, data_change=True) for each in copies
+            add_entry(logged_path(self._root, each), (queue, file.day), each, schema, data_change=True)
+            for each in copies
         ]
         # This tells a second attempt that the file was dealt with.
         return [*entries, {"remove": _file_fields(action) | {"deletionTimestamp": action["modificationTime"]}}]

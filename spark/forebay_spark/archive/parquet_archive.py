@@ -18,6 +18,7 @@ from forebay_spark.archive.files import UNIQUE_NAME, DataFile, Target
 from forebay_spark.archive.parts import Part, current_parts, find_parts, merge_groups, newer_parts, part_name
 from forebay_spark.archive.progress import (
     DATE_PREFIX,
+    START_ELSEWHERE,
     ArchiveError,
     Move,
     Progress,
@@ -171,7 +172,7 @@ class ParquetLedger:
         if newer:
             raise ArchiveError(
                 f"{newer[0].location} is newer than {self._layout.progress}: "
-                "restore both from the same backup, or archive to another location"
+                f"restore both from the same backup, or {START_ELSEWHERE}"
             )
 
     def _delete_leftovers(self, found: Sequence[Part]) -> None:

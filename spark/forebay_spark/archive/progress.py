@@ -23,6 +23,8 @@ CONVERTED = "delta"
 """Stands in place of the version once an archive is converted, so that no release writes it as Parquet again."""
 MAX_URI_IN_CLAIM = 200
 _MOVED_FILE = re.compile(r"(date=[0-9-]+/)?part-[0-9a-z-]+\.parquet")
+START_ELSEWHERE = "run `forebay store release QUEUE` and archive to another location"
+"""The last remedy for an archive that cannot continue. Its claim would keep the new archive from the queue."""
 
 
 class ArchiveError(JobError):
@@ -181,7 +183,7 @@ def read_versioned_progress(
     storage: Storage, layout: QueueLayout, *, has_parts: bool
 ) -> tuple[Progress, str] | tuple[None, None]:
     """Return the result of `read_progress`, and the version of the file."""
-    remedy = "restore it from a backup, or archive to another location"
+    remedy = f"restore it from a backup, or {START_ELSEWHERE}"
     try:
         data, version = storage.read_versioned(layout.progress)
         return Progress.decode(data), version

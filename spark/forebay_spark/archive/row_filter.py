@@ -21,8 +21,13 @@ class StoredFile(NamedTuple):
     """A file with its partition."""
 
     location: Location
-    queue: str
-    date: date
+    queue: str | None
+    day: date | None
+
+    @property
+    def directory_date(self) -> date:
+        """The date in the name of the directory for its copies."""
+        return self.day or date.min
 
 
 def kept_rows(
@@ -58,7 +63,7 @@ def _read(
     for file in files:
         with open_parquet(access, file_system, file.location) as parquet:
             for rows in read_batches(parquet, [name for name in parquet.schema_arrow.names if name.lower() in names]):
-                partition = {"queue": pa.repeat(file.queue, len(rows)), "date": pa.repeat(file.date, len(rows))}
+                partition = {"queue": pa.repeat(file.queue, len(rows)), "date": pa.repeat(file.day, len(rows))}
                 yield file, conform(with_columns(rows, partition), schema)
 
 
@@ -106,10 +111,11 @@ class FilterTask:
                 stays = self.kept.slice(start, len(rows)).to_numpy(zero_copy_only=False)
                 start += len(rows)
                 if stays.any():
-                    writer.write(self.file.date, rows.filter(stays))
+                    writer.write(self.file.directory_date, rows.filter(stays))
                 if self.changes and not stays.all():
                     deleted = rows.filter(~stays)
-                    feed.write(self.file.date, deleted.append_column("_change_type", pa.repeat("delete", len(deleted))))
+                    deleted = deleted.append_column("_change_type", pa.repeat("delete", len(deleted)))
+                    feed.write(self.file.directory_date, deleted)
             if start != len(self.kept):
                 raise ArchiveError(f"{start} of the {len(self.kept)} rows of {self.file.location} were read: try again")
         return writer.written, feed.written

@@ -4,7 +4,7 @@ import json
 import re
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
-from datetime import date, datetime, timedelta
+from datetime import date, datetime
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import unquote
 
@@ -25,13 +25,12 @@ LOG = "_delta_log"
 COMMIT_NAME = re.compile(r"\d{20}\.json")
 SCHEMA_PROPERTY = "forebay.schema"
 EVENT_TIME_PROPERTY = "forebay.eventTime"
-RETENTION_PROPERTY = "delta.deletedFileRetentionDuration"
-DEFAULT_RETENTION = timedelta(days=7)
-MIN_RETENTION = timedelta(hours=1)
 MAX_ERROR_LENGTH = 500
 _DESCRIBED = ("position", "timestamp", "store", "incarnation")
 OWN_NAME = re.compile(r"part-([0-9a-f]{32}|[\dto-]+)\.parquet")
 """Matches the names of the job's own files, also of converted ones."""
+Partition = tuple[str | None, date | None]
+"""A queue and a date. Only other engines write null."""
 
 
 class TableFile(NamedTuple):
@@ -51,9 +50,15 @@ class TableFile(NamedTuple):
     lacks_bounds: bool = False
     """Whether a column that should have bounds has none."""
     is_replaceable: bool = True
-    """False for the rare files of other engines with a null partition, which are only read."""
+    """False for the rare files of other engines with a null partition, which only a deletion replaces."""
     logged_path: str = ""
     """Its name in the log. Engines escape names differently, and an action must repeat this one exactly."""
+
+    @property
+    def partition(self) -> Partition:
+        """The partition as the log has it."""
+        has_date = self.is_replaceable or self.date != date.min
+        return self.queue or None, self.date if has_date else None
 
 
 def is_table(storage: Storage, root: Location) -> bool:
@@ -110,14 +115,6 @@ def arrow_schema(schema: "Schema") -> pa.Schema:
 def event_time(table: "DeltaTable") -> str:
     """Return the column whose date partitions the table, or an empty string for the time of receipt."""
     return table.metadata().configuration.get(EVENT_TIME_PROPERTY, "")
-
-
-def retention(table: "DeltaTable") -> timedelta:
-    """Return the time for which files are kept after they have left the table."""
-    text = table.metadata().configuration.get(RETENTION_PROPERTY, "").lower()
-    terms = re.findall(r"(\d{1,12}) +(second|minute|hour|day|week)", text)
-    total = sum((timedelta(**{f"{unit}s": int(amount)}) for amount, unit in terms), timedelta())
-    return max(total, MIN_RETENTION) if terms else DEFAULT_RETENTION
 
 
 def live_paths(table: "DeltaTable", root: Location, paths: Collection[str]) -> set[str]:

@@ -17,7 +17,7 @@ from forebay_spark.archive.arguments import body_schema
 from forebay_spark.archive.backfill import Backfill
 from forebay_spark.archive.delta_archive import has_commits
 from forebay_spark.archive.delta_log import DeltaLog
-from forebay_spark.archive.delta_protocol import is_append_only
+from forebay_spark.archive.delta_properties import is_append_only
 from forebay_spark.archive.delta_repair import repair_statistics
 from forebay_spark.archive.delta_schema import apply_options
 from forebay_spark.archive.delta_settings import TableOptions

@@ -8,13 +8,13 @@ from unittest.mock import patch
 import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
-from deltalake import DeltaTable, Field, write_deltalake
+from deltalake import Field, write_deltalake
 
 from forebay.runtime import ForebayError
 from forebay_spark.archive import delete_rows, read_archive
 from forebay_spark.archive.columns import TABLE_SCHEMA
 from forebay_spark.archive.delta_actions import add_action, logged_path
-from forebay_spark.archive.delta_log import create_table
+from forebay_spark.archive.delta_log import DeltaLog, create_table
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.progress import QueueLayout
 from forebay_spark.runtime.locations import Location
@@ -98,6 +98,8 @@ def test_rows_that_no_null_can_make_valid_are_kept_beside_the_table(spark, table
     [failure] = table.backfill("--schema", "n INT, total INT FROM other", "--allow-nulls", spark=spark).failures
     assert "violates the constraint positive" in failure
     assert table.rows("n", "total") == [(3, 5)]
+    table.delta.alter.drop_constraint("positive")
+    assert not table.backfill("--schema", "n INT, total INT FROM other", "--allow-nulls", spark=spark).failures
 
 
 @pytest.mark.parametrize("feature", ["rowTracking", "futureFeature"])
@@ -170,6 +172,12 @@ def test_rows_that_the_owner_inserts_are_kept(spark, table):
     found = read_archive(spark, str(table.path)).select("n", "date").collect()
     assert sorted(map(tuple, found)) == [(0, day), (1, day), (2, day), (3, None)]
 
+    write_deltalake(table.delta, pa.Table.from_pylist([{"n": 4}, {"n": 5}], schema), mode="append")
+    assert delete_rows(str(table.path), "n <> 5") == 5
+    assert list(map(tuple, read_archive(spark, str(table.path)).select("n", "queue", "date").collect())) == [
+        (5, None, None)
+    ]
+
 
 def erase(table):
     """Run the manual's recipe."""
@@ -180,17 +188,18 @@ def erase(table):
 
 @pytest.mark.parametrize("first", ["delete", "merge"])
 def test_a_privacy_delete_beside_a_merge_leaves_no_copy(table, first):
-    def delete_after_merge(snapshot, *arguments, **options):
-        table.archive()
-        return delete(snapshot, *arguments, **options)
+    def commit_after_merge(log, prepare):
+        with patch.object(DeltaLog, "commit", own_commit):
+            table.archive()
+        own_commit(log, prepare)
 
-    delete = DeltaTable.delete
+    own_commit = DeltaLog.commit
     table.publish(*({"customer_id": number} for number in (41, 42, 43, 44)))
     table.archive("--schema", "customer_id INT", "--retention", "1h", "--max-rows-per-batch", 8, "--file-size", "1KiB")
     if first == "delete":
         table.archive(run_tasks=before_first_commit(lambda: erase(table)))
     else:
-        with patch.object(DeltaTable, "delete", delete_after_merge):
+        with patch.object(DeltaLog, "commit", commit_after_merge):
             erase(table)
     assert table.rows("customer_id") == [(41,), (43,), (44,)]
 

@@ -157,6 +157,9 @@ def test_repeated_batch_has_the_same_messages_apart_from_deleted_ones(table, sta
     query.restart(store=None)
     with pytest.raises(OptionError, match="not archived yet"):
         query.tasks()
+    query.restart(store=table.store.server.address)
+    assert query.ids(query.tasks()) == [0, 1, 2, 3]
+    query.restart(store=None)
     add(table, 4)
     table.delta.delete("id = 3")
     assert (query.ids(query.tasks()), query.batch()) == ([0, 1, 2], [4])
@@ -409,6 +412,7 @@ def test_deleted_queue_keeps_its_history_and_stops_no_other(table, start, caplog
     assert caplog.text.count(f"has no queue {retired.queue}") == 1
     with pytest.raises(OptionError, match="correct the option store"):
         start(table.path, queues=retired.queue, **table.store.options).batch()
+    assert start(table.path, queues=retired.queue).batch() == [1]
 
 
 @pytest.mark.parametrize("commits", [1, 4])
@@ -539,3 +543,4 @@ def test_spark_query_with_a_watermark_counts_old_and_new_messages_once(spark, st
     assert sorted(row.id for row in spark.read.parquet(str(output)).collect()) == list(range(7))
     with pytest.raises(OptionError, match="only the archive can compute body_error and twice"):
         start(lake, **store.options).batch()
+    assert start(lake, columns="id", **store.options).batch() == list(range(7))

@@ -1,27 +1,35 @@
 """Checks a table with delta-spark as its reader and its owner.
 
-It needs PySpark 4.0, Java 17 or 21, and Maven Central. `make test-delta-spark` runs it.
+It needs PySpark 4.0, Java 17 or 21, and Maven Central. `make test-delta-spark` runs it. With RECORD_TABLES=1, it also
+stores the tables that delta-spark has changed, for the tests that run without it.
 """
 
+import os
 import random
 import re
 import sys
+import tarfile
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from unittest.mock import patch
 
+import pytest
+
 from forebay_spark.archive import delete_rows, read_archive
 from forebay_spark.archive.delta_log import DeltaLog
+from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.runtime.session import spark_session
 from support.common.environment import CHECKOUT, SEED
 from support.spark.archives import run_archive
+from support.spark.ledgers import open_ledger
 from support.spark.queues import blocking_store
 from support.spark.random_tables import SCHEMA, encode, random_filters, random_rows, wrong_answers
+from support.spark.shared_tables import RECORDED, check_jobs_continue, shared_table
 from support.spark.tables import QueueTable
 from support.store.server import StoreServer
 
 SETTINGS = {
-    "spark.jars.packages": "io.delta:delta-spark_2.13:4.0.0",
+    "spark.jars.packages": "io.delta:delta-spark_2.13:4.0.1",
     "spark.sql.extensions": "io.delta.sql.DeltaSparkSessionExtension",
     "spark.sql.catalog.spark_catalog": "org.apache.spark.sql.delta.catalog.DeltaCatalog",
     "spark.databricks.delta.snapshotPartitions": "1",
@@ -29,6 +37,45 @@ SETTINGS = {
     "spark.sql.codegen.wholeStage": "false",
     "spark.driver.defaultJavaOptions": "-XX:ReservedCodeCacheSize=256m",
 }
+DROPPED = {
+    "deletionVectors": "'delta.enableDeletionVectors' = 'true'",
+    "columnMapping": "'delta.columnMapping.mode' = 'name'",
+    "inCommitTimestamp": "'delta.enableInCommitTimestamps' = 'true'",
+    "typeWidening": "'delta.enableTypeWidening' = 'true'",
+}
+"""The properties that enable each feature for which the job advises DROP FEATURE."""
+KEPT = {
+    "v2Checkpoint": "'delta.checkpointPolicy' = 'v2', 'delta.checkpointInterval' = '1'",
+    "properties": """
+        'delta.checkpointInterval' = '1', 'delta.checkpoint.writeStatsAsJson' = 'false',
+        'delta.randomizeFilePrefixes' = 'true', 'delta.enableChangeDataFeed' = 'true',
+        'delta.setTransactionRetentionDuration' = '1 microsecond', 'delta.deletedFileRetentionDuration' = '10 days'
+    """,
+}
+
+
+def check_properties(spark, directory):
+    """Set properties and delete a row. If the job then refuses the table, follow its advice."""
+    directory.mkdir()
+    tables = {}
+    for subject, properties in (DROPPED | KEPT).items():
+        table = tables[subject] = shared_table(directory / subject)
+        name = f"delta.`{table.root.path}`"
+        spark.sql(f"ALTER TABLE {name} SET TBLPROPERTIES ({properties})")
+        spark.sql(f"DELETE FROM {name} WHERE position = 1")  # noqa: S608
+        if subject in DROPPED:
+            with pytest.raises(ArchiveError, match=f"requires {subject}.* DROP FEATURE"):
+                open_ledger(table)
+            spark.sql(f"ALTER TABLE {name} DROP FEATURE {subject}")
+    if os.environ.get("RECORD_TABLES"):
+        with tarfile.open(RECORDED, "w:xz") as recorded:
+            for subject in tables:
+                recorded.add(directory / subject, subject)
+    for table in tables.values():
+        check_jobs_continue(table)
+        found = spark.read.format("delta").load(str(table.root.path)).select("position").collect()
+        assert sorted(row.position for row in found) == [0, 3, 4]
+    sys.stdout.write(f"the jobs continue after: {', '.join(tables)}\n")
 
 
 def check(spark, table):
@@ -120,5 +167,6 @@ if __name__ == "__main__":
         blocking_store(StoreServer(Path(directory))) as store,
         spark_session("delta-spark", 1, conf=SETTINGS) as session,
     ):
+        check_properties(session, Path(directory, "properties"))
         check_maintenance(session, QueueTable(store, Path(directory, "maintained")))
         sys.exit(0 if check(session, QueueTable(store, Path(directory, "lake"))) else 1)

@@ -1,20 +1,24 @@
 """`delete_rows` commits beside a busy archive, and leaves no copies if it fails."""
 
+import shutil
 from dataclasses import replace
+from pathlib import Path
 
 import pyarrow as pa
 import pytest
 
+from forebay.api.table_schema import parse_schema
 from forebay_spark.archive import delete_rows
 from forebay_spark.archive.delta_deletion import TableDeletion
 from forebay_spark.archive.delta_log import DeltaLog
 from forebay_spark.archive.delta_maintenance import Maintenance
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.progress import ArchiveError
+from forebay_spark.archive.table import table_files
 from forebay_spark.archive.tasks import run_here
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import DAY, append_to_table, create_with_rows, row
-from support.spark.archives import committed_bodies, delta_table
+from support.spark.archives import committed_bodies, delta_table, table_rows
 from support.spark.ledgers import commit_rows, open_ledger
 from support.spark.tables import before_first_commit
 
@@ -81,18 +85,108 @@ def test_condition_means_what_it_does_in_deltalake(table, condition, remaining):
     assert positions(table) == remaining
 
 
+PEOPLE = [
+    {
+        "headers": [("user", "ann"), ("ID", "42")],
+        "Total": 1,
+        "code": "42",
+        "weight": 1.0,
+        "customer": {"id": 7},
+        "tags": ["a", "b"],
+        "body": b'{"name": "ann"}',
+    },
+    {"headers": [("user", "a = 1"), ("ID", "042")], "Total": 2, "code": "042", "tags": ["b"], "body": b"\xff"},
+    {"headers": [("ID", "x")], "code": "x", "customer": {"id": 8}},
+]
+
+
+@pytest.fixture(scope="module")
+def people(tmp_path_factory):
+    """A table with one file for each row, so that wrong skipping leaves a row."""
+    root = tmp_path_factory.mktemp("people")
+    columns = parse_schema("Total INT, code STRING, weight DOUBLE, customer STRUCT<id: INT>, tags ARRAY<STRING>")
+    files = ([row(position, **values)] for position, values in enumerate(PEOPLE))
+    create_with_rows(Destination.open(Location.of(root), None), *files, columns=columns)
+    return root
+
+
+@pytest.mark.parametrize(
+    ("condition", "deleted"),
+    [
+        ("headers['user'] = 'ann'", [0]),
+        ("headers['user'] IS NULL", [2]),
+        ("headers.ID = 42", [0]),
+        ("headers['user'] = 'a = 1' -- it's [0]", [1]),
+        ("customer.id = 8", [2]),
+        ("array_contains(tags, 'a') OR tags[1] = 'b'", [0, 1]),
+        ("try_cast(body AS STRING) LIKE '%ann%'", [0]),
+        ("TOTAL = 2;", [1]),
+        ("total < 1.5", [0]),
+        ("total = 1.5", []),
+        ("total - 1 = 1 AND total <> 1 + 2", [1]),
+        ("total < '10'", [0, 1]),
+        ("code = 42", [0]),
+        ("42 = code", [0]),
+        ("code NOT IN (42, 43)", [1, 2]),
+        ("weight IN (1, 2) AND weight = 1", [0]),
+        ("date < timestamp '2026-03-01T12:00:00'", [0, 1, 2]),
+    ],
+)
+def test_condition_deletes_the_rows_that_its_author_means(people, tmp_path, condition, deleted):
+    shutil.copytree(people, tmp_path, dirs_exist_ok=True)
+    assert delete_rows(str(tmp_path), condition) == len(deleted)
+    assert table_rows(tmp_path, "position") == [(each,) for each in range(3) if each not in deleted]
+
+
+@pytest.mark.parametrize(
+    ("condition", "problem"),
+    [
+        ("total > 0 ALSO code = 'x'", "not one SQL expression"),
+        ("total > 0, code = 'x'", "not one SQL expression"),
+        ("total = 1) OR (total = 2", "not one SQL expression"),
+        ("total > 0 LIMIT 1", "not one SQL expression"),
+        ("tags[0] = 'a'", "use \\[1\\]"),
+        ("random() < 2", "random"),
+        ('code = "x"', "No field named x"),
+    ],
+)
+def test_doubtful_condition_is_refused_and_deletes_nothing(people, condition, problem):
+    with pytest.raises(OSError, match=problem):
+        delete_rows(str(people), condition)
+    assert delta_table(people).version() == 0
+
+
+def test_files_that_a_plain_comparison_rules_out_are_not_read(people, tmp_path):
+    shutil.copytree(people, tmp_path, dirs_exist_ok=True)
+    for file in table_files(delta_table(tmp_path), Location.of(tmp_path)):
+        if file.positions != range(1):
+            Path(file.location.path).unlink()
+    assert delete_rows(str(tmp_path), "total IN (1, 5) AND date < '2026-04-01'") == 1
+
+
 def test_invalid_condition_and_append_only_table_are_refused(table, tmp_path):
     with pytest.raises(OSError, match="customer"):
         delete_rows(table.root, "customer = 1")
     delta_table(tmp_path).alter.set_table_properties({"delta.appendOnly": "true"})
     with pytest.raises(ArchiveError, match="appendOnly"):
         delete_rows(table.root, "position = 1")
+    delta_table(tmp_path).alter.set_table_properties({"delta.appendOnly": "false"})
+    assert delete_rows(table.root, "position = 1") == 1
 
 
 def test_rows_of_other_engines_are_deleted_also_without_a_partition(table, tmp_path):
     append_to_table(tmp_path, [row(5), row(6), row(7, queue=None), row(8, queue="a b:c"), row(9, queue="a b:c")])
     assert delete_rows(table.root, "position IN (6, 7, 8)") == 3
     assert positions(table) == [0, 1, 2, 3, 4, 5, 9]
+
+
+def test_rows_without_a_partition_keep_their_nulls(table, tmp_path):
+    nulls = [{"queue": None}, {"date": None}]
+    users = [[("user", name)] for name in ("ann", "bob")]
+    append_to_table(tmp_path, [row(9, headers=headers, **each) for each in nulls for headers in users])
+    assert delete_rows(table.root, "headers['user'] = 'ann' AND (queue IS NULL OR date IS NULL)") == 2
+    left = [each[1:] for each in table_rows(tmp_path, "position", "queue", "date") if each[0] == 9]
+    assert left == [("orders", None), (None, row(0)["date"])]
 
 
 def test_change_data_feed_has_only_the_deleted_rows(table, tmp_path):

@@ -15,10 +15,11 @@ from forebay_spark.archive import delta_vacuum
 from forebay_spark.archive.delta_actions import logged_path
 from forebay_spark.archive.delta_log import DeltaLog
 from forebay_spark.archive.delta_maintenance import Maintenance
+from forebay_spark.archive.delta_properties import RETENTION_PROPERTY
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import DataFile
 from forebay_spark.archive.progress import QueueLayout
-from forebay_spark.archive.table import RETENTION_PROPERTY, table_files
+from forebay_spark.archive.table import table_files
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import DAY, create_with_rows, row
 from support.spark.archives import committed_bodies, committed_files

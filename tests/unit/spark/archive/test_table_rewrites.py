@@ -122,6 +122,8 @@ def test_backfill_keeps_a_file_of_which_it_has_missed_rows(table, monkeypatch):
     (failure,) = backfill(table).failures
     assert "1 of its 2 rows were read" in failure
     assert stored(table) == expected(merge)
+    monkeypatch.setattr(backfill_task, "read_batches", read)
+    assert not backfill(table).failures
 
 
 def test_backfill_commits_no_rows_that_a_new_constraint_has_not_checked(table):
