@@ -15,6 +15,7 @@ from deltalake import write_deltalake
 
 from forebay.runtime import ForebayError
 from forebay_spark.archive import delete_rows, delta_deletion, delta_log, row_filter
+from forebay_spark.archive.backfill import Backfill
 from forebay_spark.archive.delta_log import DeltaLog
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.tasks import run_here
@@ -25,9 +26,11 @@ from support.spark.archive_files import DAY
 from support.spark.archives import committed_bodies, committed_files, run_archive
 from support.spark.jobs import run_job
 from support.spark.protobuf_orders import descriptor_set
+from support.spark.queues import blocking_store
 from support.spark.shared_tables import commit_entries, set_properties, writer_features
 from support.spark.table_streams import TableQuery
 from support.spark.tables import QueueTable, before_first_commit
+from support.store.server import StoreServer
 
 pytestmark = pytest.mark.slow
 
@@ -308,6 +311,32 @@ def test_deletion_that_has_missed_rows_of_a_file_succeeds_when_it_is_tried_again
     with pytest.raises(ForebayError, match="try again"):
         delta_deletion.TableDeletion(faulty, DeltaLog(faulty), "position = 0").run()
     assert delete_rows(str(table.path), "position = 0") == 1
+
+
+def test_copies_of_one_store_are_streamed_from_separate_tables(table, run, tmp_path):
+    assert not run(DELTA)
+    (tmp_path / "copy").mkdir()
+    server = StoreServer(tmp_path / "copy")
+    server.queue(table.queue)
+    with blocking_store(server) as copy:
+        copy.restore(table.store.back_up(), as_snapshot=True)
+        stores = f"--store=default={table.store.server.address}", f"--store=copy={server.address}"
+        for output, selected in ((table.path, stores), (tmp_path / "separate", stores[1:])):
+            copy.call(lambda store: store.release(table.queue))
+            copy.publish(table.queue, [b"2"])
+            assert not run_archive(*selected, "--queue", table.queue, "--format=delta", "--output", output).failures
+    with pytest.raises(ForebayError, match="archive them to separate tables"):
+        TableQuery(table.path).plan()
+    query = TableQuery(tmp_path / "separate")
+    assert len(query.rows(query.plan())) == 1
+
+
+def test_backfill_that_other_writers_have_outrun_succeeds_when_it_runs_again(table, run):
+    assert not run(DELTA)
+    with patch.object(Backfill, "_rewrite"):
+        assert "run the job again" in run(f"{BACKFILL} --schema 'n INT'")
+    assert not run(BACKFILL)
+    assert table.rows("n") == [(1,)]
 
 
 def test_stream_starts_with_a_new_checkpoint_in_place_of_that_of_another_source(table, run):

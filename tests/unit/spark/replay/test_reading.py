@@ -2,12 +2,14 @@
 
 import random
 from datetime import date, timedelta
+from unittest.mock import patch
 
 import pyarrow as pa
+import pyarrow.parquet as pq
 import pytest
 from deltalake import DeltaTable
 
-from forebay_spark.archive import read_archive
+from forebay_spark.archive import read_archive, reading
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.archive.reading import TimeRange, select_files
 from forebay_spark.archive.table import EVENT_TIME_PROPERTY
@@ -106,9 +108,31 @@ def test_files_that_overlap_in_time_are_merged_in_bounded_memory(tmp_path, monke
 
 
 def test_corrupt_archive_file_is_named_in_the_error(tmp_path):
-    write_part(tmp_path, [row(0)], 0).write_bytes(b"damaged")
-    with pytest.raises(ArchiveError, match=r"cannot read .*part-00000001-00000\.parquet"):
+    file = write_part(tmp_path, [row(0)], 0)
+    backup = file.read_bytes()
+    file.write_bytes(b"damaged")
+    with pytest.raises(ArchiveError, match=r"cannot read .*part-00000001-00000\.parquet.* from a backup"):
         positions(read(tmp_path))
+    file.write_bytes(backup)
+    assert positions(read(tmp_path)) == [0]
+
+
+def test_archive_is_read_once_a_file_without_its_columns_is_removed(tmp_path):
+    write_part(tmp_path, [row(0)], 0)
+    file = write_part(tmp_path, [row(1)], 1)
+    pq.write_table(pa.table({"other": [1]}), file)
+    with pytest.raises(ArchiveError, match="remove it from the archive"):
+        positions(read(tmp_path))
+    file.unlink()
+    assert positions(read(tmp_path)) == [0]
+
+
+def test_archive_is_listed_once_its_merges_have_finished(tmp_path):
+    write_part(tmp_path, [row(0)], 0)
+    merging = patch.object(reading, "_list_parts", side_effect=lambda *_: [object()])
+    with merging, pytest.raises(ArchiveError, match="try again when the archive job has finished"):
+        selected(tmp_path)
+    assert len(selected(tmp_path)) == 1
 
 
 @pytest.fixture
