@@ -60,12 +60,15 @@ class DrainCost(NamedTuple):
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("rows", nargs="*", metavar="ROW", help=f"any of {', '.join(ROWS)} (default: all)")
-    rows = parser.parse_args().rows or ROWS
+    parser.add_argument("--sizes", nargs="+", type=int, default=SIZES, metavar="N", help="messages in each backlog")
+    options = parser.parse_args()
+    sizes = options.sizes
     with warmed_up():
-        for row in rows:
-            small, large = (asyncio.run(measure(row, size)) for size in SIZES)
-            growth = large.figures["seconds"] / small.figures["seconds"]
-            print(judged(f"{row}-job-time", growth, SIZES[1] / SIZES[0]), flush=True)
+        for row in options.rows or ROWS:
+            runs = [asyncio.run(measure(row, size)) for size in sizes]
+            if len(runs) > 1:
+                growth = runs[-1].figures["seconds"] / runs[0].figures["seconds"]
+                print(judged(f"{row}-job-time", growth, sizes[-1] / sizes[0]), flush=True)
 
 
 async def measure(row: str, size: int) -> Run:

@@ -3,9 +3,9 @@
     cd tests && ../.venv/bin/python -m bench.store_bench [--rounds N] [--seconds N] [--rows NAME...] [--directory DIR]
 
 `tests/bench/install.sh store` installs the rivals. Every broker listens on loopback, keeps its data below --directory,
-and syncs a persistent message before it confirms it, except in the rows named `unsynced`. A rate is messages received
-per second, or confirmed if nothing consumes. SCALE=10 selects the full sizes: a million messages to drain and to
-recover, and five million to hold.
+and syncs a persistent message before it confirms it, except in the rows named `unsynced` and with --classic. A rate is
+messages received per second, or confirmed if nothing consumes. SCALE=10 selects the full sizes: a million messages to
+drain and to recover, and five million to hold.
 
 The rows from `same` to `celery` are the workloads of everyday/workloads.py, against RabbitMQ 4.2. Before such a name,
 `cloud-` emulates a network volume, `mirrored-` compares two mirrors with three nodes, and `mirrored-cloud-` does both.
@@ -210,6 +210,7 @@ def parse_options() -> argparse.Namespace:
         "--rows", nargs="+", default=names, metavar="NAME", help=", ".join([*workloads.WORKLOADS, *names])
     )
     parser.add_argument("--no-rival", action="store_true", help="measure only the Store in the everyday rows")
+    parser.add_argument("--classic", action="store_true", help="also measure RabbitMQ's classic queues in those rows")
     parser.add_argument("--directory", type=Path, help="a directory on a disk (default: TMPDIR)")
     parser.add_argument("--devices", type=int, default=10_000, help="MQTT sessions; a tenth as many publish")
     parser.add_argument("--check", action="store_true", help="fail if an everyday row misses its target")
@@ -243,7 +244,11 @@ async def main() -> None:
             if reason := comparison.lacking():
                 sys.exit(reason)
             compared = comparison.Comparison(
-                directory, options.rounds, options.seconds, with_rival=not options.no_rival
+                directory,
+                options.rounds,
+                options.seconds,
+                with_rival=not options.no_rival,
+                with_classic=options.classic,
             )
             await compared.run(everyday)
             missed = compared.missed

@@ -4,7 +4,7 @@ import asyncio
 import os
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from ipaddress import ip_address
 from pathlib import Path
@@ -38,6 +38,8 @@ class Broker:
     grpc_address: str = ""
     check: Callable[[], None] = lambda: None
     """Fails if the last measurement is not comparable."""
+    classic: bool = False
+    """Whether persistent messages go to classic queues, which RabbitMQ confirms without a sync."""
 
     @property
     def is_store(self) -> bool:
@@ -52,11 +54,12 @@ class Broker:
         return sum(cost(pid).cpu for pid in self.pids)
 
     def queue_arguments(self, workload: Workload) -> dict[str, object]:
-        """Choose a quorum queue for persistent messages, since RabbitMQ's classic queues confirm without a sync."""
-        if workload.priorities > 1 and self.is_store:
+        """Return the arguments with which a workload's queues are declared."""
+        if workload.priorities > 1 and (self.is_store or self.classic):
             # RabbitMQ's quorum queues always have two levels, and do not take this argument.
             return {"x-max-priority": workload.priorities - 1, **workload.arguments}
-        return {"x-queue-type": "classic" if workload.transient else "quorum", **workload.arguments}
+        queue_type = "classic" if self.classic or workload.transient else "quorum"
+        return {"x-queue-type": queue_type, **workload.arguments}
 
     @asynccontextmanager
     async def declared(self, queues: Sequence[str], workload: Workload) -> AsyncIterator[None]:
@@ -122,3 +125,9 @@ async def rabbitmq(directory: Path, disk: CloudDisk, tls: Path, *, mirrored: boo
     nodes = 3 if mirrored else 1
     with run_rabbitmq(CONDA_FORGE, directory, nodes, first_settings=settings, variables=disk.environment) as running:
         yield Broker("RabbitMQ", running.pids, running.port, tls_port)
+
+
+@asynccontextmanager
+async def classic_rabbitmq(directory: Path, disk: CloudDisk, tls: Path, *, mirrored: bool) -> AsyncIterator[Broker]:
+    async with rabbitmq(directory, disk, tls, mirrored=mirrored) as broker:
+        yield replace(broker, name="RabbitMQ, classic queues", classic=True)

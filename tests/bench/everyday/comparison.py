@@ -89,7 +89,9 @@ def lacking() -> str:
 class Comparison:
     """One run of the benchmark."""
 
-    def __init__(self, directory: Path, rounds: int, seconds: float, *, with_rival: bool) -> None:
+    def __init__(
+        self, directory: Path, rounds: int, seconds: float, *, with_rival: bool, with_classic: bool = False
+    ) -> None:
         self.missed: list[str] = []
         """The rows so far that are below their target."""
         self._directory = directory
@@ -97,16 +99,20 @@ class Comparison:
         self._seconds = seconds
         # RabbitMQ comes first, because its start blocks the loop that serves a mirrored Store's lease.
         self._starters = [brokers.rabbitmq, brokers.store] if with_rival else [brokers.store]
+        self._with_classic = with_classic
         self._disk = CloudDisk(directory)
         self._tls = brokers.write_certificate(directory)
 
     async def run(self, rows: Mapping[str, Row]) -> None:
         """Measure the rows. The brokers start once for those with mirrors, and once for the others."""
         for mirrored in sorted({row.mirrored for row in rows.values()}):
+            starters = self._starters
+            if self._with_classic and not mirrored:  # RabbitMQ does not replicate classic queues.
+                starters = [brokers.classic_rabbitmq, *starters]
             async with AsyncExitStack() as stack:
                 sides = [
                     await stack.enter_async_context(start(self._directory, self._disk, self._tls, mirrored=mirrored))
-                    for start in self._starters
+                    for start in starters
                 ]
                 for name, row in rows.items():
                     if row.mirrored == mirrored:
@@ -114,6 +120,8 @@ class Comparison:
 
     async def _compare(self, name: str, row: Row, sides: Sequence[Broker]) -> None:
         print(f"{name}, load average {os.getloadavg()[0]:.1f}", flush=True)
+        if row.workload.transient:  # The rival uses classic queues already.
+            sides = [side for side in sides if not side.classic]
         queues = [f"{name}-{number}" for number in range(row.workload.queues)]
         rounds: dict[str, list[Result]] = {side.name: [] for side in sides}
 
@@ -144,7 +152,7 @@ class Comparison:
         with self._disk.slowed() if row.cloud_disk else nullcontext():
             result = await self._generate(side, workload, queues, self._seconds, workload.backlog)
         side.check()
-        if workload.publishers and not workload.transient:
+        if workload.publishers and not workload.transient and not side.classic:
             assert result.syncs, f"{side.name} confirmed messages without a sync that the emulated disk can see"
         await side.for_each(queues, BlockingChannel.queue_purge)
         return result
