@@ -16,5 +16,6 @@ cluster/binaries.sh
 support/peers/scripts/install-rabbitmq.sh
 support/peers/scripts/install-redis.sh
 support/peers/scripts/install-seaweedfs.sh
+support/peers/scripts/install-azurite.sh
 support/peers/scripts/install-actionlint.sh
 support/peers/scripts/install-clients.sh
