@@ -165,7 +165,7 @@ networkPolicy:
   egress:
     # In each of `namespaces`, let Forebay's pods reach DNS and each other, and Stores and Spark drivers the API server.
     enabled: false
-    # Further egress rules for those pods, as in a NetworkPolicy: object storage, Redis, peers and trackers.
+    # Further egress rules for those pods, as in a NetworkPolicy: object storage, token services, Redis, peers, trackers.
     extraRules: []
 
 # Prometheus and Grafana integration.

@@ -105,7 +105,7 @@ validations:
     && !(has(variables.spec.archive) && has(variables.spec.archive.format) || has(variables.spec.archive) && has(variables.spec.archive.bodySchema)
     || has(variables.spec.archive) && has(variables.spec.archive.protobuf) || has(variables.spec.archive) && has(variables.spec.archive.retention)
     || has(variables.spec.archive) && has(variables.spec.archive.additionalStores) && variables.spec.archive.additionalStores.exists(item,
-    true)))
+    true) || has(variables.spec.output) && variables.spec.output.matches("^(abfss?|gs):")))
   messageExpression: '"Compaction/" + string(object.metadata.name) + ": spec.archive.format: is not set, so a new archive
     is plain Parquet, whose queries can fail or see rows twice during a run; set it to delta, or to parquet for an existing
     Parquet archive"'

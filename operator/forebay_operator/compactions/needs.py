@@ -4,6 +4,7 @@ import posixpath
 from pathlib import PurePosixPath
 
 from forebay.api.v1alpha1 import CompactionSpec, Job, TargetKind
+from forebay.util.bucket_uris import is_in_bucket
 from forebay.util.sizes import GIBIBYTE
 
 _STORE, _OUTCOME_LOG = "forebay.store.v1.StoreService", "forebay.outfeed.v1.OutcomeLogService"
@@ -29,15 +30,15 @@ def min_overhead(spec: CompactionSpec) -> int | None:
     return GIBIBYTE if called_methods(spec) or spec.job is Job.BACKFILL else None
 
 
-def uses_s3(spec: CompactionSpec) -> bool:
+def uses_bucket(spec: CompactionSpec) -> bool:
     """Return whether the job reads or writes a bucket."""
     has_location = spec.job not in (Job.COMPACT_SPILL, Job.VERIFY_MESSAGES)
-    return has_location and _location(spec)[1].startswith(("s3:", "s3a:"))
+    return has_location and is_in_bucket(spec.location)
 
 
 def mounts_outfeed(spec: CompactionSpec) -> bool:
     """Return whether the job mounts an Outfeed's volume, which ties its pods to the Outfeed's node."""
-    return spec.target_ref.kind is TargetKind.OUTFEED and not uses_s3(spec)
+    return spec.target_ref.kind is TargetKind.OUTFEED and not uses_bucket(spec)
 
 
 def called_methods(spec: CompactionSpec) -> list[str]:
@@ -53,11 +54,12 @@ def location_problem(spec: CompactionSpec) -> str:
 
     Files on a pod's own disk would be deleted with the pod, after their source was removed from the queue or log.
     """
-    field, uri = _location(spec)
+    field = "spec.replay.input" if spec.replay else "spec.output"
+    uri = spec.location
     path = PurePosixPath(posixpath.normpath(uri.removeprefix("file://")))
     # Outcomes may also go to the Outfeed's volume, or to one that sparkConf mounts.
     loses_outcomes = spec.job is Job.COMPACT_OUTCOMES and any(map(path.is_relative_to, _EPHEMERAL))
-    if uses_s3(spec) or not (spec.target_ref.kind is TargetKind.STORE or loses_outcomes):
+    if uses_bucket(spec) or not (spec.target_ref.kind is TargetKind.STORE or loses_outcomes):
         return ""
     mounts = [volume for volume in spec.volumes if path.is_relative_to(volume.path)]
     if not mounts:
@@ -66,7 +68,3 @@ def location_problem(spec: CompactionSpec) -> str:
     if writes_archive and max(mounts, key=lambda volume: len(volume.path)).read_only:
         return f"{field} {uri} is on a read-only volume: remove readOnly from its entry in spec.volumes"
     return ""
-
-
-def _location(spec: CompactionSpec) -> tuple[str, str]:
-    return ("spec.replay.input", spec.replay.input) if spec.replay else ("spec.output", spec.output)

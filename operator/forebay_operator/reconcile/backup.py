@@ -1,4 +1,4 @@
-"""Reconciles ScheduledBackups: starts a Job when a backup is due, and tracks it. The operator never contacts S3."""
+"""Reconciles ScheduledBackups: starts a Job when a backup is due, and tracks it. The operator contacts no bucket."""
 
 import structlog
 
@@ -110,7 +110,7 @@ class BackupReconciler:
         return parse_resource(body, Store) if kind is STORE else parse_resource(body, Outfeed)
 
     async def _ensure_access(self, backup: ScheduledBackup, target: Store | Outfeed) -> None:
-        """Check the S3 credentials and the target's access rules, and issue the client certificate."""
+        """Check the storage's credentials and the target's access rules, and issue the client certificate."""
         await check_storage_secret(self._context.secrets, backup)
         principals = client_names(f"{backup.metadata.name}.scheduledbackup", backup.metadata.namespace)
         check_granted(target, principals, [METHOD], "the backup")

@@ -6,9 +6,10 @@ from contextlib import suppress
 from forebay.api.store_names import foreign_namespace
 from forebay.api.v1alpha1 import Compaction, Outfeed, Store
 from forebay.api.v1alpha1.workload import CaSource
+from forebay.util.bucket_uris import is_azure_or_google
 from forebay.util.qualified_names import DEFAULT_HOST, qualify
 from forebay_operator.body import Body, name_of, referenced_name
-from forebay_operator.compactions.needs import called_methods, location_problem, uses_s3
+from forebay_operator.compactions.needs import called_methods, location_problem, uses_bucket
 from forebay_operator.errors import ForbiddenError, MissingError, ReconcileError
 from forebay_operator.kube.kinds import STORE_QUEUE
 from forebay_operator.principals import compaction_names
@@ -26,7 +27,8 @@ async def check_storage(context: ReconcileContext, compaction: Compaction) -> li
     spec = compaction.spec
     if problem := location_problem(spec):
         raise ReconcileError("Invalid", problem)
-    needs_keys = uses_s3(spec) and not any(key.endswith(".aws.credentials.provider") for key in spec.spark_conf)
+    has_provider = any(key.endswith(".aws.credentials.provider") for key in spec.spark_conf)
+    needs_keys = uses_bucket(spec) and (is_azure_or_google(spec.location) or not has_provider)
     return await check_storage_secret(context.secrets, compaction, needs_keys=needs_keys)
 
 

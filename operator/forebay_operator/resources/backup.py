@@ -45,7 +45,8 @@ def backup_job(backup: ScheduledBackup, target: Store | Outfeed, run: Run, setti
         resources=with_cpu_limit(resources, settings),
     )
     base = pod_base(backup, ROLE, settings, settings.service)
-    template = build_pod(base, backup.spec.pod or PodOptions(), with_storage(process, backup.spec.object_storage))
+    process = with_storage(process, backup.spec.object_storage, backup.spec.location)
+    template = build_pod(base, backup.spec.pod or PodOptions(), process)
     template["metadata"]["labels"] |= {RUN: run.name, COMPONENT: DRIVER}
     template["spec"]["restartPolicy"] = "Never"
     refused = {"action": "FailJob", "onExitCodes": {"containerName": ROLE, "operator": "In", "values": [REFUSED]}}

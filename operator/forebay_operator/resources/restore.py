@@ -6,12 +6,13 @@ from forebay.api.pods.container import ContainerSpec, secret_volume
 from forebay.api.v1alpha1 import Outfeed, Service, Store
 from forebay.api.v1alpha1.scheduledbackup import BackupStorage
 from forebay.api.v1alpha1.workload import CA_KEY
+from forebay_operator.resources.object_storage import storage_credentials
 
 STORAGE_CA = "/etc/forebay/object-storage"
 
 
 def restore_containers(resource: Service, service: ContainerSpec) -> list[ContainerSpec]:
-    """Return the container that fills an empty volume, if any. The service's own container gets no S3 credentials."""
+    """Return the container that fills an empty volume, if any. The service's own container gets no credentials."""
     source = resource.spec.restore_from if isinstance(resource, Store | Outfeed) else None
     if source is None:
         return []
@@ -25,17 +26,17 @@ def restore_containers(resource: Service, service: ContainerSpec) -> list[Contai
         "--report=/dev/termination-log",
     )
     container = ContainerSpec("restore", service.image, command, service.volumes, service.resources)
-    return [with_storage(container, source.object_storage)]
+    return [with_storage(container, source.object_storage, source.location)]
 
 
-def with_storage(container: ContainerSpec, storage: BackupStorage) -> ContainerSpec:
-    """Give a `forebay backup` command the Secret's settings and CA. A restored service starts without the Secret."""
-    secret = storage.secret_ref.name
-    volume = secret_volume("object-storage", STORAGE_CA, secret, {CA_KEY: CA_KEY}, optional=True)
+def with_storage(container: ContainerSpec, storage: BackupStorage, location: str) -> ContainerSpec:
+    """Give a `forebay backup` command its credentials and CA. A restored service starts without the Secret."""
+    container = replace(container, storage=storage_credentials(storage, location), reports_errors=True)
+    if not storage.secret_name:
+        return container
+    volume = secret_volume("object-storage", STORAGE_CA, storage.secret_name, {CA_KEY: CA_KEY}, optional=True)
     return replace(
         container,
         command=(*container.command, f"--optional-ca={STORAGE_CA}/{CA_KEY}"),
         volumes=(*container.volumes, volume),
-        storage_secret=secret,
-        reports_errors=True,
     )

@@ -16,6 +16,7 @@ from forebay_operator.resources.connection import user_secret_name
 from forebay_operator.resources.labels import selector
 from forebay_operator.resources.names import CompactionNames, ServiceNames
 from forebay_operator.resources.network import ANY_POD, ingress_rule, network_policy
+from forebay_operator.resources.object_storage import storage_credentials
 from forebay_operator.resources.pod_spec import pod_base, same_node
 from forebay_operator.resources.purge import server
 from forebay_operator.resources.service import TLS
@@ -43,7 +44,7 @@ def run_template(
         command=tuple(command),
         volumes=(*run_secrets(run), *run_volumes(run), *scratch),
         resources=resources,
-        storage_secret=spec.object_storage.secret_ref.name if spec.object_storage else "",
+        storage=storage_credentials(spec.object_storage, spec.location),
         reports_errors=True,
         runs_java=True,
     )
@@ -60,7 +61,7 @@ def run_template(
 
 
 def spark_policy(compaction: Compaction) -> Body | None:
-    """Build the NetworkPolicy for runs with a client certificate or S3 credentials; None for other runs.
+    """Build the NetworkPolicy for runs with a client certificate or storage credentials; None for other runs.
 
     Spark's ports are unauthenticated: whoever reaches them can act as an executor and obtain the credentials.
     """

@@ -186,6 +186,7 @@ DEFAULTS = (
             Not(
                 *(Has(f"archive.{field}") for field in ("format", "bodySchema", "protobuf", "retention")),
                 Lists("archive.additionalStores"),
+                Matches("output", "^(abfss?|gs):"),
             ),
         ),
         "is not set, so a new archive is plain Parquet, whose queries can fail or see rows twice during a run",

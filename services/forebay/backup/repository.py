@@ -25,8 +25,10 @@ from forebay.backup.reader import ArchiveReader
 from forebay.backup.retention import StoredBackup, backup_name, expired, source_of
 from forebay.runtime.s3.access import S3Access, unset_keys
 from forebay.runtime.s3.client import confirm_empty_listing, open_bucket
+from forebay.runtime.s3.clouds import CloudAccess
 from forebay.runtime.s3.errors import converted
 from forebay.runtime.s3.transfer import Upload, open_object, part_size
+from forebay.util.bucket_uris import is_azure_or_google
 
 RETRIES = 5
 """Their delays stay well below the time for which a service waits for a stalled backup."""
@@ -45,19 +47,18 @@ class BackupRepository:
     """One location, such as `s3://backups/shop/main`. Objects with other names are never touched."""
 
     def __init__(self, location: str, environment: Mapping[str, str]) -> None:
-        """`environment` has the AWS variables. Raises `LocationError`."""
+        """`environment` has the variables with the endpoint and the credentials. Raises `LocationError`."""
         if not re.fullmatch(LOCATION.pattern, location):
-            shown = "" if "@" in location else f" {location!r}"
+            shown = "" if "@" in location or "?" in location else f" {location!r}"
             raise LocationError(f"invalid location{shown}: expected {LOCATION.expected}")
-        if unset := unset_keys(environment):
-            where = "in the environment, or in the Secret that objectStorage.secretRef names"
-            raise LocationError(f"S3 needs credentials: set {' and '.join(unset)} {where}")
+        self.location = location.rstrip("/")
+        scheme, _, rest = f"{self.location}/".partition("://")
+        bucket, _, self._prefix = rest.partition("/")
+        self._bucket_uri = f"{scheme}://{bucket}"
         try:
-            access = S3Access.from_environment(environment)
+            access = _access(self._bucket_uri, environment)
         except ValueError as error:
             raise LocationError(str(error)) from None
-        self.location = location.rstrip("/")
-        bucket, _, self._prefix = f"{self.location}/".partition("://")[2].partition("/")
         self._open_bucket = partial(open_bucket, access, bucket, RETRIES)
         self._store = self._open_bucket()
 
@@ -82,7 +83,7 @@ class BackupRepository:
 
     def open(self, backup: StoredBackup) -> BinaryIO:
         """Return an archive as a file."""
-        return open_object(self._store, f"{self._prefix}{backup.name}.tar", backup.size)
+        return open_object(self._store, f"{self._prefix}{backup.name}.tar", backup.size, self._bucket_uri)
 
     def begin(self, info: BackupInfo, reservation: Reservation | None = None) -> Upload:
         """Start to upload an archive. Raises `LocationError` if the location is for other data, or another writer."""
@@ -100,14 +101,14 @@ class BackupRepository:
         if reservation:
             self._reserve(reservation)
         part_bytes = part_size(info.storage_size)
-        return Upload(self._open_bucket(part_bytes), f"{self._prefix}{name}.tar", part_bytes)
+        return Upload(self._open_bucket(part_bytes), f"{self._prefix}{name}.tar", part_bytes, self._bucket_uri)
 
     def _reserve(self, reservation: Reservation) -> None:
         if not _is_writer(reservation.writer):
             raise LocationError(f"invalid writer {reservation.writer!r:.80}: expected {WRITER.expected}, up to 64")
         key = f"{self._prefix}writer"
         current = None
-        with suppress(FileNotFoundError), converted(f"read {key}"):
+        with suppress(FileNotFoundError), converted(f"read {self._bucket_uri}/{key}"):
             current = bytes(self._store.get_range(key, start=0, length=MAX_WRITER_BYTES)).decode("latin-1").strip()
         if current == reservation.writer:
             return
@@ -119,7 +120,7 @@ class BackupRepository:
                 f"if that installation is gone, set spec.takeOverFrom (--take-over-from) to {current}"
             )
         # Not every server has conditional writes. Of two first writers, one is refused from its next backup on.
-        with converted(f"write {key}"):
+        with converted(f"write {self._bucket_uri}/{key}"):
             self._store.put(key, reservation.writer.encode())
 
     def commit(self, info: BackupInfo, upload: Upload) -> StoredBackup:
@@ -134,7 +135,7 @@ class BackupRepository:
                 self._delete(backup)
             raise BackupError(f"{backup.name} did not read back from {self.location}: {error}") from error
         key = f"{self._prefix}{backup.name}.json"
-        with converted(f"write {key}"):
+        with converted(f"write {self._bucket_uri}/{key}"):
             self._store.put(key, info.model_dump_json().encode())
         return backup
 
@@ -148,8 +149,17 @@ class BackupRepository:
     def _delete(self, backup: StoredBackup) -> None:
         # In this order, the next backup finishes an interrupted deletion.
         for key in (f"{self._prefix}{backup.name}.{suffix}" for suffix in ("json", "tar")):
-            with suppress(FileNotFoundError), converted(f"delete {key}"):
+            with suppress(FileNotFoundError), converted(f"delete {self._bucket_uri}/{key}"):
                 self._store.delete(key)
+
+
+def _access(bucket_uri: str, environment: Mapping[str, str]) -> S3Access | CloudAccess:
+    if is_azure_or_google(bucket_uri):
+        return CloudAccess.from_environment(bucket_uri, environment)
+    if unset := unset_keys(environment):
+        where = "in the environment, or in the Secret that objectStorage.secretRef names"
+        raise ValueError(f"S3 needs credentials: set {' and '.join(unset)} {where}")
+    return S3Access.from_environment(environment)
 
 
 def _is_writer(text: str) -> bool:

@@ -19,6 +19,7 @@ from forebay.api.table_schema import HIGH_MISFIT_PERCENT
 from forebay.api.v1alpha1 import Compaction, CompactionSpec
 from forebay.hosting.host_options import HostOptions
 from forebay.hosting.spark_program import PROGRAM, check_installed, format_options, last_error_line
+from forebay.util.bucket_uris import is_in_bucket
 from forebay.util.command_errors import InputError
 
 if TYPE_CHECKING:
@@ -45,7 +46,7 @@ class JobCommand(NamedTuple):
 
 def local_output(spec: CompactionSpec, data: Path) -> str:
     """Return where the table is. A claim in `spec.volumes` is the directory `volumes/CLAIM` of the data directory."""
-    if spec.output.startswith(("s3:", "s3a:")):
+    if is_in_bucket(spec.output):
         return spec.output
     path = PurePosixPath(posixpath.normpath(spec.output.removeprefix("file://")))
     mounts = [volume for volume in spec.volumes if path.is_relative_to(volume.path)]
@@ -61,7 +62,7 @@ def job_command(
     """Return the command that archives from the `services` of this process."""
     spec, addresses = compaction.spec, {}
     if spec.output == CompactionSpec.model_fields["output"].default:
-        return JobCommand(problem="spec.output is missing; set it to a directory or an s3:// URI")
+        return JobCommand(problem="spec.output is missing; set it to a directory or a URI in object storage")
     for name in spec.archived_queues:
         if (store := services.get(("Store", compaction.metadata.namespace, name))) is None:
             return JobCommand(problem=f"Store {name} is not run by this process; add it to the manifests, and restart")

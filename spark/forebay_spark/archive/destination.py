@@ -47,7 +47,8 @@ class Destination:
     @classmethod
     def open(cls, root: Location, spark: "SparkSession | None") -> Self:
         """Access a location. Without a session, tasks run in this process. Raises as `open_storage` does."""
-        return cls(root, open_storage(spark, root), SparkRunner(spark) if spark else run_here, spark=spark)
+        storage = open_storage(spark, root, commits=True)
+        return cls(root, storage, SparkRunner(spark) if spark else run_here, spark=spark)
 
     @property
     def cores(self) -> int:

@@ -33,7 +33,7 @@ from forebay_spark.connector.schema import (
 )
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.locations import Location
-from forebay_spark.storage import Storage, open_storage
+from forebay_spark.storage import Storage, check_connector, open_storage
 
 ARCHIVE_SCHEMA = StructType([*SCHEMA.fields, StructField("date", DateType())])
 READ_BATCH_BYTES = 32 << 20
@@ -107,6 +107,7 @@ class Selection(NamedTuple):
         include_dead_letter: bool = False,
     ) -> DataFrame:
         """Return the rows in the time range. Call `open_storage` for the session first."""
+        check_connector(spark, self.root, "read_archive")
         _limit_read_batches(spark, self.largest_body)
         schema = StructType([*self.schema])
         if include_properties:

@@ -11,6 +11,7 @@ from urllib.parse import unquote
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 
+from forebay.runtime.s3.errors import delta_problem
 from forebay_spark.archive.columns import PARTITION_COLUMNS, TABLE_SCHEMA, nullable
 from forebay_spark.archive.delta_protocol import check_readable
 from forebay_spark.errors import OptionError, StorageError
@@ -99,7 +100,7 @@ def delta_errors(action: str) -> Iterator[None]:
         if not isinstance(error, DeltaError | OSError) and type(error) is not Exception:
             raise
         cause = " ".join(re.sub(r"\x1b\[[0-9;]*m", "", str(error)).split())
-        raise StorageError(f"cannot {action}: {cause[:MAX_ERROR_LENGTH]}") from None
+        raise StorageError(delta_problem(cause[:MAX_ERROR_LENGTH], action)) from None
 
 
 def table_schema(table: "DeltaTable") -> pa.Schema:

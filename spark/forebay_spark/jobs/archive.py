@@ -32,7 +32,7 @@ from forebay_spark.connector.missing import LOSS_CAUSES
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.result import JobResult
 from forebay_spark.runtime.signals import stop_on_sigterm
-from forebay_spark.storage import UnfencedError
+from forebay_spark.storage import UnfencedError, check_parquet_output
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -47,6 +47,7 @@ def check(options: argparse.Namespace) -> None:
     """Raise `OptionError` for the mistakes that show without Spark or the archive."""
     sources = resolve_sources(options.store, options.tls, options.queue)
     if options.format == "parquet":
+        check_parquet_output(options.output)
         _check_parquet_options(options, sources)
     body_schema(options)
     if options.schema and options.event_time is not None:
@@ -125,7 +126,7 @@ def _open_archive(
     exists = is_table(storage, root)
     if exists and options.format == "parquet":
         raise OptionError(f"--format is parquet, but {root} is a Delta table: omit --format, or use another location")
-    if exists or options.format == "delta":
+    if exists or options.format == "delta" or root.is_azure_or_google:
         from forebay_spark.archive.delta_archive import DeltaArchive
         from forebay_spark.archive.delta_settings import TableOptions
 

@@ -18,6 +18,12 @@ from forebay_spark.outcomes.parquet_store import OutcomeStore
 from forebay_spark.outcomes.schema import BACKLOGS, OUTCOMES, is_damaged, parse_lines, table_rows
 from forebay_spark.runtime.endpoint import ServiceEndpoint
 from forebay_spark.runtime.result import JobResult
+from forebay_spark.storage import check_parquet_output
+
+
+def check(options: argparse.Namespace) -> None:
+    """Raise `OptionError` for a location that cannot hold plain Parquet files."""
+    check_parquet_output(options.to)
 
 
 def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:

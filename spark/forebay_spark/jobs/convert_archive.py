@@ -8,10 +8,15 @@ from typing import TYPE_CHECKING
 
 from forebay_spark.archive.destination import Destination
 from forebay_spark.runtime.result import JobResult
-from forebay_spark.storage import open_storage
+from forebay_spark.storage import check_parquet_output, open_storage
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
+
+
+def check(options: argparse.Namespace) -> None:
+    """Raise `OptionError` for a location that cannot hold plain Parquet files."""
+    check_parquet_output(options.output)
 
 
 def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:

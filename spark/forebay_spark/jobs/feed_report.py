@@ -13,13 +13,14 @@ from forebay_spark.outcomes.schema import BACKLOGS, OUTCOMES
 from forebay_spark.report.page import render, render_empty
 from forebay_spark.report.summary import last_days, summarize
 from forebay_spark.runtime.result import JobResult
-from forebay_spark.storage import open_storage
+from forebay_spark.storage import check_connector, open_storage
 
 
 def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
     """Run the job. Raises `OptionError` or `OSError`."""
     if options.days < 1:
         raise OptionError(f"--days {options.days}: must be at least 1")
+    check_connector(spark, options.outcomes, "--outcomes")
     store, output = OutcomeStore(spark, options.outcomes), open_storage(spark, options.to)
     if not store.exists():
         raise OptionError(

@@ -29,7 +29,7 @@ from forebay_spark.replay.receipts import Receipt
 from forebay_spark.replay.tasks import MESSAGE_COLUMNS, OUTCOME_SCHEMA, DroppedBodyError, Outcome, Replay
 from forebay_spark.runtime.locations import missing_file_problem
 from forebay_spark.runtime.result import JobResult
-from forebay_spark.storage import ArrowFiles, arrow_files, open_storage
+from forebay_spark.storage import ArrowFiles, arrow_files, check_connector, open_storage
 
 log = logging.getLogger(__name__)
 
@@ -52,6 +52,8 @@ def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
     """Publish the selection, and return its size."""
     if options.since and options.until and options.since >= options.until:
         raise OptionError(f"--from {options.since} is not before --until {options.until}: swap or widen them")
+    if options.where is not None:
+        check_connector(spark, options.input, "--where")
     endpoint = StoreEndpoint(options.store, options.tls)
     replay = Replay(endpoint, _text("--run-id", options.run_id) or uuid4().hex, _target(options), options.rate)
     storage = open_storage(spark, options.input)
@@ -71,6 +73,7 @@ def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
     if options.where is None and (files := _direct_access(spark, selection)):
         outcomes = _publish_files(spark, replay, selection, files, tasks)
     else:
+        check_connector(spark, options.input, "a replay from files with dropped bodies")
         outcomes = _publish_rows(replay, _filter(spark, selection, options.where), tasks)
     totals = {"rows": sum(each.rows for each in outcomes), "bytes": sum(each.body_bytes for each in outcomes)}
     failures = [

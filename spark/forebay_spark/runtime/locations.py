@@ -1,10 +1,11 @@
-"""Locations of outputs, checkpoints and reports: local paths, S3 URIs, and URIs of other Hadoop file systems."""
+"""Locations of outputs, checkpoints and reports: local paths, object storage, and other Hadoop file systems."""
 
 import os
 import re
 from dataclasses import dataclass, replace
 from pathlib import Path, PurePosixPath
 
+from forebay.util.bucket_uris import FORMS, is_azure_or_google
 from forebay_spark.errors import SHARING_REMEDY, OptionError
 
 _URI = re.compile(r"(?P<scheme>[A-Za-z][A-Za-z0-9+.-]*):(?=/|$)(//(?P<authority>[^/]*))?(?P<path>.*)", re.DOTALL)
@@ -12,7 +13,8 @@ _BUCKET = re.compile(r"[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]")
 _GLOB_CHARACTER = re.compile(r"[\\*?\[\]{}]")
 _AZURE_AUTHORITY = re.compile(r"(abfs|wasb)s?://[a-z0-9$-]+@[A-Za-z0-9.-]+")
 """Matches `CONTAINER@HOST`, the only use of `@` that is not a credential."""
-_FORMS = "specify a path, file:///PATH or s3://BUCKET/PATH"
+_FORMS = f"specify a path, file:///PATH, {FORMS}"
+_KEY_VARIABLES = {**dict.fromkeys(("abfs", "abfss"), "AZURE_STORAGE_ACCOUNT_KEY"), "gs": "GOOGLE_SERVICE_ACCOUNT_KEY"}
 _REFUSED = {
     **dict.fromkeys(("http", "https"), "their directories cannot be listed"),
     "s3n": "Hadoop has removed that file system",
@@ -21,14 +23,14 @@ _REFUSED = {
 
 @dataclass(frozen=True, order=True)
 class Location:
-    """A file or directory on the local file system, in an S3 bucket, or on another Hadoop file system."""
+    """A file or directory on the local file system, in object storage, or on another Hadoop file system."""
 
     path: PurePosixPath
     """Absolute path. As in Hadoop, it is literal: `%20` is three characters."""
     bucket: str = ""
     """Empty unless the location is on S3."""
     file_system: str = ""
-    """`SCHEME://AUTHORITY` of a Hadoop file system that is neither local nor S3, e.g. `hdfs://namenode:8020`."""
+    """`SCHEME://AUTHORITY` of what is neither local nor S3, e.g. `gs://lake` or `hdfs://namenode:8020`."""
 
     @classmethod
     def of(cls, path: Path) -> "Location":
@@ -44,9 +46,7 @@ class Location:
             return cls.of(Path(text))
         scheme, authority = uri["scheme"].lower(), uri["authority"] or ""
         file_system = f"{scheme}://{authority}"
-        has_user = "@" in authority and not _AZURE_AUTHORITY.fullmatch(file_system)
-        if has_user or (scheme != "file" and ":" in authority and "@" in text):
-            raise OptionError("a URI must not contain credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+        _refuse_credentials(text, scheme, authority)
         path = PurePosixPath("/" + uri["path"].lstrip("/"))
         if scheme == "file":
             if authority not in ("", "localhost") or not uri["path"]:
@@ -69,6 +69,11 @@ class Location:
     def is_local(self) -> bool:
         """Whether this is a path on a mounted file system."""
         return not (self.bucket or self.file_system)
+
+    @property
+    def is_azure_or_google(self) -> bool:
+        """Whether this is on Azure Blob Storage or Google Cloud Storage."""
+        return is_azure_or_google(self.file_system)
 
     @property
     def uri(self) -> str:
@@ -95,6 +100,15 @@ class Location:
 
     def __str__(self) -> str:
         return str(self.path) if self.is_local else self.uri
+
+
+def _refuse_credentials(text: str, scheme: str, authority: str) -> None:
+    has_user = "@" in authority and not _AZURE_AUTHORITY.fullmatch(f"{scheme}://{authority}")
+    if has_user or (scheme != "file" and ":" in authority and "@" in text):
+        variables = _KEY_VARIABLES.get(scheme, "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+        raise OptionError(f"a URI must not contain credentials: set {variables}")
+    if scheme.startswith("abfs") and re.search(r"\?(.*&)?sig=", text):
+        raise OptionError("a URI must not contain a SAS: set AZURE_STORAGE_SAS_TOKEN")
 
 
 def missing_file_problem(file: str, *, on_driver: bool) -> str:

@@ -1,10 +1,11 @@
-"""Access to files at a `Location`: on the local file system, on S3, or on another Hadoop file system."""
+"""Access to files at a `Location`: on the local file system, in object storage, or on another Hadoop file system."""
 
 from typing import TYPE_CHECKING
 
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage.base import ConflictError, FileInfo, Storage, UnfencedError
 from forebay_spark.storage.clients import ArrowFiles, arrow_files, delta_location, s3_access
+from forebay_spark.storage.cloud import CloudStorage, check_connector, check_parquet_output, is_served_by_connector
 from forebay_spark.storage.hadoop import HadoopStorage
 from forebay_spark.storage.local import LocalStorage
 from forebay_spark.storage.s3 import S3Storage
@@ -20,19 +21,24 @@ __all__ = [
     "Storage",
     "UnfencedError",
     "arrow_files",
+    "check_connector",
+    "check_parquet_output",
     "delta_location",
     "open_storage",
 ]
 
 
-def open_storage(spark: "SparkSession | None", location: Location) -> Storage:
+def open_storage(spark: "SparkSession | None", location: Location, *, commits: bool = False) -> Storage:
     """Return the file system of a location. Call this before Spark reads or writes there.
 
     For S3, this configures the session and checks the endpoint, the credentials and the bucket. Without a session,
-    only the environment counts. Raises `OptionError` or `StorageError`.
+    only the environment counts. `commits` is for the writers of an archive, which no connector for Azure or Google
+    can serve. Raises `OptionError` or `StorageError`.
     """
     if location.is_local:
         return LocalStorage()
+    if location.is_azure_or_google and (commits or not is_served_by_connector(spark, location)):
+        return CloudStorage(location)
     if spark is None:
         return S3Storage(s3_access(location, None), location)
     if location.bucket:

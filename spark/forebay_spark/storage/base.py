@@ -107,7 +107,7 @@ class Storage(ABC):
         self.delete(probe)
 
     def check_fencing(self, directory: Location) -> None:
-        """Raise `UnfencedError` unless `replace` refuses stale writes. Some S3 servers ignore the conditions."""
+        """Raise `UnfencedError` unless `replace` refuses stale writes. Some servers ignore the conditions."""
         probe = directory / f"_probe-{uuid.uuid4().hex}"
         try:
             first = self.replace(probe, b"1", None)
@@ -116,7 +116,7 @@ class Storage(ABC):
                 with suppress(ConflictError):
                     self.replace(probe, b"3", stale)
                     raise UnfencedError(
-                        f"the server of {directory} ignores conditional writes (If-Match and If-None-Match), "
+                        f"the server of {directory} ignores conditional writes, "
                         "so a delayed write could undo a later one: upgrade the server"
                     )
         finally:

@@ -8,9 +8,12 @@ from urllib.parse import quote, urlsplit
 from forebay.runtime.network.proxy import object_store_proxy_options
 from forebay.runtime.s3.access import KEYS, S3Access
 from forebay.runtime.s3.client import RETRY_DELAYS, TIMEOUT
+from forebay.runtime.s3.clouds import CloudAccess
+from forebay.util.bucket_uris import FORMS
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.s3 import access_from_environment, check_keys
+from forebay_spark.storage.cloud import cloud_access, is_served_by_connector
 from forebay_spark.storage.s3a_settings import S3aSettings
 
 if TYPE_CHECKING:
@@ -21,7 +24,7 @@ if TYPE_CHECKING:
 class ArrowFiles:
     """Opens a file system of pyarrow. Picklable, for tasks."""
 
-    access: S3Access | None = None
+    access: S3Access | CloudAccess | None = None
     """None for local files."""
     bucket: str = ""
 
@@ -31,6 +34,10 @@ class ArrowFiles:
 
         if (access := self.access) is None:
             return fs.LocalFileSystem()
+        if isinstance(access, CloudAccess):
+            from forebay_spark.storage.cloud_files import CloudFiles
+
+            return CloudFiles(access)
         # The SDK would otherwise ask a cloud's metadata service for defaults, although every setting is given.
         os.environ.setdefault("AWS_EC2_METADATA_DISABLED", "true")
         endpoint = urlsplit(access.endpoint)
@@ -55,10 +62,14 @@ class ArrowFiles:
 def arrow_files(location: Location, spark: "SparkSession | None" = None, *, lasting: bool = False) -> ArrowFiles:
     """Return the means to reach a location with pyarrow. See `delta_location` for the session and the errors.
 
-    `lasting` is for tasks that can run for hours. It also refuses a provider's credentials, which only Hadoop renews.
+    `lasting` is for tasks that can run for hours. It also refuses the credentials that only Hadoop has or renews.
     """
     if location.is_local:
         return ArrowFiles()
+    if location.is_azure_or_google:
+        if lasting and is_served_by_connector(spark, location):
+            raise OptionError(f"{location} is read with Spark's own connector")
+        return ArrowFiles(cloud_access(location))
     if lasting and spark and location.bucket and not S3aSettings(spark, location).has_fixed_keys:
         raise OptionError(f"the credentials for {location} can expire during a task: set {' and '.join(KEYS)}")
     return ArrowFiles(s3_access(location, spark).current(), location.bucket)
@@ -72,6 +83,9 @@ def delta_location(location: Location, spark: "SparkSession | None" = None) -> t
     """
     if location.is_local:
         return f"file://{quote(str(location.path))}", {}
+    if location.is_azure_or_google:
+        cloud = cloud_access(location)
+        return f"{cloud.library_uri}{quote(str(location.path))}", cloud.delta_options
     access, bucket = s3_access(location, spark).current(), location.bucket
     virtual = access.is_virtual_host(bucket)
     options = {
@@ -94,7 +108,7 @@ def s3_access(location: Location, spark: "SparkSession | None") -> S3Access:
     if location.file_system:
         raise OptionError(
             f"{location} is accessed without Hadoop, which leaves no client for {location.file_system}: "
-            "specify a mounted path or s3://BUCKET/PATH"
+            f"specify a mounted path, {FORMS}"
         )
     if spark is None:
         check_keys(os.environ)

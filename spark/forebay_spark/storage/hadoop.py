@@ -226,6 +226,17 @@ class HadoopStorage(Storage):
             files.close()
 
 
+def has_connector(spark: "SparkSession", location: Location) -> bool:
+    """Return whether Spark has the classes for a location's scheme. This contacts no server."""
+    context: Any = spark.sparkContext
+    scheme = location.uri.partition(":")[0]
+    try:
+        context._jvm.org.apache.hadoop.fs.FileSystem.getFileSystemClass(scheme, context._jsc.hadoopConfiguration())
+    except Py4JJavaError:
+        return False
+    return True
+
+
 @contextmanager
 def converted(action: str) -> Iterator[None]:
     """Convert Java's exceptions to `FileNotFoundError` or `StorageError`."""

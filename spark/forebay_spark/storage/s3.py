@@ -6,13 +6,15 @@ import tempfile
 import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
+from dataclasses import replace
 from functools import partial
 from http import HTTPStatus
 from pathlib import PurePosixPath
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal, cast
 
 from forebay.runtime.s3.access import S3Access
 from forebay.runtime.s3.client import RETRY_DELAYS, confirm_empty_listing, open_bucket
+from forebay.runtime.s3.clouds import CloudAccess
 from forebay.runtime.s3.errors import StorageError, converted
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import lease
@@ -21,15 +23,18 @@ from forebay_spark.storage.base import ConflictError, FileInfo, Storage, Unfence
 if TYPE_CHECKING:
     from obstore import ObjectMeta, PutMode
 
-RETRYABLE = (0, 409, 429, 500, 502, 503, 504)
-"""0 stands for no answer. S3 answers 409 while another conditional write of the same object is in progress."""
+RETRYABLE = (0, 408, 409, 429, 500, 502, 503, 504)
+"""0 stands for no answer. S3 answers 409 during another conditional write of the same object, and
+Google 429 to a second write within a second."""
 SMALL_BYTES = 1 << 20
 
 
 class S3Storage(Storage):
     """The objects of one bucket. A version is an ETag."""
 
-    def __init__(self, access: S3Access, location: Location) -> None:
+    _version_key: Literal["e_tag", "version"] = "e_tag"
+
+    def __init__(self, access: S3Access | CloudAccess, location: Location) -> None:
         """Check the endpoint, the credentials and the bucket. Raises `StorageError`."""
         self._open_bucket = partial(open_bucket, access, location.bucket)
         # With the retries that suit a running job, a wrong endpoint would take minutes to report.
@@ -51,7 +56,7 @@ class S3Storage(Storage):
         """List the objects with this prefix, except the markers that other clients create for directories."""
         with converted(f"list {directory}"):
             entries = self._store.list(_key(directory)).collect()
-        bucket = Location(PurePosixPath("/"), directory.bucket)
+        bucket = replace(directory, path=PurePosixPath("/"))
         found = [FileInfo(bucket / each["path"], each["size"], each["last_modified"].timestamp()) for each in entries]
         parents = {directory, *(file.location.parent for file in found)}
         # obstore drops the slash that ends a marker's key, so there is no object with the key that it lists.
@@ -75,18 +80,18 @@ class S3Storage(Storage):
             self._store.put(_key(file), data)
 
     def version(self, file: Location) -> str | None:
-        """Return the object's ETag, which is empty if the server sends none."""
-        return (found["e_tag"] or "") if (found := self._head(file)) else None
+        """Return the object's version, which is empty if the server sends none."""
+        return (found[self._version_key] or "") if (found := self._head(file)) else None
 
     def read_versioned(self, file: Location) -> tuple[bytes, str]:
         """Download the object."""
         with converted(f"read {file}"):
             response = self._store.get(_key(file))
-            version = response.meta["e_tag"] or ""
+            version = response.meta[self._version_key] or ""
             return bytes(response.bytes()), version
 
     def replace(self, file: Location, data: bytes, version: str | None) -> str:
-        """Upload the object with `If-Match` or `If-None-Match`."""
+        """Upload the object with a condition on its version."""
         return self._put_if(file, memoryview(data), version)
 
     def move_if_unchanged(self, source: Location, target: Location, version: str | None) -> None:
@@ -127,13 +132,13 @@ class S3Storage(Storage):
 
     def _put_if(self, file: Location, contents: memoryview, version: str | None) -> str:
         """Repeat a conditional write here, because obstore would not tell that a conflict followed a lost answer."""
-        mode: PutMode = "create" if version is None else {"e_tag": version}
+        mode = cast("PutMode", "create" if version is None else {self._version_key: version})
         store = self._without_retries if len(contents) <= SMALL_BYTES else self._open_bucket(0, len(contents))
         attempt = 0
         while True:
             try:
                 with converted(f"write {file}"):
-                    return store.put(_key(file), contents, mode=mode)["e_tag"] or ""
+                    return store.put(_key(file), contents, mode=mode)[self._version_key] or ""
             except FileNotFoundError:
                 raise ConflictError.at(file) from None
             except StorageError as error:
@@ -151,7 +156,7 @@ class S3Storage(Storage):
     def _version_if_equal(self, file: Location, contents: memoryview) -> str | None:
         with suppress(FileNotFoundError), converted(f"read {file}"):
             response = self._store.get(_key(file))
-            version = response.meta["e_tag"]
+            version = response.meta[self._version_key]
             stored = hashlib.sha256()
             for chunk in response:
                 stored.update(chunk)

@@ -4,4 +4,4 @@ metadata: {name: it}
 spec:
   job: compact-outcomes
   targetRef: {kind: Outfeed, name: hub}
-  output: gs://lake/hub
+  output: hdfs://lake/hub

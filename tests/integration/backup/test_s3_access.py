@@ -109,7 +109,7 @@ def test_a_refused_role_is_reported_without_its_token(cloud, environment):
 def test_a_web_page_is_taken_neither_for_an_empty_location_nor_for_a_range():
     with serving(lambda request: Response(200, {}, b"<html></html>")) as url:
         repository = BackupRepository(LOCATION, KEYS | {"AWS_ENDPOINT_URL": url})
-        with pytest.raises(StorageError, match="not S3"):
+        with pytest.raises(StorageError, match="not object storage"):
             repository.backups()
         with repository.open(StoredBackup("name", 9, True)) as file, pytest.raises(StorageError, match="Range header"):
             file.read()

@@ -66,7 +66,11 @@ async def job_process(running, other_than=None):
 
 @pytest.mark.parametrize(
     ("output", "expected"),
-    [("/lake/plant", "/data/volumes/lake/plant"), ("file:///srv/t", "/srv/t"), ("s3://lake/t", "s3://lake/t")],
+    [
+        ("/lake/plant", "/data/volumes/lake/plant"),
+        ("file:///srv/t", "/srv/t"),
+        *((uri, uri) for uri in ("s3://lake/t", "gs://lake/t", "abfss://lake@shop.dfs.core.windows.net/t")),
+    ],
 )
 def test_archive_output_on_a_volume_claim_maps_into_the_data_directory(output, expected):
     command = job_command(compactions(output=output)[0], STORES, HostOptions(Path("/data")))

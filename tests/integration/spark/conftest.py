@@ -12,6 +12,7 @@ from forebay_spark.runtime import s3_libraries
 from forebay_spark.runtime.session import spark_session
 from support.common.prerequisites import missing
 from support.peers import seaweedfs
+from support.peers.cloud_fixtures import azure_server, cloud, google_server
 from support.peers.s3_proxy import serving
 from support.peers.valkey import Valkey, run_valkey
 from support.spark.jvm import SPARK_PROPERTIES, write_python_wrapper
@@ -19,6 +20,8 @@ from support.spark.queues import BlockingStore, blocking_store
 from support.spark.tables import QueueTable
 from support.store.pods import StorePods
 from support.store.server import StoreServer
+
+__all__ = ["azure_server", "cloud", "google_server"]
 
 CORES = 2
 

@@ -1,4 +1,4 @@
-"""File operations on the local file system and on a real S3 server, with Forebay's client and with Hadoop's."""
+"""File operations on local files, a real S3 server, Azurite and a fake of Google's storage, and through Hadoop."""
 
 import pickle
 from concurrent.futures import ThreadPoolExecutor
@@ -15,6 +15,7 @@ from forebay_spark.runtime.s3 import PROVIDER
 from forebay_spark.storage import ConflictError, UnfencedError, arrow_files, delta_location, lease, open_storage
 from forebay_spark.storage.hadoop import HadoopStorage
 from support.common.ports import free_port
+from support.peers.cloud_fixtures import use_cloud
 from support.peers.s3_proxy import Response, send
 from support.peers.seaweedfs import ACCESS_KEY, SECRET_KEY
 
@@ -26,9 +27,15 @@ def s3_root(bucket):
     return Location.parse(f"{bucket}/a lake+1")
 
 
-@pytest.fixture(params=["file", "s3"])
+@pytest.fixture(params=["file", "s3", "azure", "google"])
 def root(request, s3_root, tmp_path):
-    return s3_root if request.param == "s3" else Location.parse(f"file://{tmp_path}/a lake+1")
+    if request.param == "s3":
+        return s3_root
+    base = f"file://{tmp_path}" if request.param == "file" else use_cloud(request, request.param).new_bucket()
+    return Location.parse(f"{base}/a lake+1")
+
+
+with_plain_parquet = pytest.mark.parametrize("root", ["file", "s3"], indirect=True)
 
 
 @pytest.fixture
@@ -42,14 +49,21 @@ def check_file_operations(storage, root):
     root /= "[1]"
     storage.check_writable(root)
     assert storage.files(root) == storage.files(root / "absent") == storage.directories(root / "absent") == []
-    first, second, third = root / "peer=a%3Ab/1", root / "b/2", root / "c/d/3"
+    first, second, third = root / "peer=ä%3Ab/1", root / "b/2", root / "c/d/3"
     storage.write(first, b"one")
     storage.write(second, b"old")
     storage.write(second, b"other")
     assert [file[:2] for file in storage.files(root)] == [(second, 5), (first, 3)]
-    assert storage.directories(root) == ["b", "peer=a%3Ab"]
-    storage.move(first, second)
-    storage.move(second, third)
+    assert storage.directories(root) == ["b", "peer=ä%3Ab"]
+    if root.is_azure_or_google:
+        with pytest.raises(OptionError, match="only Delta tables"):
+            storage.move(first, second)
+        storage.write(third, storage.read(first))
+        storage.delete(first)
+        storage.delete(second)
+    else:
+        storage.move(first, second)
+        storage.move(second, third)
     assert storage.read(third) == b"one"
     assert [file.location for file in storage.files(root)] == [third]
     assert (storage.is_directory(third.parent), storage.is_directory(third)) == (True, False)
@@ -99,8 +113,9 @@ def test_concurrent_conditional_writes_lose_no_update(root):
             return 1
         return 0
 
+    attempts = 8 if root.uri.startswith("gs:") else 40  # Google accepts one a second
     with ThreadPoolExecutor(4) as pool:
-        assert sum(pool.map(append, range(40))) == len(storage.read(file)) > 0
+        assert sum(pool.map(append, range(attempts))) == len(storage.read(file)) > 0
 
 
 def test_a_conditional_write_succeeds_when_its_first_response_is_lost(s3_server, s3_root, intercept):
@@ -167,7 +182,7 @@ def test_deltalake_and_arrow_reach_the_same_files(root):
     assert DeltaTable(uri, storage_options=options).version() == 0
     commit = root / "_delta_log" / f"{0:020}.json"
     files = pickle.loads(pickle.dumps(arrow_files(root)))  # noqa: S301
-    with files.open().open_input_stream(files.path(commit)) as stream:
+    with files.open().open_input_file(files.path(commit)) as stream:
         assert stream.read() == open_storage(None, root).read(commit)
     assert SECRET_KEY not in repr(files)
 
@@ -232,6 +247,7 @@ def test_another_hadoop_file_system_is_readable_but_takes_no_commits(spark, tmp_
         open_storage(spark, Location.parse("unknown://server/lake"))
 
 
+@with_plain_parquet
 def test_spark_reads_a_file_that_replaced_one_of_its_own(spark, root):
     root /= "[1]"
     storage = open_storage(spark, root)
@@ -242,6 +258,7 @@ def test_spark_reads_a_file_that_replaced_one_of_its_own(spark, root):
     assert spark.read.parquet((root / "old").pattern).count() == 5
 
 
+@with_plain_parquet
 def test_a_second_run_cannot_lock_the_directory(root, monkeypatch):
     monkeypatch.setattr(lease, "DURATION", 12)
     storage = open_storage(None, root)

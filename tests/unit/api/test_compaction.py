@@ -88,3 +88,32 @@ def archive_problems(archive, **spec):
 def test_invalid_archive_spec_error_names_the_field(archive, spec, expected):
     [problem] = archive_problems(archive, **spec)
     assert problem.startswith(expected)
+
+
+ON_A_STORE = {"targetRef": {"kind": "Store", "name": "shop"}}
+ON_AN_OUTFEED = {"targetRef": {"kind": "Outfeed", "name": "hub"}}
+FILTERED = {"job": "replay", "replay": {"input": "gs://lake/shop", "where": "priority > 1"}}
+
+
+@pytest.mark.parametrize("output", ["gs://lake/shop", "abfss://lake@shop.dfs.core.windows.net/shop"])
+@pytest.mark.parametrize(
+    ("spec", "problem", "correction"),
+    [
+        ({"job": "compact-outcomes", **ON_AN_OUTFEED}, "only Delta tables", {"output": "s3://lake"}),
+        ({"job": "feed-report", **ON_AN_OUTFEED}, "only Delta tables", {"output": "/mnt/lake"}),
+        ({"job": "convert-archive"}, "only Delta tables", {"output": "s3://lake"}),
+        (
+            {"job": "archive", "archive": {"queues": ["a"], "format": "parquet"}},
+            "set it to delta",
+            {"archive": {"queues": ["a"], "format": "delta"}},
+        ),
+        (FILTERED, "own connector", {"image": "spark-with-connector"}),
+        (FILTERED, "own connector", {"sparkConf": {"spark.jars": "/mnt/connector.jar"}}),
+        ({"job": "backfill", "objectStorage": {}}, "is required", {"objectStorage": {"workloadIdentity": True}}),
+    ],
+)
+def test_job_that_azure_and_google_cannot_serve_is_refused(output, spec, problem, correction):
+    spec = {**ON_A_STORE, "output": output, **spec}
+    [violation] = read_object({**COMPACTION, "spec": spec}).violations
+    assert problem in str(violation)
+    assert not read_object({**COMPACTION, "spec": spec | correction}).violations

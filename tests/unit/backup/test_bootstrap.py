@@ -65,9 +65,9 @@ def test_data_under_any_name_counts_but_an_interrupted_restore_does_not(tmp_path
 @pytest.mark.parametrize(
     ("location", "changes", "message"),
     [
-        ("/mnt/backups", {}, "expected an S3 URI"),
-        ("s3://backups/a/../b", {}, "expected an S3 URI"),
-        ("s3://a:hunter2@backups", {}, "expected an S3 URI"),
+        ("/mnt/backups", {}, "expected s3://BUCKET/PATH"),
+        ("s3://backups/a/../b", {}, "expected s3://BUCKET/PATH"),
+        ("s3://a:hunter2@backups", {}, "expected s3://BUCKET/PATH"),
         ("s3://backups", {"AWS_ACCESS_KEY_ID": ""}, "set AWS_ACCESS_KEY_ID"),
         ("s3://backups", {"AWS_ENDPOINT_URL": "no-scheme"}, "invalid AWS_ENDPOINT_URL"),
     ],

@@ -34,7 +34,8 @@ def test_a_location_becomes_an_absolute_uri(text, uri):
     [
         ("", "is empty"),
         ("https://lake/feed", "https:// URIs are not supported, because their directories cannot be listed"),
-        ("abfss://key:hunter2@account.example/feed", "must not contain credentials"),
+        ("abfss://key:hunter2@account.example/feed", "must not contain credentials: set AZURE_STORAGE_ACCOUNT_KEY"),
+        ("abfss://lake@shop.dfs.core.windows.net/feed?sp=r&sig=hunter2", "set AZURE_STORAGE_SAS_TOKEN"),
         ("file://data/lake", "three slashes"),
         ("s3a:/lake/feed", "invalid bucket ''"),
         ("s3a://localhost:9000/lake", "belongs in AWS_ENDPOINT_URL"),

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:eaa82b7412a21699e70eaf6bc4ca20dbffa578aa33180f8867e775ac8428dd4e
+    forebay.dev/checksum: sha256:f799ae5228d47b8c154eb42e828494783b757414f48c24f6c2fe3fc9e3689de3
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -321,7 +321,8 @@ spec:
                     type: boolean
                   format:
                     description: 'Format of the archive: `delta` or `parquet`. `bodySchema`, `protobuf`, `retention` and `additionalStores`
-                      imply `delta`. Otherwise it defaults to the format of the existing archive, or to `parquet`.'
+                      imply `delta`. Otherwise it defaults to the format of the existing archive, or to `parquet`. On Azure
+                      and Google, it is always `delta`.'
                     type: string
                     enum:
                     - parquet
@@ -558,13 +559,13 @@ spec:
                 type: object
                 properties:
                   input:
-                    description: 'The archive: an S3 URI, or a directory on one of `volumes`.'
+                    description: 'The archive: a URI in object storage, or a directory on one of `volumes`.'
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
-                    - rule: self.matches("^(s3a?://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[0-9A-Za-z._=-]+)*|(file://)?(/[0-9A-Za-z._=-]+)+)$")
-                      message: expected an absolute path or a file://, s3:// or s3a:// URI without a trailing slash, e.g.
-                        s3://lake/events
+                    - rule: self.matches("^((s3a?://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]|abfss?://[a-z0-9][a-z0-9-]{1,61}[a-z0-9]@[a-z0-9]{3,24}\\.dfs\\.core\\.(windows\\.net|usgovcloudapi\\.net|chinacloudapi\\.cn)|gs://[a-z0-9][a-z0-9._-]{1,220}[a-z0-9])(/[0-9A-Za-z._=-]+)*|(file://)?(/[0-9A-Za-z._=-]+)+)$")
+                      message: expected an absolute path or a file://, s3://, abfss:// or gs:// URI without a trailing slash,
+                        e.g. s3://lake/events
                   queues:
                     description: Queues that the messages were archived from. All if omitted.
                     type: array
@@ -627,22 +628,23 @@ spec:
                 required:
                 - input
               output:
-                description: 'Directory for the table, the Parquet files or the report: an S3 URI, or a directory on one of
-                  `volumes`. The default is on the Outfeed''s volume, so `archive` must set it.'
+                description: 'Location of the table, the Parquet files or the report: a URI in object storage, or a directory
+                  on `volumes`. The default is on the Outfeed''s volume, so `archive` must set it. Azure and Google hold only
+                  Delta tables.'
                 type: string
                 maxLength: 253
                 x-kubernetes-validations:
-                - rule: self.matches("^(s3a?://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[0-9A-Za-z._=-]+)*|(file://)?(/[0-9A-Za-z._=-]+)+)$")
-                  message: expected an absolute path or a file://, s3:// or s3a:// URI without a trailing slash, e.g. s3://lake/events
+                - rule: self.matches("^((s3a?://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]|abfss?://[a-z0-9][a-z0-9-]{1,61}[a-z0-9]@[a-z0-9]{3,24}\\.dfs\\.core\\.(windows\\.net|usgovcloudapi\\.net|chinacloudapi\\.cn)|gs://[a-z0-9][a-z0-9._-]{1,220}[a-z0-9])(/[0-9A-Za-z._=-]+)*|(file://)?(/[0-9A-Za-z._=-]+)+)$")
+                  message: expected an absolute path or a file://, s3://, abfss:// or gs:// URI without a trailing slash,
+                    e.g. s3://lake/events
                 default: /var/lib/forebay/reports
               objectStorage:
-                description: Endpoint and credentials for an S3 URI in `output` or `replay.input`.
+                description: Endpoint and credentials for a URI in `output` or `replay.input`.
                 type: object
                 properties:
                   secretRef:
-                    description: 'Secret whose keys become environment variables of the job: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`,
-                      and optionally `AWS_ENDPOINT_URL`, `AWS_REGION` and `AWS_SESSION_TOKEN`. `FOREBAY_S3_CREDENTIALS` selects
-                      a role in place of the keys. `ca.crt` holds the server''s private CA.'
+                    description: Secret whose keys become environment variables, such as `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`,
+                      `AZURE_STORAGE_ACCOUNT_KEY` or `GOOGLE_SERVICE_ACCOUNT_KEY`. `ca.crt` holds the server's private CA.
                     type: object
                     properties:
                       name:
@@ -655,11 +657,17 @@ spec:
                             digit
                     required:
                     - name
-                required:
-                - secretRef
+                  workloadIdentity:
+                    description: Whether to use the cloud identity of the account in `spec.pod.serviceAccountName`, which
+                      needs no Secret.
+                    type: boolean
+                x-kubernetes-validations:
+                - rule: has(self.secretRef) || (has(self.workloadIdentity) && self.workloadIdentity)
+                  message: is required; set it, or set workloadIdentity to true
+                  fieldPath: .secretRef
               volumes:
                 description: Additional PersistentVolumeClaims to mount in the driver and executors. The Outfeed's volume
-                  is mounted at `/var/lib/forebay`, unless `output` is an S3 URI.
+                  is mounted at `/var/lib/forebay`, unless `output` is in object storage.
                 type: array
                 items:
                   type: object

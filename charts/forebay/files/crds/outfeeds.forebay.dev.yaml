@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:9082fb9ab89dc55e82b0c7461546005e9313dcc7ee58de48d95521063b7982eb
+    forebay.dev/checksum: sha256:23e94c392c53289481df77a3be0c4068eeeb965aa8ab9705c717cdf87c6b90c1
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1660,17 +1660,17 @@ spec:
                     type: string
                     maxLength: 512
                     x-kubernetes-validations:
-                    - rule: self.matches("^s3a?://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[0-9A-Za-z_=-][0-9A-Za-z._=-]*)*/?$")
-                      message: expected an S3 URI whose path has letters, digits and '._=-', e.g. s3://backups/shop/main
+                    - rule: self.matches("^(s3a?://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]|abfss?://[a-z0-9][a-z0-9-]{1,61}[a-z0-9]@[a-z0-9]{3,24}\\.dfs\\.core\\.(windows\\.net|usgovcloudapi\\.net|chinacloudapi\\.cn)|gs://[a-z0-9][a-z0-9._-]{1,220}[a-z0-9])(/[0-9A-Za-z_=-][0-9A-Za-z._=-]*)*/?$")
+                      message: expected s3://BUCKET/PATH, gs://BUCKET/PATH or abfss://CONTAINER@ACCOUNT.dfs.core.windows.net/PATH,
+                        with letters, digits and '._=-' in the path
                   objectStorage:
-                    description: Endpoint and credentials of the S3 server. The credentials must allow listing and reading
-                      objects.
+                    description: Endpoint and credentials of the storage. The credentials must allow listing and reading objects.
                     type: object
                     properties:
                       secretRef:
-                        description: Secret with the keys `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and optionally
-                          `AWS_ENDPOINT_URL`, `AWS_REGION`, `AWS_SESSION_TOKEN` and `ca.crt`. `FOREBAY_S3_CREDENTIALS` selects
-                          a role in place of the keys.
+                        description: Secret whose keys become environment variables, such as `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`,
+                          `AZURE_STORAGE_ACCOUNT_KEY` or `GOOGLE_SERVICE_ACCOUNT_KEY`. `ca.crt` holds the server's private
+                          CA.
                         type: object
                         properties:
                           name:
@@ -1683,8 +1683,14 @@ spec:
                                 or digit
                         required:
                         - name
-                    required:
-                    - secretRef
+                      workloadIdentity:
+                        description: Whether to use the cloud identity of the account in `spec.pod.serviceAccountName`, which
+                          needs no Secret.
+                        type: boolean
+                    x-kubernetes-validations:
+                    - rule: has(self.secretRef) || (has(self.workloadIdentity) && self.workloadIdentity)
+                      message: is required; set it, or set workloadIdentity to true
+                      fieldPath: .secretRef
                   backup:
                     description: Name of the backup, which must exist. Defaults to the latest one.
                     type: string

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:8d2efb684783a35a37b8e0d2969ac180f1abd861cf535d137a4ad5bfc55463e0
+    forebay.dev/checksum: sha256:e8c0c0e0114c11ae01d961f166b3981c4770eeaec46a538ec7c584ded582ec29
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -55,7 +55,7 @@ spec:
       jsonPath: .spec.targetRef.name
     schema:
       openAPIV3Schema:
-        description: A schedule on which a Store or an Outfeed is backed up to S3-compatible object storage.
+        description: A schedule on which a Store or an Outfeed is backed up to object storage.
         type: object
         required:
         - spec
@@ -119,21 +119,21 @@ spec:
                 type: boolean
                 default: false
               location:
-                description: Directory in an existing bucket, for the backups of this service only.
+                description: Directory in an existing bucket or container, for the backups of this service only.
                 type: string
                 maxLength: 512
                 x-kubernetes-validations:
-                - rule: self.matches("^s3a?://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[0-9A-Za-z_=-][0-9A-Za-z._=-]*)*/?$")
-                  message: expected an S3 URI whose path has letters, digits and '._=-', e.g. s3://backups/shop/main
+                - rule: self.matches("^(s3a?://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]|abfss?://[a-z0-9][a-z0-9-]{1,61}[a-z0-9]@[a-z0-9]{3,24}\\.dfs\\.core\\.(windows\\.net|usgovcloudapi\\.net|chinacloudapi\\.cn)|gs://[a-z0-9][a-z0-9._-]{1,220}[a-z0-9])(/[0-9A-Za-z_=-][0-9A-Za-z._=-]*)*/?$")
+                  message: expected s3://BUCKET/PATH, gs://BUCKET/PATH or abfss://CONTAINER@ACCOUNT.dfs.core.windows.net/PATH,
+                    with letters, digits and '._=-' in the path
               objectStorage:
-                description: Endpoint and credentials of the S3 server. The credentials must allow listing, reading, writing
+                description: Endpoint and credentials of the storage. The credentials must allow listing, reading, writing
                   and deleting objects.
                 type: object
                 properties:
                   secretRef:
-                    description: Secret with the keys `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and optionally `AWS_ENDPOINT_URL`,
-                      `AWS_REGION`, `AWS_SESSION_TOKEN` and `ca.crt`. `FOREBAY_S3_CREDENTIALS` selects a role in place of
-                      the keys.
+                    description: Secret whose keys become environment variables, such as `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`,
+                      `AZURE_STORAGE_ACCOUNT_KEY` or `GOOGLE_SERVICE_ACCOUNT_KEY`. `ca.crt` holds the server's private CA.
                     type: object
                     properties:
                       name:
@@ -146,8 +146,14 @@ spec:
                             digit
                     required:
                     - name
-                required:
-                - secretRef
+                  workloadIdentity:
+                    description: Whether to use the cloud identity of the account in `spec.pod.serviceAccountName`, which
+                      needs no Secret.
+                    type: boolean
+                x-kubernetes-validations:
+                - rule: has(self.secretRef) || (has(self.workloadIdentity) && self.workloadIdentity)
+                  message: is required; set it, or set workloadIdentity to true
+                  fieldPath: .secretRef
               exclusive:
                 description: Whether the location is reserved for the target, which is identified by its UID. Backups from
                   a copy with the same name, as in a recovery drill, are then refused. If you delete and recreate the target,
@@ -1460,8 +1466,9 @@ spec:
                     type: string
                     maxLength: 512
                     x-kubernetes-validations:
-                    - rule: self.matches("^s3a?://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[0-9A-Za-z_=-][0-9A-Za-z._=-]*)*/?$")
-                      message: expected an S3 URI whose path has letters, digits and '._=-', e.g. s3://backups/shop/main
+                    - rule: self.matches("^(s3a?://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]|abfss?://[a-z0-9][a-z0-9-]{1,61}[a-z0-9]@[a-z0-9]{3,24}\\.dfs\\.core\\.(windows\\.net|usgovcloudapi\\.net|chinacloudapi\\.cn)|gs://[a-z0-9][a-z0-9._-]{1,220}[a-z0-9])(/[0-9A-Za-z_=-][0-9A-Za-z._=-]*)*/?$")
+                      message: expected s3://BUCKET/PATH, gs://BUCKET/PATH or abfss://CONTAINER@ACCOUNT.dfs.core.windows.net/PATH,
+                        with letters, digits and '._=-' in the path
                   bytes:
                     description: Size of the archive.
                     type: integer

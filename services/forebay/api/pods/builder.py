@@ -50,10 +50,11 @@ def build_pod(base: PodBase, options: PodOptions, main: ContainerSpec, before: S
         specs = [merging_container(main, authorities), *(trusting(each, options) for each in specs)]
     *init_containers, container = (_container(each, options, base.pull_policy) for each in specs)
     volumes = {volume.name: volume for each in reversed(specs) for volume in each.volumes if volume.source}
+    labels, annotations = _azure_identity(specs)
     return {
         "metadata": {
-            "labels": {**(options.labels or {}), **base.labels},
-            **non_empty(annotations={**(options.annotations or {}), **base.annotations}),
+            "labels": {**(options.labels or {}), **labels, **base.labels},
+            **non_empty(annotations={**annotations, **(options.annotations or {}), **base.annotations}),
         },
         "spec": {
             **non_empty(initContainers=init_containers),
@@ -73,6 +74,15 @@ def build_pod(base: PodBase, options: PodOptions, main: ContainerSpec, before: S
 def counting(constraints: Iterable[Body], labels: Mapping[str, str]) -> list[Body]:
     """Return spread constraints that count the pods with these labels, unless they have their own selector."""
     return [{"labelSelector": {"matchLabels": labels}, **each} for each in constraints]
+
+
+def _azure_identity(specs: Sequence[ContainerSpec]) -> tuple[Body, Body]:
+    """Return the labels and annotations that make Azure's webhook give a token only to the containers that need it."""
+    others = [each.name for each in specs if not each.storage.needs_azure_identity]
+    if len(others) == len(specs):
+        return {}, {}
+    annotations = non_empty(**{"azure.workload.identity/skip-containers": ";".join(others)})
+    return {"azure.workload.identity/use": "true"}, annotations
 
 
 def _with_temporary_directory(spec: ContainerSpec) -> ContainerSpec:
@@ -101,11 +111,11 @@ def _container(spec: ContainerSpec, options: PodOptions, pull_policy: str) -> Bo
 
 
 def _environment(spec: ContainerSpec, options: PodOptions) -> Body:
-    variables = {**options.variables, **spec.variables}
+    variables = {**spec.storage.variables, **options.variables, **spec.variables}
     sources = []
-    if spec.storage_secret:
+    if spec.storage.secret:
         # A service that has been restored must start without the Secret.
-        sources.append({"secretRef": {"name": spec.storage_secret, "optional": True}})
+        sources.append({"secretRef": {"name": spec.storage.secret, "optional": True}})
         # Linux starts no program with a variable above 128 KiB, which a CA bundle can exceed.
         variables[CA_KEY] = ""
     return {"env": [{"name": name, **non_empty(value=value)} for name, value in variables.items()], "envFrom": sources}

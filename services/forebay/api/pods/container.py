@@ -34,6 +34,17 @@ class Port(NamedTuple):
 
 
 @dataclass(frozen=True)
+class StorageCredentials:
+    """What a container needs to reach object storage."""
+
+    secret: str = ""
+    """The Secret whose keys become environment variables."""
+    variables: Mapping[str, str] = field(default_factory=dict)
+    """Those that select a workload identity. The user's replace them."""
+    needs_azure_identity: bool = False
+
+
+@dataclass(frozen=True)
 class ContainerSpec:
     """The description of a container."""
 
@@ -49,8 +60,7 @@ class ContainerSpec:
     """Probes by their field name in a container."""
     variables: Mapping[str, str] = field(default_factory=dict)
     """Environment variables. They replace the user's of the same name."""
-    storage_secret: str = ""
-    """The Secret with the settings of object storage, whose keys become environment variables."""
+    storage: StorageCredentials = field(default_factory=StorageCredentials)
     reports_errors: bool = False
     """Whether the pod's status gets the end of the log if the container fails without a report."""
     runs_java: bool = False

@@ -30,10 +30,12 @@ from forebay.api.table_schema import (
     check_event_time,
     parse_schema,
 )
-from forebay.api.v1alpha1.metadata import WORD, Metadata, Name, NamedSecret, NamespaceName, Reference, Resource
+from forebay.api.v1alpha1.metadata import WORD, Metadata, Name, NamespaceName, Reference, Resource
+from forebay.api.v1alpha1.object_storage import ObjectStorage as ObjectStorage
 from forebay.api.v1alpha1.storequeue import Address, QueueReference
 from forebay.api.v1alpha1.workload import PodOptions
 from forebay.api.values import Duration, Flag, Integer, PlainText, PrefixedStringMap, Size, Text, ZoneName
+from forebay.util.bucket_uris import BUCKET, is_azure_or_google
 from forebay.util.sizes import GIBIBYTE
 
 RunName = Annotated[
@@ -79,8 +81,8 @@ AbsolutePath = Annotated[str, Text("^(/[0-9A-Za-z._-]+)+$", "an absolute path, e
 Uri = Annotated[
     str,
     Text(
-        "^(s3a?://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[0-9A-Za-z._=-]+)*|(file://)?(/[0-9A-Za-z._=-]+)+)$",
-        "an absolute path or a file://, s3:// or s3a:// URI without a trailing slash, e.g. s3://lake/events",
+        f"^({BUCKET}(/[0-9A-Za-z._=-]+)*|(file://)?(/[0-9A-Za-z._=-]+)+)$",
+        "an absolute path or a file://, s3://, abfss:// or gs:// URI without a trailing slash, e.g. s3://lake/events",
     ),
 ]
 Moment = Annotated[
@@ -284,7 +286,7 @@ class ArchiveOptions(Model):
     """Format of the archive: `delta` or `parquet`.
 
     `bodySchema`, `protobuf`, `retention` and `additionalStores` imply `delta`. Otherwise it defaults to the format of
-    the existing archive, or to `parquet`.
+    the existing archive, or to `parquet`. On Azure and Google, it is always `delta`.
     """
     body_schema: Annotated[str, PlainText(MAX_SCHEMA_LENGTH)] | None = None
     """Columns to read from bodies or to compute with Spark SQL, e.g.
@@ -410,7 +412,7 @@ class ReplayOptions(Model):
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("queues"),)
 
     input: Uri
-    """The archive: an S3 URI, or a directory on one of `volumes`."""
+    """The archive: a URI in object storage, or a directory on one of `volumes`."""
     queues: Annotated[Items[QueueReference], Field(max_length=MAX_QUEUES)] = ()
     """Queues that the messages were archived from. All if omitted."""
     from_time: Moment | None = None
@@ -430,16 +432,6 @@ class ReplayOptions(Model):
     """
     rate: Annotated[int, Integer(1, 1_000_000_000, "messages per second")] | None = None
     """Maximum number of messages to publish per second. Unlimited if omitted."""
-
-
-class ObjectStorage(Model):
-    """Endpoint and credentials for `s3://` and `s3a://` URIs."""
-
-    secret_ref: NamedSecret
-    """Secret whose keys become environment variables of the job: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and
-    optionally `AWS_ENDPOINT_URL`, `AWS_REGION` and `AWS_SESSION_TOKEN`. `FOREBAY_S3_CREDENTIALS` selects a role in
-    place of the keys. `ca.crt` holds the server's private CA.
-    """
 
 
 LIMIT_COVERS_REQUEST = ClusterRule(
@@ -618,16 +610,16 @@ class CompactionSpec(Model):
     replay: ReplayOptions | None = None
     """The archive and the messages to publish from it. Required for `replay`."""
     output: Uri = f"{OUTFEED_DATA}/reports"
-    """Directory for the table, the Parquet files or the report: an S3 URI, or a directory on one of `volumes`.
+    """Location of the table, the Parquet files or the report: a URI in object storage, or a directory on `volumes`.
 
-    The default is on the Outfeed's volume, so `archive` must set it.
+    The default is on the Outfeed's volume, so `archive` must set it. Azure and Google hold only Delta tables.
     """
     object_storage: ObjectStorage | None = None
-    """Endpoint and credentials for an S3 URI in `output` or `replay.input`."""
+    """Endpoint and credentials for a URI in `output` or `replay.input`."""
     volumes: Annotated[Items[ClaimVolume], Field(max_length=20)] = ()
     """Additional PersistentVolumeClaims to mount in the driver and executors.
 
-    The Outfeed's volume is mounted at `/var/lib/forebay`, unless `output` is an S3 URI.
+    The Outfeed's volume is mounted at `/var/lib/forebay`, unless `output` is in object storage.
     """
     engine: Engine = Engine.SPARK_APPLICATION
     """Resource that runs the job: `SparkApplication`, which requires a Spark operator, or `Job`, a single-pod
@@ -669,6 +661,29 @@ class CompactionSpec(Model):
             return {}
         others = {store.name: store.queues for store in self.archive.additional_stores or ()}
         return {self.target_ref.name: self.archive.queues, **others}
+
+    @property
+    def location(self) -> str:
+        """The URI or the path that the job reads or writes."""
+        return self.replay.input if self.replay else self.output
+
+    def _cloud_problems(self) -> Iterator[Problem]:
+        """Yield what Azure and Google Cloud Storage cannot serve."""
+        if self.job in (Job.COMPACT_OUTCOMES, Job.FEED_REPORT, Job.CONVERT_ARCHIVE):
+            yield "output", f"can hold only Delta tables, and {self.job} needs Parquet files; use S3 or a volume"
+        if self.archive and self.archive.format is TableFormat.PARQUET:
+            yield "archive.format", "cannot be parquet on Azure or Google Cloud Storage; set it to delta"
+        adds_libraries = self.image or any(key.startswith("spark.jars") for key in self.spark_conf)
+        if self.replay and self.replay.where and not adds_libraries:
+            remedy = "set image to one that has it, add it with spark.jars in sparkConf, or select by time and queue"
+            yield "replay.where", f"needs Spark's own connector for Azure or Google Cloud Storage; {remedy}"
+
+    @model_validator(mode="after")
+    def check_cloud(self) -> Self:
+        """Raise a validation error for a job that cannot run on its location. The operator reports it."""
+        if is_azure_or_google(self.location) and (problems := list(self._cloud_problems())):
+            raise PydanticCustomError("rules", "{text}", error_context(problems))
+        return self
 
     @model_validator(mode="after")
     def check_archive(self) -> Self:

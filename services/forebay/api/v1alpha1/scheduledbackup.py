@@ -8,14 +8,16 @@ from pydantic import Field
 from forebay.api.model import Items, Model
 from forebay.api.rules import Immutable, Transition
 from forebay.api.v1alpha1.compaction import Schedule, Zone
-from forebay.api.v1alpha1.metadata import Name, NamedSecret, Resource, ServiceMetadata
+from forebay.api.v1alpha1.metadata import Name, Resource, ServiceMetadata
+from forebay.api.v1alpha1.object_storage import ObjectStorage
 from forebay.api.v1alpha1.status import Count, RunStatus, Status, Timestamp
 from forebay.api.v1alpha1.workload import PodOptions
 from forebay.api.values import Duration, Flag, Integer, Text
+from forebay.util.bucket_uris import BUCKET, FORMS
 
 LOCATION = Text(
-    "^s3a?://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[0-9A-Za-z_=-][0-9A-Za-z._=-]*)*/?$",
-    "an S3 URI whose path has letters, digits and '._=-', e.g. s3://backups/shop/main",
+    f"^{BUCKET}(/[0-9A-Za-z_=-][0-9A-Za-z._=-]*)*/?$",
+    f"{FORMS}, with letters, digits and '._=-' in the path",
     max_length=512,
 )
 BACKUP_NAME = "[0-9]{8}T[0-9]{6}Z-[0-9a-f]{12}"
@@ -27,13 +29,8 @@ BackupName = Annotated[
 ]
 
 
-class BackupStorage(Model):
-    """Endpoint and credentials of an S3 server."""
-
-    secret_ref: NamedSecret
-    """Secret with the keys `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and optionally `AWS_ENDPOINT_URL`,
-    `AWS_REGION`, `AWS_SESSION_TOKEN` and `ca.crt`. `FOREBAY_S3_CREDENTIALS` selects a role in place of the keys.
-    """
+class BackupStorage(ObjectStorage):
+    """Endpoint and credentials for the location of backups."""
 
 
 class RestoreSource(Model):
@@ -42,7 +39,7 @@ class RestoreSource(Model):
     location: BackupLocation
     """The `spec.location` of the ScheduledBackup that wrote the backup."""
     object_storage: BackupStorage
-    """Endpoint and credentials of the S3 server. The credentials must allow listing and reading objects."""
+    """Endpoint and credentials of the storage. The credentials must allow listing and reading objects."""
     backup: BackupName | None = None
     """Name of the backup, which must exist. Defaults to the latest one."""
     allow_empty: Flag = False
@@ -87,9 +84,9 @@ class ScheduledBackupSpec(Model):
     suspend: Flag = False
     """Whether to stop starting backups. An active one continues."""
     location: BackupLocation
-    """Directory in an existing bucket, for the backups of this service only."""
+    """Directory in an existing bucket or container, for the backups of this service only."""
     object_storage: BackupStorage
-    """Endpoint and credentials of the S3 server.
+    """Endpoint and credentials of the storage.
 
     The credentials must allow listing, reading, writing and deleting objects.
     """
@@ -121,7 +118,7 @@ class ScheduledBackupSpec(Model):
 
 
 class ScheduledBackup(Resource):
-    """A schedule on which a Store or an Outfeed is backed up to S3-compatible object storage."""
+    """A schedule on which a Store or an Outfeed is backed up to object storage."""
 
     parents: ClassVar[dict[str, str]] = {"targetRef": ""}
 

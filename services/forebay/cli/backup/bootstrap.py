@@ -56,7 +56,7 @@ PREALLOCATED = frozenset({f"{DATA}/{INDEXES}", f"{DATA}/{wal_files.DIRECTORY}"})
 
 
 async def reason_to_skip(kind: str, name: str, directory: Path, config: Path, tls: Path | None) -> str:
-    """Return why the pod of the service NAMESPACE/NAME restores nothing, or an empty string. It needs no S3."""
+    """Return why the pod of the service NAMESPACE/NAME restores nothing, or an empty string. It reads no backup."""
     if kind not in BACKUP_KINDS:
         raise InputError(f"invalid kind {kind!r}", "Specify Store or Outfeed.")
     if has_data(directory):

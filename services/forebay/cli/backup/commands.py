@@ -30,11 +30,11 @@ LocationArgument = Annotated[
     str,
     typer.Argument(
         metavar="LOCATION",
-        help="s3://BUCKET/PATH. The endpoint and credentials come from the AWS environment variables.",
+        help="An s3://, abfss:// or gs:// URI. The endpoint and credentials come from environment variables.",
     ),
 ]
 BackupOption = Annotated[str, typer.Option("--backup", metavar="NAME", help="The backup. Default: the latest.")]
-OptionalCaOption = Annotated[Path | None, typer.Option(hidden=True, help="The S3 server's CA, if the file exists.")]
+OptionalCaOption = Annotated[Path | None, typer.Option(hidden=True, help="The storage's CA, if the file exists.")]
 ReportOption = Annotated[Path | None, typer.Option(hidden=True, help="File for the result, for the operator.")]
 MAX_RETENTION = timedelta(days=3650)
 

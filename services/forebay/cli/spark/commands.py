@@ -41,7 +41,8 @@ def spark() -> None:
 
     A URI is a path, `file:///PATH`, `s3://BUCKET/PATH` or `s3a://BUCKET/PATH`. For S3, set
     `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, and `AWS_ENDPOINT_URL` or `AWS_REGION`. `outcomes`, `report` and
-    `replay --where` also need `install-s3`.
+    `replay --where` also need `install-s3`. A Delta table can also be at `gs://BUCKET/PATH` or
+    `abfss://CONTAINER@ACCOUNT.dfs.core.windows.net/PATH`.
     """
 
 

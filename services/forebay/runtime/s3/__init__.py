@@ -1,1 +1,1 @@
-"""Access to S3 through obstore. Credentials are always explicit, so nothing asks a cloud's metadata service."""
+"""Access to S3, Azure and Google Cloud Storage through obstore. A metadata service is asked only by choice."""

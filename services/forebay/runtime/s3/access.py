@@ -33,8 +33,8 @@ class S3Access:
         """Read the variables. Raises `ValueError` for an invalid endpoint or role."""
         if endpoint := endpoint_from_environment(environment):
             _check_endpoint(endpoint)
-        region = _first(environment, *_REGION) or DEFAULT_REGION
-        key, secret, token = (_first(environment, name) for name in _CREDENTIALS)
+        region = first_value(environment, *_REGION) or DEFAULT_REGION
+        key, secret, token = (first_value(environment, name) for name in _CREDENTIALS)
         # Servers other than AWS rarely have a DNS name for each bucket.
         return cls(endpoint.rstrip("/"), region, bool(endpoint), key, secret, token, _role(environment))
 
@@ -60,34 +60,38 @@ class S3Access:
 
 def endpoint_from_environment(environment: Mapping[str, str]) -> str:
     """Return the URL of the server without checking it; empty for AWS."""
-    return _first(environment, *_ENDPOINT)
+    return first_value(environment, *_ENDPOINT)
 
 
 def unset_keys(environment: Mapping[str, str]) -> list[str]:
     """Return the required variables that have no value. A role needs none of them."""
-    return [name for name in KEYS if not _first(environment, name, roles.SOURCE)]
+    return [name for name in KEYS if not first_value(environment, name, roles.SOURCE)]
 
 
 def _role(environment: Mapping[str, str]) -> roles.Role:
-    if not _first(environment, roles.SOURCE):
+    if not first_value(environment, roles.SOURCE):
         return ()
-    role = tuple((name, value) for name in roles.VARIABLES if (value := _first(environment, name)))
+    role = tuple((name, value) for name in roles.VARIABLES if (value := first_value(environment, name)))
     roles.check_role(role)
     return role
 
 
-def _first(environment: Mapping[str, str], *names: str) -> str:
-    # A Secret created from a file often ends with a newline.
+def first_value(environment: Mapping[str, str], *names: str) -> str:
+    """Return the first value that is set, without the newline that ends a Secret created from a file."""
     return next(filter(None, (environment.get(name, "").strip() for name in names)), "")
+
+
+def is_url(text: str) -> bool:
+    """Return whether a text is the HTTP or HTTPS URL of a server."""
+    try:
+        parts = urlsplit(text)
+        return parts.scheme in ("http", "https") and bool(parts.hostname) and parts.port != 0
+    except ValueError:
+        return False
 
 
 def _check_endpoint(endpoint: str) -> None:
     if "@" in endpoint:
         raise ValueError(f"AWS_ENDPOINT_URL must not contain credentials: set {' and '.join(KEYS)}")
-    try:
-        parts = urlsplit(endpoint)
-        valid = parts.scheme in ("http", "https") and bool(parts.hostname) and parts.port != 0
-    except ValueError:
-        valid = False
-    if not valid:
+    if not is_url(endpoint):
         raise ValueError(f"invalid AWS_ENDPOINT_URL {endpoint!r}: specify a URL, e.g. https://s3.example.com:9000")

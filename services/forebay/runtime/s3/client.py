@@ -1,17 +1,22 @@
 """Configures obstore for a bucket."""
 
 from datetime import UTC, datetime, timedelta
+from functools import lru_cache
 from http import HTTPStatus
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Any, TypeAlias, cast
 from uuid import uuid4
 
 from forebay.runtime.network.proxy import object_store_proxy_options
 from forebay.runtime.s3.access import S3Access
-from forebay.runtime.s3.errors import DEFAULT_REMEDY, converted
+from forebay.runtime.s3.clouds import CloudAccess
 from forebay.runtime.s3.errors import StorageError as StorageError
+from forebay.runtime.s3.errors import converted, endpoint_remedy
+from forebay.util.bucket_uris import is_azure
 
 if TYPE_CHECKING:
-    from obstore.store import ClientConfig, S3Credential, S3Store
+    from obstore.store import AzureStore, ClientConfig, GCSStore, RetryConfig, S3Credential, S3Store
+
+Bucket: TypeAlias = "S3Store | AzureStore | GCSStore"
 
 TIMEOUT = 60.0
 """Seconds for which a connection may be silent."""
@@ -21,8 +26,15 @@ RETRY_DELAYS = (0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0)
 _UNLIMITED = timedelta(days=7)
 
 
-def open_bucket(access: S3Access, bucket: str, retries: int = len(RETRY_DELAYS), request_bytes: int = 0) -> "S3Store":
-    """Return a client that threads can share. Call it within `converted`. Raises `StorageError`."""
+def open_bucket(
+    access: S3Access | CloudAccess, bucket: str, retries: int = len(RETRY_DELAYS), request_bytes: int = 0
+) -> "Bucket":
+    """Return a client that threads can share. Call it within `converted`. Raises `StorageError`.
+
+    A `CloudAccess` names its own bucket.
+    """
+    if isinstance(access, CloudAccess):
+        return _open_cloud(access, retries, request_bytes)
     from obstore.store import S3Store  # executors import this module, and need not have it
 
     def credentials() -> "S3Credential":
@@ -36,7 +48,6 @@ def open_bucket(access: S3Access, bucket: str, retries: int = len(RETRY_DELAYS),
 
     access.current()  # fails with its own remedy
     url = access.bucket_url(bucket)
-    delays = [timedelta(seconds=delay) for delay in RETRY_DELAYS[: max(retries, 1)]]
     with converted(f"access the bucket {bucket}"):
         return S3Store(
             bucket,
@@ -48,24 +59,48 @@ def open_bucket(access: S3Access, bucket: str, retries: int = len(RETRY_DELAYS),
             conditional_put="etag",
             disable_bulk_delete=True,
             credential_provider=credentials,
-            client_options={
-                "allow_http": url.startswith("http:"),
-                "connect_timeout": timedelta(seconds=TIMEOUT),
-                "read_timeout": timedelta(seconds=TIMEOUT + request_bytes // MIN_BYTES_PER_SECOND),
-                "timeout": _UNLIMITED,
-                "pool_max_idle_per_host": "0",  # a server may close an idle connection just as it is reused
-                **cast("ClientConfig", object_store_proxy_options(url)),
-            },
-            retry_config={
-                "max_retries": retries,
-                "retry_timeout": _UNLIMITED,
-                # Each delay is random, up to `base` times the previous one.
-                "backoff": {"init_backoff": delays[0], "max_backoff": delays[-1], "base": 5},
-            },
+            client_options=_client_options(url, request_bytes),
+            retry_config=_retry_config(retries),
         )
 
 
-def confirm_empty_listing(store: "S3Store", prefix: str, action: str) -> None:
+@lru_cache(maxsize=16)  # a new client would ask for a new token
+def _open_cloud(access: CloudAccess, retries: int, request_bytes: int) -> "Bucket":
+    from obstore.store import AzureStore, GCSStore
+
+    kind: Any = AzureStore if is_azure(access.uri) else GCSStore
+    with converted(f"access {access.uri}"):
+        store: Bucket = kind(
+            access.library_uri.partition("://")[2],
+            config=dict(access.config),
+            client_options=_client_options(access.endpoint, request_bytes),
+            retry_config=_retry_config(retries),
+        )
+    return store
+
+
+def _client_options(url: str, request_bytes: int) -> "ClientConfig":
+    return {
+        "allow_http": url.startswith("http:"),
+        "connect_timeout": timedelta(seconds=TIMEOUT),
+        "read_timeout": timedelta(seconds=TIMEOUT + request_bytes // MIN_BYTES_PER_SECOND),
+        "timeout": _UNLIMITED,
+        "pool_max_idle_per_host": "0",  # a server may close an idle connection just as it is reused
+        **cast("ClientConfig", object_store_proxy_options(url)),
+    }
+
+
+def _retry_config(retries: int) -> "RetryConfig":
+    delays = [timedelta(seconds=delay) for delay in RETRY_DELAYS[: max(retries, 1)]]
+    return {
+        "max_retries": retries,
+        "retry_timeout": _UNLIMITED,
+        # Each delay is random, up to `base` times the previous one.
+        "backoff": {"init_backoff": delays[0], "max_backoff": delays[-1], "base": 5},
+    }
+
+
+def confirm_empty_listing(store: "Bucket", prefix: str, action: str) -> None:
     """Raise `StorageError` if the server answers every path with a page, which obstore takes for an empty listing."""
     try:
         with converted(action):
@@ -76,4 +111,4 @@ def confirm_empty_listing(store: "S3Store", prefix: str, action: str) -> None:
         if error.status == HTTPStatus.FORBIDDEN:  # S3's answer if the permission to list is limited to a prefix
             return
         raise
-    raise StorageError(f"cannot {action}: {DEFAULT_REMEDY} (the server is not S3)")
+    raise StorageError(f"cannot {action}: {endpoint_remedy(action)} (the server is not object storage)")

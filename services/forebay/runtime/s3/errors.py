@@ -4,11 +4,14 @@ import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from http import HTTPStatus
+from typing import NamedTuple
 
 from forebay.runtime.errors import ForebayError
+from forebay.util.bucket_uris import AZURE_CONTAINER, GOOGLE_BUCKET
 
 REMEDIES = {
     "NoSuchBucket": "create the bucket, or correct its name",
+    "ContainerNotFound": "create the container, or correct its name",
     **dict.fromkeys(
         ("AccessDenied", "Forbidden", "InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken"),
         "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or the role, and their permissions on the bucket",
@@ -24,6 +27,33 @@ _REMEDIES_BY_TEXT = {
     "non-partial response": "use a server or proxy that supports the Range header",
 }
 _CAUSE = re.compile(r'message: "([^"]*)"|InvalidCertificate\(\s*(\w+)|\b(TimedOut)\b')
+_STATUS = re.compile(r"(?:status(?: code)?|\(code): (\d{3})")
+"""The second form is that of a deletion on Azure, which is part of a batch."""
+_NO_TOKEN = re.compile("token request|token response|federated token file|pem file|RSA key", re.IGNORECASE)
+_DENIED = (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN)
+
+
+class _Cloud(NamedTuple):
+    """The remedies that differ from those of S3."""
+
+    unreachable: str
+    denied: str
+    no_token: str
+
+
+_CLOUDS = {
+    AZURE_CONTAINER: _Cloud(
+        "check the account's name, AZURE_STORAGE_ENDPOINT if it is set, and that the server can be reached",
+        "check the account key or the SAS, or give the identity the role Storage Blob Data Contributor",
+        "check AZURE_TENANT_ID, AZURE_CLIENT_ID and the client secret or the federated credential, "
+        "and that the token service can be reached",
+    ),
+    GOOGLE_BUCKET: _Cloud(
+        "check GOOGLE_BASE_URL if it is set, and that the server can be reached",
+        "check the service account's key, and give the identity roles/storage.objectUser on the bucket",
+        "check the service account's key, or that the pod has a workload identity and can reach the metadata server",
+    ),
+}
 
 
 class StorageError(ForebayError, OSError):
@@ -35,7 +65,7 @@ class StorageError(ForebayError, OSError):
 
 @contextmanager
 def converted(action: str) -> Iterator[None]:
-    """Convert obstore's exceptions to `FileNotFoundError` or `StorageError`."""
+    """Convert obstore's exceptions to `FileNotFoundError` or `StorageError`. The URI in `action` selects remedies."""
     from obstore.exceptions import BaseError
 
     try:
@@ -46,17 +76,52 @@ def converted(action: str) -> Iterator[None]:
         raise _describe(str(error), action) from None
 
 
+def delta_problem(text: str, action: str) -> str:
+    """Return the message for an error of deltalake, which can quote a SAS and names no remedy."""
+    text = _without_signature(text)
+    if _cloud(action) and "Error performing" in text:
+        error = _describe(text.replace(" ↳ ", ": "), action)  # it breaks a message at each colon
+        if isinstance(error, StorageError):
+            return str(error)
+    return f"cannot {action}: {text}"
+
+
+def endpoint_remedy(action: str) -> str:
+    """Return the remedy for a server that does not answer as the storage of the URI in `action` would."""
+    return cloud.unreachable if (cloud := _cloud(action)) else DEFAULT_REMEDY
+
+
 def _describe(text: str, action: str) -> OSError:
-    """Keep the status and S3's code. The rest of an answer is not shown, because it may quote the access key."""
-    if not (answer := re.search(r"status(?: code)?: (\d{3})", text)):
-        remedy = next((remedy for sign, remedy in _REMEDIES_BY_TEXT.items() if sign in text), DEFAULT_REMEDY)
-        cause = "".join(found.groups("")) if (found := _CAUSE.search(text)) else re.split("[\n<]", text)[0][:300]
-        return StorageError(f"cannot {action}: {remedy} ({cause})")
-    status = int(answer[1])
-    named = re.search(r"<Code>(\w{1,100})</Code>", text)
-    code = named[1] if named else "Forbidden" if status == HTTPStatus.FORBIDDEN else ""
-    if status == HTTPStatus.NOT_FOUND and code in ("", "NoSuchKey"):
+    """Keep the status and the server's code. The rest of an answer is not shown, because it may quote a key."""
+    cloud = _cloud(action)
+    token_remedy = cloud.no_token if cloud and _NO_TOKEN.search(text) else ""
+    if "Not a file, got x-ms-resource-type" in text:  # a directory of Azure's hierarchical namespace
         return FileNotFoundError(f"cannot {action}: no such object")
-    error = StorageError(f"cannot {action}: {REMEDIES.get(code, DEFAULT_REMEDY)} ({f'HTTP {status} {code}'.strip()})")
-    error.status = status
+    if not (answer := _STATUS.search(text)):
+        known = (remedy for sign, remedy in _REMEDIES_BY_TEXT.items() if sign in text)
+        remedy = next(known, token_remedy or endpoint_remedy(action))
+        cause = "".join(found.groups("")) if (found := _CAUSE.search(text)) else re.split("[\n<]", text)[0][:300]
+        return StorageError(f"cannot {action}: {remedy} ({_without_signature(cause)})")
+    status = int(answer[1])
+    named = re.search(r"<Code>(\w{1,100})</Code>|\b(AADSTS\d+)", text)
+    code = "".join(named.groups("")) if named else "Forbidden" if status == HTTPStatus.FORBIDDEN else ""
+    if token_remedy:
+        remedy = token_remedy
+    elif status == HTTPStatus.NOT_FOUND and code in ("", "NoSuchKey", "BlobNotFound"):
+        return FileNotFoundError(f"cannot {action}: no such object")
+    elif cloud and status in _DENIED:
+        remedy = cloud.denied
+    else:
+        remedy = REMEDIES.get(code, endpoint_remedy(action))
+    error = StorageError(f"cannot {action}: {remedy} ({f'HTTP {status} {code}'.strip()})")
+    # Azure reports a lost race with 409, which on S3 means "try again".
+    error.status = HTTPStatus.PRECONDITION_FAILED if code == "BlobAlreadyExists" else status
     return error
+
+
+def _cloud(action: str) -> _Cloud | None:
+    return next((cloud for bucket, cloud in _CLOUDS.items() if re.search(f" {bucket}", action)), None)
+
+
+def _without_signature(text: str) -> str:
+    return re.sub(r"\bsig=[^&\s]+", "sig=REDACTED", text)

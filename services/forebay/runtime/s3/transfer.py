@@ -9,7 +9,8 @@ from forebay.util.sizes import MEBIBYTE
 
 if TYPE_CHECKING:
     from _typeshed import WriteableBuffer
-    from obstore.store import S3Store
+
+    from forebay.runtime.s3.client import Bucket
 
 MAX_PARTS = 10_000
 MIN_PART_BYTES, MAX_PART_BYTES = 8 * MEBIBYTE, 512 * MEBIBYTE
@@ -23,11 +24,11 @@ def part_size(expected_bytes: int) -> int:
 class Upload:
     """A multipart upload, which sends one part while it collects the next. All methods raise `OSError`."""
 
-    def __init__(self, store: "S3Store", key: str, part_bytes: int) -> None:
+    def __init__(self, store: "Bucket", key: str, part_bytes: int, bucket_uri: str) -> None:
         from obstore import open_writer
 
         self.size = 0
-        self._action = f"write {key}"
+        self._action = f"write {bucket_uri}/{key}"
         self._part_bytes = part_bytes
         self._writer = open_writer(store, key, buffer_size=part_bytes, max_concurrency=1)
         self._is_open = True
@@ -54,28 +55,42 @@ class Upload:
                 self._writer.__exit__(OSError, OSError(), None)  # obstore aborts only at the end of a failed block
 
 
-def open_object(store: "S3Store", key: str, size: int) -> io.BufferedReader:
+def open_object(store: "Bucket", key: str, size: int, bucket_uri: str) -> io.BufferedReader:
     """Return a file that downloads an object of a known size as it is read. Reading raises `OSError`."""
-    return io.BufferedReader(_RangeReader(store, key, size), MIN_PART_BYTES)
+    return io.BufferedReader(RangeReader(store, key, size, bucket_uri), MIN_PART_BYTES)
 
 
-class _RangeReader(io.RawIOBase):
-    def __init__(self, store: "S3Store", key: str, size: int) -> None:
+class RangeReader(io.RawIOBase):
+    """An object of a known size, with one request for each read."""
+
+    def __init__(self, store: "Bucket", key: str, size: int, bucket_uri: str) -> None:
         self._store = store
         self._key = key
+        self._action = f"read {bucket_uri}/{key}"
         self._size = size
         self._offset = 0
 
     def readable(self) -> bool:
+        """Return True."""
         return True
 
+    def seekable(self) -> bool:
+        """Return True."""
+        return True
+
+    def seek(self, offset: int, whence: int = io.SEEK_SET) -> int:
+        """Move to a position, without a request."""
+        self._offset = offset + {io.SEEK_SET: 0, io.SEEK_CUR: self._offset, io.SEEK_END: self._size}[whence]
+        return self._offset
+
     def readinto(self, buffer: "WriteableBuffer") -> int:
+        """Fill a buffer, unless the object ends first. Raises `OSError`."""
         view = memoryview(buffer)
-        if count := min(len(view), self._size - self._offset):
-            with converted(f"read {self._key}"):
+        if count := min(len(view), max(self._size - self._offset, 0)):
+            with converted(self._action):
                 data = memoryview(self._store.get_range(self._key, start=self._offset, length=count))
             if len(data) != count:
-                raise StorageError(f"cannot read {self._key}: the server sent {len(data)} bytes of a range of {count}")
+                raise StorageError(f"cannot {self._action}: the server sent {len(data)} bytes of a range of {count}")
             view[:count] = data
             self._offset += count
         return count

@@ -136,12 +136,30 @@ async def test_backup_waits_for_a_ready_pod_and_becomes_overdue_meanwhile(env):
         ({"targetRef": {"kind": "Outfeed", "name": "shop"}}, ("TargetMissing", True)),
         ({"objectStorage": {"secretRef": {"name": "absent"}}}, ("SecretMissing", True)),
         ({"objectStorage": {"secretRef": {"name": "partial"}}}, ("SecretMissing", True)),
+        ({"location": "gs://backups/shop"}, ("SecretMissing", True)),
+        ({"location": "abfss://backups@shop.dfs.core.windows.net"}, ("SecretMissing", True)),
     ],
 )
 async def test_resource_that_starts_no_job_says_why_and_alerts_unless_suspended(env, spec, state):
     await env.schedule(**spec)
     await env.wait(48)
     assert (env.state, env.jobs) == (state, [])
+
+
+@pytest.mark.parametrize("location", ["s3://backups", "gs://backups", "abfss://backups@shop.dfs.core.windows.net"])
+@pytest.mark.parametrize(
+    "storage",
+    [
+        {"secretRef": {"name": "keys"}},
+        {"workloadIdentity": True},
+        {"workloadIdentity": True, "secretRef": {"name": "partial"}},
+    ],
+)
+async def test_backup_starts_with_the_keys_of_its_cloud_or_with_an_identity(env, location, storage):
+    names = "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AZURE_STORAGE_SAS_TOKEN", "GOOGLE_SERVICE_ACCOUNT_KEY"
+    env.apply(secret("keys", **dict.fromkeys(names)))
+    await env.schedule(location=location, objectStorage=storage)
+    assert len(env.jobs) == 1
 
 
 @pytest.mark.parametrize(

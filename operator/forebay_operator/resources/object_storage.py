@@ -1,0 +1,15 @@
+"""Translates `objectStorage` into what a container needs."""
+
+from forebay.api.pods.container import StorageCredentials
+from forebay.api.v1alpha1 import ObjectStorage
+from forebay.runtime.s3.clouds import identity_variables
+from forebay.util.bucket_uris import is_azure, is_in_bucket
+
+
+def storage_credentials(storage: ObjectStorage | None, location: str) -> StorageCredentials:
+    """Return the Secret and the workload identity for a location."""
+    if storage is None:
+        return StorageCredentials()
+    if not (storage.workload_identity and is_in_bucket(location)):
+        return StorageCredentials(storage.secret_name)
+    return StorageCredentials(storage.secret_name, identity_variables(location), is_azure(location))

@@ -1,0 +1,8 @@
+apiVersion: forebay.dev/v1alpha1
+kind: Compaction
+metadata: {name: it}
+spec:
+  job: compact-outcomes
+  targetRef: {kind: Outfeed, name: hub}
+  output: s3://lake/hub
+  objectStorage: {workloadIdentity: false}
