@@ -1,4 +1,12 @@
-"""Notices what other engines undo: it repeats an overwritten commit, and records the rows of a RESTORE as gaps."""
+"""Notices what other engines undo: it repeats an overwritten commit, and records the rows of a RESTORE as gaps.
+
+- A commit that differs from its copy was overwritten, and `OverwrittenCommit` decides what to repeat. Several lost
+  commits are repeated oldest first, because a later one may depend on an earlier one.
+- A copy is deleted only after its commit was repeated, so the next run continues if this one is killed.
+- The rows that a RESTORE has removed are not added again, because the table's owner has asked for that state. They
+  become a gap, since their queues no longer have them.
+- A gap is recorded once for each cause and version, however many runs find it.
+"""
 
 import logging
 import threading

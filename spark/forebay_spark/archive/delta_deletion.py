@@ -1,4 +1,15 @@
-"""Deletes the rows of a table that match a condition, while other jobs add and merge files."""
+"""Deletes the rows of a table that match a condition, while other jobs add and merge files.
+
+The driver evaluates the condition, and each task rewrites one file without the matching rows.
+
+- The first pass covers the files that the table has at its start. New files do not conflict with its commit, so a
+  running archive cannot starve it.
+- The second pass covers the files that were added meanwhile.
+- If another writer has replaced a matching file, or has widened a column, the rewritten file is outdated. It is
+  dropped, and a further pass examines the present files.
+- The new files of a pass share a name prefix, by which the unused ones are found and deleted. They stay if the commit's
+  outcome is unknown, because it may still arrive.
+"""
 
 from collections.abc import Collection, Sequence
 from contextlib import suppress
@@ -32,11 +43,7 @@ NULL_PARTITION = "__HIVE_DEFAULT_PARTITION__"
 
 
 class TableDeletion:
-    """One deletion. Its methods raise `ForebayError` and `OSError`.
-
-    The first pass covers the files that the table has at its start, and new files do not conflict with its commit.
-    The second covers those that were added meanwhile. More follow only if a merge has taken a matching file away.
-    """
+    """One deletion. Its methods raise `ForebayError` and `OSError`."""
 
     def __init__(self, destination: Destination, log: DeltaLog, condition: str) -> None:
         self._destination = destination

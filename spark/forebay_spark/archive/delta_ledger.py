@@ -1,4 +1,15 @@
-"""Commits batches to a Delta table together with the positions of their queues."""
+"""Commits batches to a Delta table together with the positions of their queues.
+
+Each attempt checks the batch against the table's latest version:
+
+- If that has the batch's progress already, an earlier attempt has succeeded, and nothing is added.
+- If it has another progress than the batch started from, a commit was overwritten or another run is writing. The audit
+  repairs the first case. In the second, the batch is refused, because it would double rows.
+- If a gap was recorded meanwhile, or the rules for rows have changed, the batch must be written again.
+- A batch that took more than half the retention is refused, because a vacuum may delete its files.
+
+A refused batch does not keep the other batches of its round from being committed.
+"""
 
 import time
 from collections.abc import Callable, Sequence

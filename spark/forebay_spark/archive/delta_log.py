@@ -1,4 +1,9 @@
-"""Commits to a Delta table by compare-and-swap, durably, from any thread."""
+"""Commits to a Delta table by compare-and-swap, durably, from any thread.
+
+A commit is a conditional write of the log's next file. If another writer was first, the change is prepared again from
+the new version, so a paused or second run can neither repeat nor undo a batch. deltalake reads the log and writes its
+checkpoints. It makes no commit after the first one, because its commits also clean the log.
+"""
 
 import json
 import logging

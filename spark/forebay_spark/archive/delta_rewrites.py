@@ -1,4 +1,9 @@
-"""Replaces files of a table beside other writers, for merges and backfills."""
+"""Replaces files of a table beside other writers, for merges and backfills.
+
+- If the table has the new files already, an earlier attempt has succeeded, and nothing is committed.
+- A rewrite is dropped if another writer has removed one of its inputs. It would double or undelete rows.
+- All rewrites are dropped after half the retention, because a vacuum may delete their files.
+"""
 
 import time
 from collections.abc import Callable, Iterator, Sequence

@@ -1,4 +1,11 @@
-"""Deletes the files and versions that have left a Delta table, whichever engine wrote them."""
+"""Deletes the files and versions that have left a Delta table, whichever engine wrote them.
+
+- A replaced file is deleted after the retention, when no retained version has it.
+- An uncommitted file is deleted at the same age. The vacuum commits a version between choosing and deleting the files,
+  which makes every writer prepare its commit again, and no writer commits files that are older than half the retention.
+- A file that was never the table's is left alone.
+- Old versions go last, because they name the files to delete, and the conditions to apply to the rejected rows.
+"""
 
 import math
 import re
@@ -32,12 +39,7 @@ _TABLE_FILE = re.compile(rf"{QUEUE_PREFIX}[^/]+/{DATE_PREFIX}[^/]+/part-[^/]+\.p
 
 
 class Vacuum:
-    """Cleans a whole table, including the queues that no job archives any more. It is safe beside other writers.
-
-    It also deletes uncommitted files that are older than the retention. It commits a version between choosing and
-    deleting them, which makes every writer prepare its commit again; and no writer commits files that are older than
-    half the retention.
-    """
+    """Cleans a whole table, including the queues that no job archives any more. It is safe beside other writers."""
 
     def __init__(self, destination: Destination, log: DeltaLog) -> None:
         self._destination = destination

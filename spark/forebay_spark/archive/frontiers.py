@@ -1,6 +1,10 @@
 """Tells a table's streams up to which time of receipt each source is archived.
 
 These are files beside the log, so an idle queue adds no version to the table.
+
+A stream reads the frontiers before it loads the table, and takes no row beyond the earliest. Otherwise its watermark
+would drop the rows of a source that is archived late. Each frontier has a deadline for that wait, which a failing
+source extends only `MAX_ATTEMPTS` times.
 """
 
 import json

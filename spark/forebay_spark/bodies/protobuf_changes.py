@@ -2,6 +2,14 @@
 
 Protobuf identifies a field by its number, and a schema by its name. So a column keeps its own name, and gets the path
 at which the new version has the same field.
+
+Where a field changes its kind, the column keeps its type, and `follow_message` adds another with the new type:
+
+- Between an integer, `bool` and an enum: a numeric column gets an enum's number, and a BOOLEAN is true unless it is 0.
+- Between `string` and `bytes`, or from `bytes` to a message: the column still has text or base64, as before.
+- From a message to `bytes`: the column is null. The row is a misfit if the field is repeated, or if no column has its
+  bytes.
+- Between one value and `repeated`: the column gets the first element, or an array of one element.
 """
 
 from collections.abc import Sequence

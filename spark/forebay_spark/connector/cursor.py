@@ -1,4 +1,12 @@
-"""Follows a queue from batch to batch, for streaming queries and for the archive job."""
+"""Follows a queue from batch to batch, for streaming queries and for the archive job.
+
+- The caller commits a batch only after it has stored the result. Committing it again after a crash removes nothing.
+- Messages that expired unread are counted. Any other missing message is a loss.
+- A queue that was restored or created again uses its positions for other messages. The last batch is then stale, and
+  is not committed, because that would remove unread messages. If losses are accepted, reading starts over at the head.
+- A Store cannot tell a volume snapshot from a crash. The cursor therefore also compares the times of the last messages
+  that it has read.
+"""
 
 from collections.abc import Sequence
 from contextlib import suppress

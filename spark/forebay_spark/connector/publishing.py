@@ -1,4 +1,10 @@
-"""Publishes batches of serialized messages in order, optionally at a limited rate."""
+"""Publishes batches of serialized messages in order, optionally at a limited rate.
+
+- A batch starts when the previous one is confirmed, which keeps the order.
+- Each batch is published under a name that is derived from its identity and its content. A retry with the same rows
+  is therefore deduplicated, and one with other rows is never mistaken for a duplicate.
+- The retry of a task can get its rows in another order. `publish_spool` explains how it avoids duplicates then.
+"""
 
 import logging
 from functools import partial
@@ -47,11 +53,7 @@ class RateLimit:
 
 
 class BatchPublisher:
-    """Publishes one batch while the caller prepares the next. Its methods raise `ServiceError` and `ClientError`.
-
-    Each batch is published under a name that is derived from its identity and its content. A retry with the same rows
-    is therefore deduplicated, and one with other rows is never mistaken for a duplicate.
-    """
+    """Publishes one batch while the caller prepares the next. Its methods raise `ServiceError` and `ClientError`."""
 
     def __init__(
         self, connection: StoreConnection, limit: RateLimit | None = None, *, forwarding: bool = False
