@@ -1,4 +1,10 @@
-"""Fills the typed columns of a table's earlier rows from their bodies, while other jobs write to it."""
+"""Fills the typed columns of a table's earlier rows from their bodies, while other jobs write to it.
+
+- If a selected column is computed from other columns, those are filled only where they are null.
+- In a row without a body, a computed column is filled only if none of its inputs is null.
+- Without `--allow-nulls`, the default of a protobuf field, such as 0, counts as a missing value. It does not replace a
+  stored value, or change a value that was computed from an earlier field.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Sequence

@@ -3,6 +3,13 @@
 Only the progress record changes by compare-and-swap; a move or a delete may arrive at any later time. So a move is
 recorded before it is made, and every later run completes it: a name gets one content, whoever writes it and when.
 A name that was deleted is never used for other rows.
+
+A batch takes four steps. If the job is killed after one of them, the next run continues as follows:
+
+1. Executors write to the staging directory, and the driver checks the row counts. The next run deletes the files.
+2. The driver lists the files in the record, and moves them into place. The next run completes the moves and the commit.
+3. The driver replaces the record again, which commits the batch. The next run repeats step 4.
+4. The driver removes the batch from the queue.
 """
 
 from collections.abc import Callable, Collection, Iterator, Sequence

@@ -2,6 +2,10 @@
 
 The runtime's own JSON printer is written in Python and takes one value at a time, so this module converts one field of
 many messages at once.
+
+Spark's `from_protobuf` needs a JAR that PySpark lacks, and a DataFrame, which a stream's tasks do not have. It also
+refuses recursive messages, or drops their deeper levels. ptars 0.0.25 is much faster, but one invalid body fails its
+whole batch, and it would add a native dependency without a stable API to every executor.
 """
 
 import math
