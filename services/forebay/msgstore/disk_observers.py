@@ -29,6 +29,7 @@ class DiskObservers:
     def __init__(self) -> None:
         self._observers: tuple[DiskObserver, ...] = ()
         self._lock = threading.Lock()
+        """Keeps removals and truncations apart from changes of the observers, which are the running backups."""
 
     def add(self, observer: DiskObserver) -> None:
         """Register an observer, once no removal or truncation is in progress."""

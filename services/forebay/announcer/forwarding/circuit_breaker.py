@@ -7,7 +7,8 @@ One bad torrent must not suspend a working tracker, so only some failures count:
 - An invalid response or an HTTP error counts once per torrent. HTTP 400, 403 and 404 do not count soon after a success.
 - A failure reason from the tracker does not count, because it shows that the tracker works. Nor does a local problem.
 
-After a suspension, one request is sent as a probe. If that fails, the suspension doubles.
+`FAILURES_TO_OPEN` of them without a success suspend it. Afterwards, one request is sent as a probe. If that fails, the
+suspension doubles.
 """
 
 from forebay.announcer.forwarding.outcome import FailureCause

@@ -1,7 +1,8 @@
 """Decides which announces go to which forwarders and when, and handles the results.
 
 - A regular announce goes to the forwarders that are due. The client repeats it, so a suspended forwarder can miss it.
-- An event goes to those that know the client. The client does not repeat it, so it is held during a suspension.
+- `stopped` goes to those that know the client, and `completed` and `paused` also to those that are due. The client does
+  not repeat these events, so they are held during a suspension.
 - A client's next event replaces its waiting job, or cancels it if the client stops before the tracker has heard of it.
 - Without room in the queue or the overflow, a first announce is refused, so that its client retries. Others are
   answered, but not forwarded.

@@ -1,6 +1,6 @@
 """Decides whether a failed upstream request is retried, abandoned, or blocks its forwarder.
 
-- `retry in: never` disables the forwarder. No other answer does, because most failures pass.
+- `retry in: never` disables the forwarder. Other failures do so only at a `fail_threshold`, since most pass.
 - HTTP 429 suspends it, because that limit applies to all torrents. The suspension follows Retry-After, within bounds.
 - A short `retry in` is retried after that delay. After a long one the job ends, because the client will announce again.
 - HTTP 400, 403 or 404 without a failure reason ends the job, because the same request would fail again.

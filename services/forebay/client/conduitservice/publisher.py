@@ -2,7 +2,7 @@
 
 - Batches without an outcome are resent before new ones, and marked `again`, because they may have been published.
 - Samples that a lost attachment had accepted are not resent. Their outcome is unknown, so `drained` reports them.
-- `deliver` repeats its samples unless the attachment lasted, and none was lost or unmatched meanwhile.
+- `deliver` repeats its samples if the attachment has ended meanwhile, or any sample was lost or had no subscriber.
 - After a cut that a proxy's size limit may have caused, batches are resent one at a time. A batch that a proxy keeps
   refusing is given up, because it would block all later ones.
 """

@@ -3,9 +3,10 @@
 - A message was sent, and the stream broke. It is sent again with its number, so the Store can skip a duplicate. If it
   fails later, its error has `may_arrive`.
 - The Store is disconnected or blocked. Messages stay here, so that a caller that gives up can still withdraw its own.
-- The Store refuses a message. That is its outcome. With `keeps_key_order`, the held keys go to the next stream, because
-  the Store forgets them.
-- A proxy keeps refusing a message; see `resending.py`. That holds all keys, because only the Store could tell its key.
+- The Store refuses a message. It is not sent again. With `keeps_key_order`, the Store also refuses later messages with
+  its ordering key. It forgets these held keys with the stream, so the next stream names them.
+- A proxy keeps refusing a message; see `resending.py`. All keys are then held, because only the Store knows which
+  key the message has.
 - An older Store ends the stream at an invalid message. The suspects are sent one by one, so that only that one fails.
 """
 

@@ -44,6 +44,7 @@ class SharedState:
 
     def __init__(self, index: MessageIndex, handles: FileHandleCache, stats: StoreStats, damage: DamageLog) -> None:
         self.lock = Lock()
+        """Guards the locations of bodies, the table of files, and the writes in flight."""
         self._damage = damage
         self.index = index
         self.files: dict[int, MessageFile] = {}

@@ -139,6 +139,7 @@ class Writer:
     ) -> None:
         self._reserve = reserve
         self._lock = Lock()
+        """Guards the current file."""
         self._disk = disk
         self._throttle = throttle
         self._shared = shared

@@ -155,8 +155,8 @@ class QueueIndex:
         self._buffer = JournalBuffer()
         self._marks = QueueMarks()
         """The marks that have been written. The buffer has the newer ones."""
-        self._buffer_lock = Lock()
-        self._disk_lock = Lock()
+        self._buffer_lock = Lock()  # Guards the unwritten changes, the segments and the marks.
+        self._disk_lock = Lock()  # Guards the files. The event loop may try it, but never waits for it.
         self._journals = journals or OpenJournals()
         self._divisor = 1
         """`CROWDED_DIVISOR` if the journal has been released since the last checkpoint."""

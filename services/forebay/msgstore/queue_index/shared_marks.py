@@ -30,6 +30,7 @@ class SharedMarks:
         self.unsynced: dict[QueueIndex, None] = {}
         """The other levels whose entries may not be durable. A level adds and removes itself under its own lock."""
         self._lock = RLock()
+        """Guards the order in which the priority levels are written."""
 
     def add(self, levels: Sequence[QueueIndex]) -> None:
         """Include levels, the home first, and recover the marks that they carry."""

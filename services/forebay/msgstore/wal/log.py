@@ -97,6 +97,7 @@ class WriteAheadLog:
         self._changed: dict[str, None] = {}
         self._closed = False
         self._append_lock = Lock()
+        """Guards the current file."""
         self._directory_lock = Lock()
         """Held while files are created or deleted, which commits do not wait for. Take it first."""
 

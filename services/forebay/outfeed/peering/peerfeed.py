@@ -3,6 +3,7 @@
 - A new article goes to the memory queue, or to the backlog if the peer is down. With `backlog_first`, it also goes
   there while older articles wait, which it would otherwise overtake.
 - If neither has room, the article stays in the feed log and is read later, so a slow peer never delays the others.
+- A peer without a backlog drops and counts the articles that overflow its memory queue.
 - A final reply releases the article. A deferral or an error retries it, until it becomes a dead letter.
 - A dead letter that the backlog cannot take is deferred instead, so that it is not lost.
 - An article whose body or record is damaged is dropped and counted, because no retry can succeed.

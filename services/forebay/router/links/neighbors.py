@@ -3,7 +3,8 @@
 A link fails in two stages, so that a short outage loses nothing:
 
 - It is suspect when its connection closes or its heartbeats are missed. New messages take another route, or wait.
-- It is down when its retry time has passed, or when the other router acknowledges nothing for `STALL_SECONDS`.
+- It is down when it stays suspect beyond its retry time, when all retransmissions have failed, or when the other router
+  acknowledges nothing for `STALL_SECONDS`.
 - Its unsent messages are then rerouted, or dropped with a notice if there is no other route.
 - Its unacknowledged messages may have arrived. Their senders retransmit them if there is another route. Otherwise, or
   if they are sent only once, their outcome is reported as unknown.

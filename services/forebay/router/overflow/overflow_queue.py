@@ -1,7 +1,7 @@
 """The overflow queue of one process or link: a write buffer, Redis streams and a read buffer, in FIFO order.
 
-- A parcel that cannot be queued is refused, and its sender retransmits it. So are the later parcels of that sender,
-  which would otherwise overtake it.
+- A parcel that cannot be queued is refused. Its sender retransmits it, unless it is sent only once. The sender's later
+  parcels are refused too, because they would overtake it.
 - A retransmission of a queued parcel is ignored, so that a slow reader does not multiply its backlog.
 - Nobody retransmits a broadcast, so it may also use the outlet's remaining memory while Redis takes nothing.
 - A parcel is deleted from Redis when it returns to the outlet, because its sender still retains it.

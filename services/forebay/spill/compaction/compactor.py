@@ -5,7 +5,7 @@ The API is blocking and takes no lease. It is meant for jobs that run while the 
 Outputs are staged first, and one script swaps them for the inputs. The cases:
 
 - The job dies before the commit: the inputs are untouched, and the staging streams are cleaned up later.
-- The service has promoted, purged or changed an input: the commit is refused, or it would bring back those entries.
+- The service has promoted, purged or changed an input: the commit is refused, because it would restore those entries.
 - The service has only dropped the oldest entries of a segment that is being packed: the commit records them as
   removed. A backlog at its limit drops entries all the time, and could otherwise never be packed.
 - The service's lease has ended: packed outputs are refused, because its successor may be unable to read blocks.

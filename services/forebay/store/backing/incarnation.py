@@ -18,7 +18,7 @@ NAMED_MARK = NOT_A_GAP + b"named"
 UNNAMED_MARK = NOT_A_GAP + b"unnamed"
 """Present once a reader has reserved positions of this incarnation without naming it."""
 PERIOD_MARK = NOT_A_GAP + b"period:"
-"""Followed by a period's number, and each level's reservation at its beginning."""
+"""Followed by big-endian 64-bit numbers: a period, and each level's reservation at its beginning. The value is 1."""
 MAX_PERIODS = 16
 
 Mark = Callable[[bytes, int], None]

@@ -4,7 +4,7 @@
   everything is acknowledged, or after the latency budget. With a budget above the default, a lone sample waits too.
 - A reliable sample stays in the window until every member has acknowledged it, so the slowest member sets the pace.
 - Missing samples are retransmitted on request. Without an acknowledgement, the members are polled with SYNCH.
-- When a member is removed, the samples that it had not acknowledged are returned, so that their loss is reported.
+- When a member is removed, `leave` counts the samples that it had not acknowledged, so that their loss is reported.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """Timer-driven session work: scouting, OPEN retries, lease expiry, suspension, keepalives and cleanup.
 
 - When its lease expires, a resumable session is suspended and keeps its unacknowledged samples. Any other ends.
-- A suspended session resumes when its peer is heard again, and ends after the resume period.
+- A suspended session resumes when its peer is heard again, and ends after the resume period. `SessionManager` ends it
+  earlier if a new peer needs its slot.
 - Expired peers are removed before new ones are added, so that a session never overlaps the one that it replaces.
 """
 

@@ -1,7 +1,7 @@
 """Handling of received session messages: SCOUT, HELLO, OPEN, ACCEPT, CLOSE and KEEPALIVE.
 
 zhe identifies neither itself in a SCOUT nor its session, and does not repeat its declarations within a session. A reset
-(CLOSE, twice, then HELLO) is therefore the only way to get them again:
+(CLOSE, twice, then HELLO) is therefore the only way to get them again. These cases apply only to zhe programs:
 
 - A SCOUT from an address without a session gets a reset, which ends any session from before this node restarted.
 - An ACCEPT that may belong to an earlier session gets a reset. A client ignores its HELLO and scouts again.

@@ -1,11 +1,11 @@
 """Returns unacknowledged messages to their queue: delivery counts, the delivery limit and the redelivery delay.
 
-A delivery counts only if the application may have failed on it, or an innocent message would reach the limit:
+A delivery counts only if the application may have failed on it. Otherwise, an innocent message would reach the limit.
 
 - `failed`, `postpone`: the application saw the message and did not finish it. The delivery counts.
 - `unseen`: the message never reached the application. It does not count.
-- `uncertain`, `too_large`: a count of 0 becomes 1, which warns the next consumer. It rises no further, and never to
-  the limit.
+- `uncertain`, `too_large`: a count of 0 becomes 1, which warns the next consumer. In a queue with a delivery limit, it
+  rises no further, and never to that limit.
 
 The first case that applies decides where a failed message goes:
 

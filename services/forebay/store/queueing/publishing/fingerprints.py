@@ -28,7 +28,7 @@ BLOCK_OVERHEAD = 300
 _HEADER = Struct(">QHH")
 """The block's index, and the offset and length of its stored bytes."""
 _VALUES = Struct(f">{BLOCK_NUMBERS}I")
-"""A fingerprint for each number, or 0."""
+"""A fingerprint for each number, which is the CRC-32 of its message, or 0."""
 _DATA_START = len(BLOCK_MARK) + _HEADER.size
 
 

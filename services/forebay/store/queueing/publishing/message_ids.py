@@ -34,7 +34,7 @@ RETURN_HEADERS = frozenset({DEATH_HEADER, "x-shovel-reason", "x-forebay-replay"}
 """The headers of a dead letter of a queue, of a dead letter of a Shovel, and of a replay from an archive."""
 
 _ENTRY = Struct(f">{ID_DIGEST_BYTES}sQ")
-"""The digest of an ID, and the Unix time in milliseconds at which its message arrived."""
+"""The 16-byte BLAKE2b digest of an ID, and the Unix time in milliseconds at which its message arrived."""
 
 
 class _Block(NamedTuple):

@@ -4,7 +4,7 @@ All queues are asked before any message enters one, because a refusal can affect
 
 - A message that is too large, invalid or denied is refused before any queue sees it.
 - A refusal extends to later messages with the same ID, and as `key_holding` and `resends` decide.
-- The number of a message that no queue took is not recorded as stored, or its retry would pass for a duplicate.
+- The number of a message that no queue took is not recorded, because its retry would pass for a duplicate.
 - A forwarded message that its publisher will send again is withheld from MQTT subscribers, who would otherwise get it
   with each attempt.
 """
