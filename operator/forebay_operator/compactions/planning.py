@@ -5,7 +5,8 @@ The first case that applies decides:
 - A continuous archive keeps one run of the current spec. The next starts only when the previous driver is gone.
 - A run past its deadline is ended.
 - A run that has not started is cancelled if the spec has changed, because the change may be what lets it start. It is
-  owed, and starts again with the new spec, unless a threshold started it: the new threshold may not be reached.
+  owed, and starts again with the new spec, unless a threshold started it: the new threshold may not be reached. A
+  suspended Compaction keeps the run, because none would replace it.
 - A run is due by the schedule, by the threshold, or, without either, once for each spec. Of several missed scheduled
   times, only the last one counts.
 - A run that is due while another is active is skipped, or replaces it if `concurrency` says so. A threshold never

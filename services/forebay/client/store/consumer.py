@@ -2,8 +2,8 @@
 
 When a stream breaks:
 
-- Buffered deliveries are discarded, and unsent settlements are lost, because the Store delivers those messages again.
-  A worker's jobs continue; see `jobs.py`.
+- Buffered deliveries are discarded, because the Store delivers them again. It does the same with messages whose
+  settlements were not sent. A worker's jobs continue; see `jobs.py`.
 - With `no_ack`, the buffer is kept, because nothing is delivered again. The gap counts in `interruptions`.
 - After an `ACK_TIMEOUT`, it reconnects only when the application wants a delivery, so that a stuck one takes no more.
 

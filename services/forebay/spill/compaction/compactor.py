@@ -8,7 +8,7 @@ Outputs are staged first, and one script swaps them for the inputs. The cases:
 - The service has promoted, purged or changed an input: the commit is refused, because it would restore those entries.
 - The service has only dropped the oldest entries of a segment that is being packed: the commit records them as
   removed. A backlog at its limit drops entries all the time, and could otherwise never be packed.
-- The service's lease has ended: packed outputs are refused, because its successor may be unable to read blocks.
+- The service's lease has ended: `commit_packed` is refused, because its successor may be unable to read blocks.
 - The reply to a commit is lost: the script recognizes a repetition by its ID.
 """
 

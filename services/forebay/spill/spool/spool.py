@@ -8,7 +8,7 @@
 
 - Entries are read only from the resend stream, so a compaction can replace the other segments meanwhile.
 - Delivery is at least once. After `load`, reading restarts at the checkpoint, and repeats what was read since.
-- Every change needs the lease, so that two processes never drain one spool.
+- Every change by a service needs the lease, so that two processes never drain one spool. A compaction takes none.
 - A failed operation may have taken effect in Redis. The next one therefore reads the metadata again.
 """
 

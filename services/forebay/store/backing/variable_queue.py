@@ -1,4 +1,9 @@
-"""The built-in backing queue: keeps messages in memory up to a target and pages the rest out to disk."""
+"""The built-in backing queue: keeps messages in memory up to a target and pages the rest out to disk.
+
+- A requeued message returns to the place of its sequence number, so it precedes all later ones.
+- `fetch`, `drop` and `expire` only hold messages. They stay stored until `ack`, so the caller can dead-letter them.
+- A message whose content cannot be read is removed, reported to the index and counted, or it would block the queue.
+"""
 
 from array import array
 from collections.abc import Iterator, Sequence

@@ -1,4 +1,11 @@
-"""The queue hub: owns all queues of a store, and serves publishers, consumers and configuration changes."""
+"""The queue hub: owns all queues of a store, and serves publishers, consumers and configuration changes.
+
+- A queue that leaves the configuration is detached, and keeps its files. Only `erase` deletes them.
+- A queue that cannot be opened is retried while the others run. If the references to bodies have to be recounted, no
+  disk space is reclaimed in that run of the Store, because the queue may refer to any body.
+- Dead letters wait while the configuration changes or the hub closes, because their targets may be briefly absent.
+- `last_number` fails while a queue is not running or too few replicas are in sync. Its answer counts as a confirm.
+"""
 
 import asyncio
 import builtins

@@ -1,4 +1,16 @@
-"""A running queue: accepts messages, takes part in group commits, and runs its background maintenance."""
+"""A running queue: accepts messages, takes part in group commits, and runs its background maintenance.
+
+When an arriving message gets its outcome:
+
+- A persistent message is confirmed and delivered only after its commit, so that a crash cannot undo either.
+- A transient one skips the commit if the queue has a consumer and few ready messages, and nothing has to be written
+  for it. It never skips ahead of uncommitted messages, which would change the order.
+- A duplicate waits for a commit too, because its original may be uncommitted.
+- If the queue ends first, the waiting messages are refused. They may have been stored, so a retry can repeat them.
+
+New messages are offered to the consumers before a length limit drops any, so that a burst loses nothing that the
+consumers could have taken.
+"""
 
 import asyncio
 from collections.abc import Callable, Sequence, Set

@@ -1,4 +1,11 @@
-"""Supervises one queue: opens it, runs it, and restarts it after a crash without affecting other queues."""
+"""Supervises one queue: opens it, runs it, and restarts it after a crash without affecting other queues.
+
+- While the queue is not running, its messages are refused, and calls raise `UnavailableError`, so that clients retry.
+- After a crash, consumers and unconfirmed publishers get an error. Pending changes are written if possible, and the
+  queue recovers from its files, so it keeps what it had durably confirmed.
+- A detach first waits for the calls in progress and for a last commit, so that every publisher gets its outcomes.
+- `get`, `purge` and `commit_positions` return only when their removal is durable, or a crash could undo it.
+"""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence

@@ -4,7 +4,7 @@ Only a member of the in-sync set has every confirmed message. The cases:
 
 - If the Lease is missing or outdated, every pod must answer, because a silent pod could have the latest messages. The
   replica with the highest position then supplies the in-sync set.
-- If the replicas belong to different clusters, none is elected.
+- If the replicas belong to different clusters, only those of the Lease's cluster count. Without it, none is elected.
 - A member is suspect if its write-ahead log ends in a torn write, or after a reboot with a relaxed `fsync.mode`. It is
   elected only if all members answer, and none is intact or catching up, because those may hold what it has lost.
 - If all members answer and all are damaged, the one with the most messages goes on with what it has.

@@ -6,9 +6,9 @@ one. When a consumer ends, this module decides which of its deliveries have fail
 - A batch that was not sent, and anything after the consumer's `last_seen`, was never seen. The rest has failed.
 - Without `last_seen`, only the oldest has failed, since applications take deliveries in order. A message that crashes
   its consumers therefore reaches the delivery limit alone.
-- If a message exceeds the client's receive limit, that one has broken the stream, and is passed over instead.
-- None has failed if the consumer only forwards messages, if it is resuming jobs whose runs have been counted, or if
-  the Store itself dismisses all consumers.
+- The oldest is spared if a message exceeds the client's receive limit: that one has broken the stream, and is passed
+  over. It is also spared if the consumer is resuming jobs, whose runs have been counted.
+- None has failed if the consumer only forwards messages, or if the Store itself dismisses all consumers.
 
 A consumer that exceeds the `ackTimeout` is ended in the same way. One that forwards is exempt, because it waits for
 its destination.

@@ -10,7 +10,7 @@ Reading ahead, which parks messages, stops in two cases. Deliveries from the lin
 - It pauses after `READ_AHEAD` messages, until a key runs out of messages or `read_on` is called.
 - It stops while the memory `is_full`.
 
-A background search removes the expired messages from the lines, and none of them is delivered meanwhile. When the
+An expired message is never delivered from a line, even before the background search has removed it. When the
 ordering key is changed or removed, all lines first return to the queue. When it is set, the messages that consumers
 already hold share their keys' turns.
 """

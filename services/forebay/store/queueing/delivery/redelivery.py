@@ -12,7 +12,7 @@ The first case that applies decides where a failed message goes:
 1. It has reached the delivery limit, and becomes a dead letter.
 2. Its requeue has a delay, from the consumer or `requeueDelay`. That is stored, since it may be long.
 3. The queue has `redelivery`, or the consumer has requeued it with `backoff`. It waits in memory, because an early
-   retry after a restart does no harm.
+   retry after a restart does no harm. A single active consumer's `backoff` is ignored, to keep the order.
 4. It has returned to the front too often, and goes behind the ready messages, so that it cannot stop them.
 5. It returns to its place, which keeps the order.
 """
