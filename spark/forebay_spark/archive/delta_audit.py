@@ -2,7 +2,7 @@
 
 - A commit that differs from its copy was overwritten, and `OverwrittenCommit` decides what to repeat. Several lost
   commits are repeated oldest first, because a later one may depend on an earlier one.
-- A copy is deleted only after its commit was repeated, so the next run continues if this one is killed.
+- The copy of a lost commit is deleted only after the repair, so the next run continues if this one is killed.
 - The rows that a RESTORE has removed are not added again, because the table's owner has asked for that state. They
   become a gap, since their queues no longer have them.
 - A gap is recorded once for each cause and version, however many runs find it.

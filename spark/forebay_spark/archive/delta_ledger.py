@@ -156,7 +156,7 @@ class DeltaLedger:
         """Do nothing: the files of all sources are merged together."""
 
     def _check_files(self, table: DeltaTable) -> None:
-        # See `Vacuum` for why this keeps a vacuum from deleting the files.
+        # See `delta_vacuum` for why this keeps a vacuum from deleting the files.
         if time.time() - self._writing_since > (limit := retention(table) / 2).total_seconds():
             raise ArchiveError(
                 f"a batch took longer than half the table's retention, {format_duration(limit)}: "

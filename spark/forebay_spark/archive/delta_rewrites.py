@@ -1,4 +1,4 @@
-"""Replaces files of a table beside other writers, for merges and backfills.
+"""Replaces files of a table beside other writers, for merges, backfills and deletions.
 
 - If the table has the new files already, an earlier attempt has succeeded, and nothing is committed.
 - A rewrite is dropped if another writer has removed one of its inputs. It would double or undelete rows.
@@ -55,7 +55,7 @@ class Replacement:
         live = live_paths(table, self._root, new | old)
         if live & new:  # its answer was lost
             return None
-        in_time = time.time() - self._began < retention(table).total_seconds() / 2  # see `Vacuum`
+        in_time = time.time() - self._began < retention(table).total_seconds() / 2  # see `delta_vacuum`
         self.rewrites = [each for each in self.rewrites if in_time and live >= {file.logged_path for file in each.old}]
         schema = table_schema(table)
         entries: list[Entry] = []

@@ -92,7 +92,7 @@ class Widening:
             raise
         except ForebayError as error:
             raise ArchiveError(f"{subject}, so the table is unchanged: {error}") from None
-        if time.time() - self._began > retention(table).total_seconds() / 2:  # see `Vacuum`
+        if time.time() - self._began > retention(table).total_seconds() / 2:  # see `delta_vacuum`
             raise ArchiveError(f"{subject} within half the table's retention: use more cores, or raise --retention")
         rewrites = (Rewrite([file], self._copies.get(file.location, ())) for file in files)
         return [entry for rewrite in rewrites for entry in rewrite.entries(root, schema, data_change=False)]

@@ -4,8 +4,8 @@
 - Messages that expired unread are counted. Any other missing message is a loss.
 - A queue that was restored or created again uses its positions for other messages. The last batch is then stale, and
   is not committed, because that would remove unread messages. If losses are accepted, reading starts over at the head.
-- A Store cannot tell a volume snapshot from a crash. The cursor therefore also compares the times of the last messages
-  that it has read.
+- To a Store, a restore from a volume snapshot looks like a crash. The cursor therefore also checks that the last
+  messages that it has read still have the same times of receipt.
 """
 
 from collections.abc import Sequence
