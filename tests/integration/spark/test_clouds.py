@@ -104,13 +104,8 @@ def test_table_is_archived_filled_streamed_erased_vacuumed_and_replayed(spark, s
 
     assert delete_rows(root, "id = 1") == 1
     destination = Destination.open(root, None)
-    log = DeltaLog(destination)
-    with log.latest() as latest:
-        latest.alter.set_table_properties(
-            {f"delta.{name}RetentionDuration": "interval 0 seconds" for name in ("deletedFile", "log")}
-        )
-    monkeypatch.setattr("forebay_spark.archive.table.MIN_RETENTION", timedelta())
-    Vacuum(destination, log).run(lambda figures: None, lambda: False)
+    monkeypatch.setattr("forebay_spark.archive.delta_vacuum.retention", lambda table: timedelta())
+    Vacuum(destination, DeltaLog(destination)).run(lambda figures: None, lambda: False)
     stored = [file.location for file in destination.storage.files(root) if file.location.name.startswith("part-")]
     assert stored == sorted(committed_files(root))
 
