@@ -1,7 +1,7 @@
 """Errors that name the remedy for common mistakes with the clients, where Python's own would not."""
 
 from collections.abc import Iterable
-from typing import NoReturn, TypeVar
+from typing import Any, TypeVar
 
 T = TypeVar("T")
 
@@ -25,7 +25,15 @@ class Absent:
         """`{name}` in `problem` stands for the name of the class."""
         self._problem = problem
 
-    def __get__(self, instance: object, owner: type) -> NoReturn:
+    def __set_name__(self, owner: type, name: str) -> None:
+        self._name = name
+
+    def __get__(self, instance: object, owner: type) -> Any:
+        # An application's subclass may get the attribute from a mixin that comes after the client in its bases.
+        for base in owner.__mro__:
+            value = vars(base).get(self._name, self)
+            if not isinstance(value, Absent):
+                return value.__get__(instance, owner)
         raise MisuseError(self._problem.format(name=owner.__name__))
 
 
@@ -50,16 +58,21 @@ def refuse_text(name: str, value: T, conversion: str = "str.encode") -> T:
     return value
 
 
+def refuse_single(name: str, payloads: object) -> None:
+    """Raise `TypeError` for a single payload in place of a list."""
+    if isinstance(payloads, _STRINGS) and payloads:
+        raise TypeError(f"{name} is a single {type(payloads).__name__}: use a list of bytes, such as [b'21.5']")
+
+
 def check_payloads(name: str, payloads: object) -> None:
     """Raise `TypeError` for a single payload in place of a list, or for a list of text.
 
     Only the first item is examined, so that the cost does not grow with the batch.
     """
-    if isinstance(payloads, _LISTS):
-        if payloads and isinstance(next(iter(payloads)), str):
-            raise not_bytes(f"an item of {name}", "")
-    elif isinstance(payloads, _STRINGS):
-        raise TypeError(f"{name} is a single {type(payloads).__name__}: use a list of bytes, such as [b'21.5']")
+    if not isinstance(payloads, _LISTS):
+        refuse_single(name, payloads)
+    elif payloads and isinstance(next(iter(payloads)), str):
+        raise not_bytes(f"an item of {name}", "")
 
 
 def check_separate(name: str, arguments: Iterable[T]) -> Iterable[T]:

@@ -45,12 +45,33 @@ def test_frameworks_detect_only_the_protocol_that_works(kind):
     assert issubclass(kind, AbstractAsyncContextManager) == hasattr(kind, "__aenter__") == (kind in ASYNCIO)
 
 
+@pytest.mark.parametrize("kind", [*ASYNCIO, *BLOCKING])
+def test_wrappers_can_read_every_public_attribute(kind):
+    assert all(hasattr(kind, name) for name in dir(kind) if not name.startswith("_"))
+
+
+async def test_subclass_gets_the_other_protocol_from_a_mixin():
+    class Both(SyncStore, AbstractAsyncContextManager):
+        async def __aexit__(self, *_):
+            self.close()
+
+    async with Both(ADDRESS) as store:
+        assert isinstance(store, Both)
+
+
+@pytest.mark.parametrize("kind", [SyncStore, SyncOutfeedClient])
+def test_blocking_client_can_be_created_like_an_asyncio_client(kind):
+    with kind.connect(ADDRESS, timeout=1) as client:
+        assert isinstance(client, kind)
+
+
+def test_empty_text_as_the_peer_id_gives_a_random_one():
+    assert Node(ConduitNodeSettings(peer_id="")).peer_id
+
+
 @pytest.mark.parametrize(
     ("create", "error", "remedy"),
     [
-        (lambda: SyncStore.connect(ADDRESS), AttributeError, "use SyncStore(address)"),
-        (lambda: SyncOutfeedClient.connect(ADDRESS), AttributeError, "use SyncOutfeedClient(address)"),
-        (lambda: Node.connect("udp/127.0.0.1:1"), AttributeError, "use Node(ConduitNodeSettings(peers="),
         (lambda: Node("udp/127.0.0.1:1"), AttributeError, "Node(ConduitNodeSettings(peers='udp/127.0.0.1:1'))"),
         (lambda: Process(ADDRESS, "greeter"), TypeError, "use Process.connect(address, name)"),
         (lambda: ConduitNodeSettings(peer_id="0a"), TypeError, "bytes.fromhex"),
@@ -105,14 +126,35 @@ def test_type_error_of_the_callers_generator_is_not_taken_for_a_wrong_message():
         list(serialized_chunks(make_message("a", "b" * len(each)) for each in (None,)))
 
 
-@pytest.mark.parametrize("samples", ["21.5", b"21.5", ["21.5"]])
-async def test_conduit_publishers_refuse_anything_but_a_list_of_bytes(samples):
+@pytest.mark.parametrize("samples", ["21.5", b"21.5"])
+async def test_conduit_publishers_refuse_a_single_sample(samples):
     async with Node(ConduitNodeSettings(listen="udp/127.0.0.1:0")) as node:
         embedded = node.publisher("/a")
         remote = object.__new__(ServicePublisher)
         for publish in (embedded.write, embedded.deliver, remote.publish, remote.deliver):
             with pytest.raises(TypeError, match=r"samples .* bytes"):
                 await publish(samples)
+
+
+async def test_text_reaches_a_subscriber_on_the_same_node():
+    async with Node(ConduitNodeSettings(listen="udp/127.0.0.1:0")) as node:
+        subscription = node.subscribe("/a")
+        assert await node.publisher("/a").write(["21.5"]) == 1
+        assert (await anext(aiter(subscription))).payloads == ["21.5"]
+
+
+async def test_text_for_a_peer_is_refused_with_the_remedy():
+    async with (
+        Node(ConduitNodeSettings(listen="udp/127.0.0.1:0")) as hub,
+        Node(ConduitNodeSettings(listen="udp/127.0.0.1:0", peers=(f"udp/127.0.0.1:{hub.address[1]}",))) as edge,
+    ):
+        subscription = hub.subscribe("/a")
+        publisher = edge.publisher("/a")
+        for publish in (publisher.deliver, object.__new__(ServicePublisher).publish):
+            with pytest.raises(TypeError, match="an item of samples is of type str"):
+                await publish(["21.5"])
+        await publisher.write([b"21.5"])
+        assert (await anext(aiter(subscription))).payloads == [b"21.5"]
 
 
 def test_bridge_settings_take_a_string_for_a_single_item():

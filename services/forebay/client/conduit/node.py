@@ -30,7 +30,7 @@ from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 from forebay.protocols.conduit.unmatched import UnmatchedWarning
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.protocols.conduit.wire.properties import DEFAULT_NUMBER_BITS
-from forebay.util.misuse import NEEDS_ASYNC_WITH, Absent, MisuseError
+from forebay.util.misuse import NEEDS_ASYNC_WITH, MisuseError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Sequence
@@ -99,7 +99,6 @@ class Node:
         self._open = False
 
     __enter__ = NEEDS_ASYNC_WITH
-    connect = Absent("a Node has no `connect`: use Node(ConduitNodeSettings(peers=[endpoint]))")
 
     async def __aenter__(self) -> Self:
         """Open the sockets and start scouting.

@@ -12,7 +12,7 @@ from forebay.protocols.conduit.audience import POLL_INTERVAL, UNRELIABLE
 from forebay.protocols.conduit.errors import SettingError
 from forebay.util.aliases import renamed
 from forebay.util.library_log import LibraryLogger
-from forebay.util.misuse import check_payloads
+from forebay.util.misuse import check_payloads, refuse_single
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -122,12 +122,16 @@ class Publisher:
         """
         if self._gatherer.add(self.number, samples):
             return len(samples)
-        check_payloads("samples", samples)
+        refuse_single("samples", samples)
         in_burst = self._gatherer.is_gathering(self.number)
         await self._writer.discovered(self._congestion, self._deadline)
         if self._spilled_bytes >= self._limit:
             raise SpillFullError(self._spilled_bytes, self._limit)
-        write = self._writer.write(self.number, samples)
+        try:
+            write = self._writer.write(self.number, samples)
+        except TypeError:
+            check_payloads("samples", samples)  # Not earlier: text works if all subscribers are on this node.
+            raise
         self._writes += 1
         if write.pending:
             await self._writer.written(write)
@@ -161,7 +165,7 @@ class Publisher:
         """
         if not self._writer.is_reliable(self.number):
             raise SettingError(UNRELIABLE)
-        check_payloads("samples", samples)
+        refuse_single("samples", samples)
         attempts, rest = 1, list(samples)
         while rest:
             before = await self._writer.settled(self.number), self.unmatched

@@ -88,7 +88,7 @@ class ConduitNodeSettings:
 
     def __post_init__(self) -> None:
         convert_durations(self)
-        refuse_text("peer_id", self.peer_id, FROM_HEX)
+        refuse_text("peer_id", self.peer_id or b"", FROM_HEX)
         if isinstance(self.peers, str):
             object.__setattr__(self, "peers", (self.peers,))
         for setting, text in (("listen", self.listen), ("group", self.group), ("streams", self.streams)):

@@ -17,7 +17,7 @@ from forebay.runtime import DeadlineExceededError
 from forebay.runtime.arguments import Directory, Seconds, as_seconds, as_tls_directory
 from forebay.runtime.closing import Closing
 from forebay.runtime.grpc.process_checks import check_native_threads, check_not_forked
-from forebay.util.misuse import NEEDS_WITH, Absent
+from forebay.util.misuse import NEEDS_WITH
 
 C = TypeVar("C", bound=Closing)
 T = TypeVar("T")
@@ -113,6 +113,11 @@ class SyncClient(ABC, Generic[C]):
         self._closed = False
 
     @classmethod
+    def connect(cls, address: str, tls: Directory | None = None, **options: Any) -> Self:
+        """Call the constructor. The asyncio clients are created under this name."""
+        return cls(address, tls, **options)
+
+    @classmethod
     def from_secret(cls, directory: Directory | None = None, **options: Any) -> Self:
         """Create a client from a Secret that the operator wrote. It connects on first use.
 
@@ -133,7 +138,6 @@ class SyncClient(ABC, Generic[C]):
         return vars(self) | {"_client": None}
 
     __aenter__ = NEEDS_WITH
-    connect = Absent("a blocking client has no `connect`: use {name}(address)")
 
     def __enter__(self) -> Self:
         return self
