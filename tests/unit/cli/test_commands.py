@@ -214,6 +214,6 @@ def test_text_in_place_of_a_file_gets_a_remedy(forebay, arguments, remedy):
 
 def test_url_in_place_of_its_file_is_refused_without_its_password(forebay):
     status, _, err = forebay("spill", "purge", "outfeed", "u", "--url-file", "redis://:secret@127.0.0.1:1")
-    assert status == 2
+    assert status == 1
     assert "use --url" in err
     assert "secret" not in err

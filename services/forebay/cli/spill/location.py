@@ -9,7 +9,7 @@ from pathlib import Path
 from forebay.api import Manifests, read_files
 from forebay.api.uids import UIDS_FILE, read_uids, resource_key
 from forebay.api.v1alpha1 import Spill
-from forebay.cli.errors import InputError
+from forebay.cli.errors import CliError, InputError
 from forebay.cli.spill.selection import select_spill
 from forebay.hosting.embedded_valkey import LOCK, owns_sockets
 from forebay.runtime.errors import FieldError
@@ -20,9 +20,9 @@ Arguments = Sequence[str]
 
 
 def check_url_file(path: Path | None) -> None:
-    """Raise `InputError` if the value of --url-file is itself a URL. The error omits it, and so its password."""
+    """Raise `CliError` if the value of --url-file is itself a URL. The error omits it, and so its password."""
     if path and re.match(r"(rediss?(\+\w+)?|unix):/", str(path)):
-        raise InputError("--url-file is a URL", "Give the path of a file that contains the URL, or use --url.")
+        raise CliError("--url-file is a URL", "Give the path of a file that contains the URL, or use --url.")
 
 
 def location_from_options(
