@@ -108,13 +108,10 @@ MOVED = (
 """Internal modules that the tests import from `forebay.cli.hosting`, and that are now in `forebay.hosting`."""
 
 REWORDED = {
-    "no queue is bound to its address": "no queue is bound to its routing key",
-    "its address 'jbos'": "its routing key 'jbos'",
     "its 1 samples": "its 1 sample",
-    "(1 messages)": "(1 message)",
     "1 peers did not reply": "1 peer did not reply",
 }
-"""Parts of messages for people that the tests expect, with their present wording."""
+"""Wrong plurals that the tests expect on standard error, with their corrections."""
 
 
 def with_present_wording(source: str) -> str:

@@ -29,7 +29,7 @@ class NotStoredError(ClientError):
         if confirm.outcome == store_pb2.OUTCOME_UNROUTED:
             named = f" {message_address!r}" if message_address else ""
             remedy = 'bind one, or set exchange="" to publish to a queue by its name'
-            reason = f"no queue is bound to its routing key{named}: {reason or remedy}"
+            reason = f"no queue is bound to its address{named} (the routing key): {reason or remedy}"
         if confirm.forwarded:
             reason = f"connected MQTT subscribers got it, but {reason}"
         others = f" (and {count - 1} more like it)" if count > 1 else ""

@@ -62,7 +62,7 @@ async def test_replay_leaves_unroutable_dead_letters_in_their_queue(forebay, bro
     await dead_letter(broker, 3)
     result = await forebay("store", "replay", "failed", "--to", "nowhere")
     assert (result.status, result.out) == (1, "0 messages replayed from failed\n")
-    assert "no queue is bound to its routing key 'nowhere'" in result.err
+    assert "no queue is bound to its address 'nowhere'" in result.err
     assert [each.deliveries for each in broker.browse("failed")] == [0, 0, 0]
 
 

@@ -185,9 +185,9 @@ def test_the_blocking_clients_take_retry_settings():
 
 
 def test_unrouted_message_error_includes_the_address(broker):
-    with pytest.raises(NotStoredError, match="no queue is bound to its routing key 'jbos'"):
+    with pytest.raises(NotStoredError, match="no queue is bound to its address 'jbos'"):
         broker.publish("jbos", b"")
-    with pytest.raises(NotStoredError, match=r"message 2 .* its routing key 'jbos'"):
+    with pytest.raises(NotStoredError, match=r"message 2 .* its address 'jbos'"):
         broker.publish_many(make_message(address, b"") for address in ("jobs", "jbos", "bjos"))
 
 

@@ -66,7 +66,7 @@ async def test_concurrent_publishes_are_batched_into_few_requests(store, scripte
 
 
 @pytest.mark.parametrize(
-    ("address", "reason"), [("nowhere", "no queue is bound to its routing key"), ("full", "the queue full has 3 of 3")]
+    ("address", "reason"), [("nowhere", "no queue is bound to its address"), ("full", "the queue full has 3 of 3")]
 )
 @pytest.mark.quick
 async def test_publishing_an_unrouted_or_refused_message_raises_not_stored(store, address, reason):

@@ -51,7 +51,7 @@ async def test_failures_of_unawaited_publishes_are_raised_once(confirmations):
 
 async def test_unrouted_message_error_suggests_binding_a_queue(confirmations):
     confirmations.confirm(confirm(1, 1, pb.OUTCOME_UNROUTED))
-    with pytest.raises(NotStoredError, match="no queue is bound to its routing key: bind one"):
+    with pytest.raises(NotStoredError, match=r"no queue is bound to its address \(the routing key\): bind one"):
         confirmations.raise_if_failed()
 
 
