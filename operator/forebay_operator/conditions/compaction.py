@@ -7,6 +7,7 @@ from datetime import datetime, timedelta
 from forebay.api.table_schema import HIGH_MISFIT_PERCENT, misfit_percent
 from forebay.api.v1alpha1 import CompactionSpec
 from forebay.api.v1alpha1.status import ArchiveProgress, ArchiveQueueProgress
+from forebay.util.plurals import Count
 from forebay_operator.body import Body
 from forebay_operator.compactions import Run, Schedule, State, Trigger, newest_first
 from forebay_operator.compactions.continuous import REPORT_TIMEOUT, DriverReport, restart_time
@@ -186,7 +187,7 @@ def _misfits(percents: Mapping[str, int | None], figures: Mapping[str, int]) -> 
             problem = f"{percent}% of the latest rows of {subject} do not fit the schema"
             return ConditionState(TRUE, "SchemaMismatch", f"{problem}; {remedy}")
     if rejected := figures.get("rowsRejected"):
-        problem = f"{rejected} rows violate the table's constraints, and are kept in its _forebay/QUEUE/rejected"
+        problem = f"the table's constraints rejected {Count(rejected, 'row')}, now in its _forebay/QUEUE/rejected"
         return ConditionState(TRUE, "RowsRejected", f"{problem}; let the constraints admit null")
     return None
 

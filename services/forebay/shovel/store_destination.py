@@ -119,7 +119,7 @@ def _ttl_field(envelope: Envelope, now: float) -> bytes:
 
 def _returned(address: str) -> str:
     problem = f"the message came back, because the source queue is bound to the routing key {address!r:.300}"
-    return f"{problem}: publish to another address, or change the binding and remove the message from the queue"
+    return f"{problem}: publish with another one, or change the binding and remove the message from the queue"
 
 
 def _unrouted(exchange: str, address: str) -> str:

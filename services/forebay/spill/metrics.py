@@ -8,6 +8,7 @@ import structlog
 from prometheus_client.metrics_core import CounterMetricFamily, Metric
 
 from forebay.runtime.service import Degradation
+from forebay.util.plurals import Count
 
 
 @dataclass(slots=True)
@@ -67,7 +68,7 @@ class LossTracker:
         """Return a degradation if there was a recent loss. `consequence` says what it means for the service."""
         if self._now() >= self._until:
             return []
-        loss = f"Redis lost data (at least {self.entries} entries since the service started)"
+        loss = f"Redis lost data (at least {Count(self.entries, 'entry', 'entries')} since the service started)"
         return [Degradation("SpillDataLost", f"{loss}: {consequence}; check Redis for a flush, restore or failover")]
 
     def collect(self) -> Iterator[Metric]:

@@ -20,6 +20,7 @@ from uuid import uuid4
 import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable
 
+from forebay.util.plurals import Count
 from forebay_spark.archive.condition_text import can_skip_files, prepare
 from forebay_spark.archive.conditions import check_condition
 from forebay_spark.archive.delta_actions import change_data_entry
@@ -65,7 +66,7 @@ class TableDeletion:
                 return self._deleted
         raise BusyError(
             f"other writers keep replacing the files of {self._root}, or a pass takes longer than half its retention: "
-            f"{self._deleted} rows are deleted, so call delete_rows again for the others"
+            f"{Count(self._deleted, 'row is', 'rows are')} deleted, so call delete_rows again for the others"
         )
 
     def _pass(self) -> bool:

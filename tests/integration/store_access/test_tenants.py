@@ -38,7 +38,7 @@ async def usage(server, resource):
 async def test_limits_of_a_virtual_host_name_it_and_spare_the_others(server):
     await start(server, maxConnections=1, maxQueues=1)
     with shop(server) as connection:
-        with pytest.raises(pika.exceptions.AMQPConnectionError, match="'shop' has reached its limit of 1 connections"):
+        with pytest.raises(pika.exceptions.AMQPConnectionError, match="'shop' has reached its limit of 1 connection:"):
             shop(server)
         connection.channel().queue_declare("first", durable=True)
         with pytest.raises(pika.exceptions.ChannelClosedByBroker, match="maxQueues"):

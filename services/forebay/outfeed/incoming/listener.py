@@ -22,6 +22,7 @@ from forebay.runtime.grpc.refusals import Refusals
 from forebay.runtime.monitoring.throttled_log import DETAILED, ThrottledLog
 from forebay.runtime.network.acceptor import TOO_MANY_CONNECTIONS, Acceptor, attach, bind_in_thread, peer_name
 from forebay.runtime.network.address import Address
+from forebay.util.plurals import Count
 
 MAX_PENDING_BYTES = 4 << 20
 """Bytes of articles awaiting verdicts at which a connection stops reading."""
@@ -174,7 +175,7 @@ class FeederConnection(asyncio.Protocol):
         self._stats, self._server.feeder = self._context.counts.feeders.join(feeder, limit), feeder
         if self._stats:
             return ""
-        self._refuse(f"{feeder} already has {limit} connections", "maxConnectionsPerFeeder")
+        self._refuse(f"{feeder} already has {Count(limit, 'connection')}", "maxConnectionsPerFeeder")
         return f"too many connections: the limit per feeder is {limit}"
 
     def _leave(self) -> None:

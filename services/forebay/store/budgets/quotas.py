@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from forebay.api.v1alpha1.store import VirtualHost, VirtualHostLimits
+from forebay.util.plurals import Count
 
 RESERVED_SHARE = 0.25
 """Fraction of each budget that is reserved, in equal parts, for the virtual hosts that have users."""
@@ -99,7 +100,8 @@ class Quota:
             return ""
         name = VirtualHostLimits.model_fields[self._setting].alias
         remedy = f"free some, or raise its limits.{name} in the Store's spec.virtualHosts"
-        return f"virtual host {host!r} has reached its limit of {limit} {self.subject}: {remedy}"
+        allowed = Count(limit, self.subject.removesuffix("s"), self.subject)
+        return f"virtual host {host!r} has reached its limit of {allowed}: {remedy}"
 
     def reserve_problem(self, host: str, cost: int, reserves: "Reserves") -> str:
         """Like `problem`, for the reserves of the other virtual hosts alone."""

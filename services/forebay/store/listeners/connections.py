@@ -44,6 +44,7 @@ from forebay.store.listeners.client import CHANNEL_BYTES, CONSUMER_BYTES, ORIGIN
 from forebay.store.listeners.events import MAX_MESSAGE_LENGTH, ClientEvents
 from forebay.store.listeners.tls import ListenerTls, subject_and_expiry, trust_anchor
 from forebay.store.listeners.usage import ConnectionUsage
+from forebay.util.plurals import Count
 
 if TYPE_CHECKING:
     from forebay.runtime.grpc.handlers import Context
@@ -449,7 +450,7 @@ class Connections:
             self._charge(connection, virtual_host, connection.memory_bytes())
         if self._files + files > _descriptor_budget() and connection not in self._requests:
             self.usage.remove(connection)
-            problem = f"the Store is at its limit of {len(self._open)} connections"
+            problem = f"the Store is at its limit of {Count(len(self._open), 'connection')}"
             remedy = "close some, or raise its limit of open files"
             raise ResourceExhaustedError(f"{problem}: {remedy}", reason="TOO_MANY_CONNECTIONS")
         del self.pending[connection]

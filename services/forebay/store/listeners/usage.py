@@ -6,6 +6,7 @@ from forebay.runtime.errors import ResourceExhaustedError
 from forebay.store.access.user import User
 from forebay.store.budgets.memory_budget import MemoryQuota, Owner
 from forebay.store.budgets.quotas import Quota
+from forebay.util.plurals import Count
 
 
 class ConnectionUsage:
@@ -70,5 +71,6 @@ class ConnectionUsage:
 def _check(user: User, subject: str, wanted: int, limit: int | None) -> None:
     if limit is not None and wanted > limit:
         remedy = f"close some, or raise spec.limits.max{subject.capitalize()} of the StoreUser"
-        problem = f"user {user.name!r} has reached its limit of {limit} {subject}: {remedy}"
+        allowed = Count(limit, subject.removesuffix("s"))
+        problem = f"user {user.name!r} has reached its limit of {allowed}: {remedy}"
         raise ResourceExhaustedError(problem, reason=f"TOO_MANY_{subject.upper()}")

@@ -15,6 +15,7 @@ from forebay.store.mqtt.records import GRANTS, SUBSCRIPTION, Grant, StoredSubscr
 from forebay.store.mqtt.session import ClientSession, TopicSubscription
 from forebay.store.mqtt.shared_groups import SharedGroups
 from forebay.store.mqtt.topics import Filter, is_topic, swap_separators
+from forebay.util.plurals import Count
 
 
 class Subscriptions:
@@ -65,7 +66,8 @@ class Subscriptions:
                 return
             subscription = subscription._replace(since=existing.since, grants=existing.grants)
         elif len(session.subscriptions) >= (limit := self._context.settings.max_subscriptions):
-            problem = f"a session may have {limit} subscriptions: use wildcards, or raise spec.mqtt.maxSubscriptions"
+            allowed = Count(limit, "subscription")
+            problem = f"a session may have {allowed}: use wildcards, or raise spec.mqtt.maxSubscriptions"
             raise MqttError(Reason.QUOTA_EXCEEDED, problem, "TOO_MANY_SUBSCRIPTIONS")
         else:
             self._context.check_memory(session.key, _size(name, subscription) + _unshared_size(name))

@@ -81,8 +81,8 @@ def is_half_full(spec: QueueSpec, depth: QueueDepth) -> bool:
 def refusal_reason(spec: QueueSpec, letters: int = 0) -> str:
     """Return the reason and remedy for refusing a message because the queue is full."""
     limits = [
-        f"{limit} {unit}"
-        for limit, unit in ((spec.max_length, "messages"), (spec.max_bytes, "bytes"))
+        f"{Count(limit, unit)}"
+        for limit, unit in ((spec.max_length, "message"), (spec.max_bytes, "byte"))
         if limit is not None
     ]
     remedy = f"give its {Count(letters, 'dead letter')} a target," if letters else "consume from it"

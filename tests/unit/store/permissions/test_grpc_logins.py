@@ -187,7 +187,7 @@ async def test_limit_counts_grpc_and_amqp_connections_together_but_idle_ones_giv
     single, elsewhere = login_metadata("single", PASSWORD, None), "ipv4:192.0.2.1:2000"
     async with server.call(single):
         assert await server.identify(single, elsewhere) == "RESOURCE_EXHAUSTED"
-        with pytest.raises(RefusedError, match="limit of 1 connections"):
+        with pytest.raises(RefusedError, match="limit of 1 connection:"):
             await Amqp(server.store).login("single")
     assert await server.identify(single, elsewhere) == "single"
     await Amqp(server.store).login("single")

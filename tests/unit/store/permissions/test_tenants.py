@@ -48,7 +48,7 @@ async def test_user_cannot_enter_another_virtual_host(store):
 async def test_limits_of_a_virtual_host_spare_the_others(store):
     async with with_tenants(store, maxConnections=1, maxQueues=1):
         client = await shop(store)
-        with pytest.raises(RefusedError, match="'shop' has reached its limit of 1 connections"):
+        with pytest.raises(RefusedError, match="'shop' has reached its limit of 1 connection:"):
             await shop(store)
         await client.call(Queue.Declare(queue="first"))
         with pytest.raises(RefusedError, match="maxQueues"):
