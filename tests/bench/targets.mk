@@ -1,21 +1,27 @@
 # Each benchmark installs its rivals first. ARGS passes options, e.g. `make bench-store ARGS='--rows confirm-1'`.
 BENCH := cd tests && $(abspath $(BIN))/python -m
 
+PUBLISHED_ROWS := tasks lone 100kb publishers-50 priorities queues-100 fanout-10 reconnect transient rpc-1 rpc-20 \
+	prefetch-1 drain celery rate rate-100 mirrored-lone mirrored-publishers-50 \
+	grpc-worker grpc-threads-16 grpc-lone grpc-calls grpc-rate-100
+
 .PHONY: bench
 bench: venv ## Install the rivals and measure the figures of docs/performance.md (Debian 12, root, micromamba)
 	tests/bench/install.sh outfeed store announcer
-	$(BENCH) bench.store_bench --seconds 2 --rows everyday grpc
+	$(BENCH) bench.store_bench --seconds 2 --classic --rows $(PUBLISHED_ROWS)
 	$(BENCH) bench.store_bench --seconds 2 --rows store-rabbitmq4 store-jetstream
-	$(BENCH) bench.grpc_bench
+	$(BENCH) bench.grpc_bench --rows jetstream-1 jetstream-50
 	$(BENCH) bench.store_bench --seconds 2 --rows mqtt-1 mqtt-subscriber mqtt-memory connections
-	$(BENCH) bench.failover_bench --rounds 1
-	$(BENCH) bench.queues_bench --rounds 1 --rows memory
 	$(BENCH) bench.outfeed_bench --rows relay backlog
 	$(BENCH) bench.announcer_bench --seconds 2 --rivals opentracker --rows announcer http-close udp-swarms
 	$(BENCH) bench.router_bench --rows request router
 	$(BENCH) bench.conduit_bench --rows defaults round-trip fleet
+	$(BENCH) bench.spark_bench --sizes 150000
+	$(BENCH) bench.archive_rate_bench
+	$(BENCH) bench.replay_rate_bench
+	$(BENCH) bench.failover_bench
+	$(BENCH) bench.queues_bench --rows memory
 	$(BENCH) bench.shovel_bench
-	$(BENCH) bench.pipeline_bench
 	$(BENCH) bench.archive_memory
 
 .PHONY: bench-outfeed
