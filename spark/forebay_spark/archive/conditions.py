@@ -3,6 +3,7 @@
 import json
 import re
 from collections.abc import Mapping
+from functools import cache, partial
 from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
@@ -81,8 +82,10 @@ def remaining_rows(rows: pa.Table, condition: str) -> NDArray[np.bool_]:
             write_deltalake(directory, rows.append_column(_INDEX, pa.array(np.arange(len(rows)))))
             engine = QueryBuilder().register(_SCRATCH, DeltaTable(directory))
         try:
-            # Unlike parentheses or a plain WHERE, CASE admits nothing but one whole expression.
-            selection = f"CASE WHEN {prepare(condition, rows.column_names)}\nTHEN {_INDEX} END IS NOT NULL"
+            prepared = prepare(condition, rows.column_names, cache(partial(_type_of, engine)))
+            # Unlike parentheses or a plain WHERE, CASE admits nothing but one whole expression. It would take any
+            # number but 0 for true, which OR refuses.
+            selection = f"CASE WHEN false OR {prepared} THEN {_INDEX} END IS NOT NULL"
             with delta_errors("apply the condition"):
                 query = f"SELECT {_INDEX} FROM {_SCRATCH} WHERE {selection}"  # noqa: S608 - the caller's own SQL
                 matches = pa.table(engine.execute(query).read_all())
@@ -94,3 +97,13 @@ def remaining_rows(rows: pa.Table, condition: str) -> NDArray[np.bool_]:
     stays = np.ones(len(rows), np.bool_)
     stays[matches[_INDEX].to_numpy()] = False
     return stays
+
+
+def _type_of(engine: QueryBuilder, expression: str) -> pa.DataType:
+    """Return the null type for an invalid expression, whose error the whole condition will raise."""
+    try:
+        with delta_errors("examine the condition"):
+            query = f"SELECT {expression} FROM {_SCRATCH} LIMIT 0"  # noqa: S608 - the caller's own SQL
+            return pa.schema(engine.execute(query).schema)[0].type
+    except (StorageError, ValueError):
+        return pa.null()

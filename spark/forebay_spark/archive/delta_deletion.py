@@ -69,6 +69,14 @@ class TableDeletion:
             f"{Count(self._deleted, 'row is', 'rows are')} deleted, so call delete_rows again for the others"
         )
 
+    def count(self) -> int:
+        """Return the number of rows that match, and change nothing."""
+        with self._log.latest() as table:
+            schema = table_schema(table)
+            check_condition(schema, self._condition)
+            files = [StoredFile(each.location, *each.partition) for each in self._candidates(table, schema)]
+        return sum(kept.false_count for _, kept in kept_rows(self._destination, schema, files, [self._condition]))
+
     def _pass(self) -> bool:
         """Rewrite the files that have matching rows, and return whether all of them were replaced."""
         with self._log.latest() as table:

@@ -2,6 +2,7 @@
 
 import shutil
 from dataclasses import replace
+from decimal import Decimal
 from pathlib import Path
 
 import pyarrow as pa
@@ -91,12 +92,15 @@ PEOPLE = [
         "Total": 1,
         "code": "42",
         "weight": 1.0,
+        "share": 0.1,
+        "paid": True,
+        "wide": Decimal("12345678901234567890.12"),
         "customer": {"id": 7},
         "tags": ["a", "b"],
         "body": b'{"name": "ann"}',
     },
     {"headers": [("user", "a = 1"), ("ID", "042")], "Total": 2, "code": "042", "tags": ["b"], "body": b"\xff"},
-    {"headers": [("ID", "x")], "code": "x", "customer": {"id": 8}},
+    {"headers": [("ID", "x")], "code": "x", "customer": {"id": 8}, "wide": Decimal("12345678901234567890.13")},
 ]
 
 
@@ -104,7 +108,10 @@ PEOPLE = [
 def people(tmp_path_factory):
     """A table with one file for each row, so that wrong skipping leaves a row."""
     root = tmp_path_factory.mktemp("people")
-    columns = parse_schema("Total INT, code STRING, weight DOUBLE, customer STRUCT<id: INT>, tags ARRAY<STRING>")
+    columns = parse_schema(
+        "Total INT, code STRING, weight DOUBLE, share FLOAT, paid BOOLEAN, wide DECIMAL(30,2), "
+        "customer STRUCT<id: INT>, tags ARRAY<STRING>"
+    )
     files = ([row(position, **values)] for position, values in enumerate(PEOPLE))
     create_with_rows(Destination.open(Location.of(root), None), *files, columns=columns)
     return root
@@ -130,6 +137,16 @@ def people(tmp_path_factory):
         ("code NOT IN (42, 43)", [1, 2]),
         ("weight IN (1, 2) AND weight = 1", [0]),
         ("date < timestamp '2026-03-01T12:00:00'", [0, 1, 2]),
+        ("share = 0.1 AND 0.2 = share * 2 AND share IN (0.1, NULL) AND NOT(abs(share) > (0.1))", [0]),
+        ("paid = 1 AND paid <> 'false'", [0]),
+        ("wide > 12345678901234567890.12", [2]),
+        ("code IN (42, 'x')", [0, 2]),
+        ("code BETWEEN 5 AND 100; -- not x", [0, 1]),
+        ("timestamp BETWEEN 0 AND '9999-12-31' AND date = 20513", [0, 1, 2]),
+        ("share IS DISTINCT FROM 0.1", [1, 2]),
+        ("(paid IS DISTINCT FROM true) AND total = 2", [1]),
+        ("try_element_at(tags, 1) = 'b' AND element_at(headers, 'ID') = '042'", [1]),
+        ("array_has_any([0], [total - 1])", [0]),
     ],
 )
 def test_condition_deletes_the_rows_that_its_author_means(people, tmp_path, condition, deleted):
@@ -145,7 +162,10 @@ def test_condition_deletes_the_rows_that_its_author_means(people, tmp_path, cond
         ("total > 0, code = 'x'", "not one SQL expression"),
         ("total = 1) OR (total = 2", "not one SQL expression"),
         ("total > 0 LIMIT 1", "not one SQL expression"),
-        ("tags[0] = 'a'", "use \\[1\\]"),
+        ("total - 1", "boolean"),
+        ("42", "boolean"),
+        ("paid IS DISTINCT FROM true AND total = 2", "put that comparison in parentheses"),
+        ("tags[0] = 'a'", "use try_element_at"),
         ("random() < 2", "random"),
         ('code = "x"', "No field named x"),
     ],
@@ -153,6 +173,14 @@ def test_condition_deletes_the_rows_that_its_author_means(people, tmp_path, cond
 def test_doubtful_condition_is_refused_and_deletes_nothing(people, condition, problem):
     with pytest.raises(OSError, match=problem):
         delete_rows(str(people), condition)
+    assert delta_table(people).version() == 0
+
+
+def test_dry_run_counts_the_rows_and_warns_only_of_a_subscript_that_differs_in_spark(people, caplog):
+    assert delete_rows(str(people), "try_element_at(tags, 1) = 'b' OR headers[ 'user' ] = '[1]'", dry_run=True) == 1
+    assert not caplog.text
+    assert delete_rows(str(people), "tags[1] IS NOT NULL", dry_run=True) == 2
+    assert "from 0 in Spark SQL" in caplog.text
     assert delta_table(people).version() == 0
 
 

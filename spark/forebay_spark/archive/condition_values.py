@@ -1,0 +1,73 @@
+"""Gives the values in a condition the type of the expression with which they are compared.
+
+deltalake's queries convert both sides to a common type instead, which selects wrong rows or fails:
+
+- They read a fraction as a DOUBLE. That differs from the FLOAT 0.1, and cannot tell long decimals or integers apart.
+- They read a time in nanoseconds, which cover only the years 1678 to 2261.
+- They compare no boolean with 1 or 'true', and no time or date with its number of microseconds or days.
+- They convert a text to a number, and fail if it is none. Here a number equals only the same text, and
+  is neither greater nor less than a text that is no number.
+"""
+
+import re
+from decimal import Decimal
+
+import pyarrow as pa  # type: ignore[import-untyped]
+
+TEXT = r"'(?:[^']|'')*'"
+NUMBER = r"[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][-+]?\d{1,3})?"
+VALUE = rf"(?:(?:(?:DATE|TIMESTAMP)\s*)?{TEXT}|{NUMBER}|NULL)"
+
+_MAX_DIGITS = 38
+_TEXT_TYPES = pa.string(), pa.large_string(), pa.string_view()
+_NANOSECOND_YEARS = range(1678, 2262)
+_ORDERING = re.compile(r"(?<![<=])[<>](?!=?>)|BETWEEN", re.IGNORECASE)
+
+
+def typed_comparison(before: str, subject: str, after: str, kind: pa.DataType) -> str:
+    """Join an expression of some type with the operators and values on its two sides."""
+    test = before + after
+    if kind in _TEXT_TYPES and "'" not in test and _ORDERING.search(test):
+        kind = pa.decimal128(_MAX_DIGITS, 10)
+        subject = f"try_cast({subject} AS DECIMAL({kind.precision}, {kind.scale}))"
+
+    def typed(side: str) -> str:
+        return re.sub(VALUE, lambda value: _typed(value[0], kind), side, flags=re.IGNORECASE)
+
+    return typed(before) + subject + typed(after)
+
+
+def _typed(value: str, kind: pa.DataType) -> str:
+    if kind == pa.bool_():
+        return f"CAST({value} AS BOOLEAN)"
+    if re.fullmatch(NUMBER, value):
+        return _number(value, kind)
+    time = re.search(r"'(\d{4})-.*", value)
+    if pa.types.is_timestamp(kind) and time and int(time[1]) not in _NANOSECOND_YEARS:
+        return _microseconds(time[0], kind)
+    return value
+
+
+def _number(value: str, kind: pa.DataType) -> str:
+    is_integer = value.lstrip("-+").isdecimal()
+    if kind in _TEXT_TYPES:
+        return f"'{int(value) if is_integer else value}'"
+    if kind == pa.float32():
+        return f"CAST('{value}' AS FLOAT)"
+    if not is_integer:
+        return _exact(value) if pa.types.is_decimal(kind) or pa.types.is_integer(kind) else value
+    if pa.types.is_timestamp(kind):
+        return _microseconds(value, kind)
+    return f"CAST({value} AS DATE)" if kind == pa.date32() else value
+
+
+def _microseconds(value: str, kind: pa.TimestampType) -> str:
+    zone = 'Some("UTC")' if kind.tz else "None"
+    return f"arrow_cast({value}, 'Timestamp(Microsecond, {zone})')"
+
+
+def _exact(value: str) -> str:
+    text = f"{Decimal(value):f}"
+    whole, _, fraction = text.lstrip("-").partition(".")
+    digits = len(whole + fraction)
+    return f"CAST('{text}' AS DECIMAL({digits}, {len(fraction)}))" if digits <= _MAX_DIGITS else value
