@@ -22,7 +22,7 @@ from forebay_spark.archive.commit_copies import CommitCopy
 from forebay_spark.archive.delta_actions import append_entries
 from forebay_spark.archive.delta_deletion import TableDeletion
 from forebay_spark.archive.delta_log import Change, DeltaLog, Revision
-from forebay_spark.archive.delta_records import Records, lasting_transaction
+from forebay_spark.archive.delta_records import EXAMINED, Records, lasting_transaction
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.gaps import Cause, Gap, append_gap
 from forebay_spark.archive.lost_rows import LostRows, removed_rows
@@ -31,9 +31,6 @@ from forebay_spark.archive.progress import WORK, QueueLayout
 from forebay_spark.archive.table import commit_file, read_entries
 
 log = logging.getLogger(__name__)
-
-_EXAMINED = "forebay.examined"
-"""The transaction that has the version up to which the log was searched for a RESTORE."""
 
 
 class Audit:
@@ -53,7 +50,7 @@ class Audit:
 
     def transactions(self) -> list[Transaction]:
         """Return what a commit must include, so that the next run does not search the same versions."""
-        return [] if self._examined is None else [lasting_transaction(_EXAMINED, self._examined)]
+        return [] if self._examined is None else [lasting_transaction(EXAMINED, self._examined)]
 
     def run_if_due(self) -> None:
         """Check the recent commits, if `is_due` was set since the last call."""
@@ -68,7 +65,7 @@ class Audit:
             self.repeat_lost_commits(thorough=thorough)
             with self._log.latest() as table:
                 latest = table.version()
-                examined = table.transaction_version(_EXAMINED) if self._examined is None else self._examined
+                examined = table.transaction_version(EXAMINED) if self._examined is None else self._examined
             self._examined = latest if examined is None else min(examined, latest)
             for version in range(self._examined + 1, latest + 1):
                 self._examine(version)

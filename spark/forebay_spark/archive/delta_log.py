@@ -31,6 +31,7 @@ from forebay_spark.archive.files import sync
 from forebay_spark.archive.statistics import STATISTICS_PROPERTY, bounded_columns
 from forebay_spark.archive.table import LOG, check_table, commit_file, delta_errors, open_table
 from forebay_spark.errors import BusyError
+from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import delta_location
 from forebay_spark.storage.base import ConflictError
 
@@ -170,8 +171,8 @@ class DeltaLog:
             time.sleep(random.uniform(0, min(0.02 * 2**attempt, MAX_BACKOFF_SECONDS)))  # noqa: S311
         raise BusyError(f"other writers keep committing to {self._destination.root} first: run fewer jobs on it")
 
-    def checkpoint(self) -> None:
-        """Summarize the latest version, without which no earlier one can ever leave the log."""
+    def checkpoint(self) -> Location:
+        """Summarize the latest version, without which no earlier one can ever leave the log. Return the file."""
         self.reload()
         self.set_properties(respelled_retention)  # or the checkpoint would forget files that are still retained
         with self.latest() as table:
@@ -180,6 +181,7 @@ class DeltaLog:
                 table.create_checkpoint()
                 self._synced = table.version() - 1
                 self._sync(table.version())
+        return file
 
     def _write(self, version: int, data: bytes) -> None:
         """Raise `ConflictError` if another writer has taken the version."""

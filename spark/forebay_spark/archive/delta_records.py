@@ -11,10 +11,13 @@ from collections.abc import Iterable, Mapping
 
 from deltalake import DeltaTable, Transaction
 
+from forebay_spark.archive.files import open_parquet
 from forebay_spark.archive.progress import START_ELSEWHERE, ArchiveError, Progress, QueueLayout
 from forebay_spark.runtime.locations import Location
-from forebay_spark.storage import Storage
+from forebay_spark.storage import ArrowFiles, Storage
 
+EXAMINED = "forebay.examined"
+"""The transaction that has the version up to which the log was searched for a RESTORE."""
 _PREFIX = "forebay/"
 _END_OF_TIME_MS = 253_402_300_799_000
 
@@ -55,6 +58,17 @@ def lasting_transaction(application_id: str, number: int) -> Transaction:
     With that property, delta-spark forgets the transactions that are older, and at once those that have no time.
     """
     return Transaction(application_id, number, _END_OF_TIME_MS)
+
+
+def expiring_applications(files: ArrowFiles, checkpoint: Location) -> list[str]:
+    """Return the IDs of the jobs' transactions in a checkpoint that have no time, as before release 0.7.0."""
+    try:
+        with open_parquet(files, files.open(), checkpoint) as parquet:
+            transactions = parquet.read(["txn"]).drop_null().to_pylist()
+    except FileNotFoundError:  # another engine's checkpoint of this version has another name
+        return []
+    untimed = (each["txn"]["appId"] for each in transactions if each["txn"].get("lastUpdated") is None)
+    return [name for name in untimed if recorded_queue(name) or name == EXAMINED]
 
 
 def largest_body(table: DeltaTable, storage: Storage, root: Location, queues: Iterable[str]) -> int:

@@ -17,7 +17,7 @@ from deltalake import DeltaTable
 
 from forebay_spark.archive.delta_log import Change, DeltaLog
 from forebay_spark.archive.delta_properties import respelled_retention, retention
-from forebay_spark.archive.delta_records import record_number
+from forebay_spark.archive.delta_records import expiring_applications, lasting_transaction, record_number
 from forebay_spark.archive.destination import Count, Destination
 from forebay_spark.archive.log_cleanup import clean_log
 from forebay_spark.archive.parts import PART_NAME
@@ -72,10 +72,21 @@ class Vacuum:
             count({"filesVacuumed": int(file in files)})
         self._rejected.follow(table)  # before the log forgets a DELETE
         # The statistics in old versions quote deleted values. They go last, because they name the files to delete.
-        self._log.checkpoint()
+        self._renew_positions(self._log.checkpoint())
         with delta_errors(f"vacuum the table {self._root}"):
             table.update_incremental()
         clean_log(self._storage, self._root, table, stopping)
+
+    def _renew_positions(self, checkpoint: Location) -> None:
+        """Commit the positions of earlier releases again, since an idle queue has no batch that would."""
+        names = expiring_applications(self._destination.arrow_files(), checkpoint)
+
+        def prepare(table: DeltaTable) -> Change:
+            numbers = {name: table.transaction_version(name) for name in names}
+            return Change((), [lasting_transaction(name, each) for name, each in numbers.items() if each is not None])
+
+        if names:
+            self._log.commit(prepare)
 
     def _expired_files(self, table: DeltaTable, kept: timedelta) -> set[Location]:
         """Return the files that no retained version has. Those that were never the table's are left alone."""

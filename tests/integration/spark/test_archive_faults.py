@@ -94,7 +94,7 @@ def test_batch_and_deletion_that_an_optimize_overwrites_are_repeated(store, buck
     queue, lake = store.new_queue(), f"{bucket}/lake"
     job = "--store", store.server.address, "--queue", queue, "--output", lake
     table = Destination.open(Location.parse(lake), None)
-    monkeypatch.setattr(DeltaLog, "checkpoint", lambda _: None)  # it would keep the job's commits
+    monkeypatch.setattr(DeltaLog, "checkpoint", lambda _: table.root / "none")  # it would keep the job's commits
     archive([b"a", b"b"])
     with overwriting(table, lambda other: other.optimize.compact()):
         archive([b"c"])

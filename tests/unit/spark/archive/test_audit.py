@@ -132,7 +132,7 @@ def test_rewrite_that_arrives_after_a_merge_of_its_files_doubles_no_row(table, j
 
 
 def test_undoing_a_late_rewrite_restores_no_file_that_a_merge_has_replaced(table, job, ledger, monkeypatch):
-    monkeypatch.setattr(job.log, "checkpoint", lambda: None)  # so that the files of both count
+    monkeypatch.setattr(job.log, "checkpoint", lambda: table.root / "none")  # so that the files of both count
     commit_rows(table, ledger, [1])
     with overwriting(table, lambda other: other.optimize.compact()):
         commit_rows(table, ledger, [2])
