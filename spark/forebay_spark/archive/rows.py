@@ -141,7 +141,7 @@ class TableRows:
         was_unread = pc.match_substring(rows["body_error"], NOTHING_READ).fill_null(False)
         is_foreign = pc.and_not(pc.and_(pc.equal(errors, NOTHING_READ).fill_null(False), has_values), was_unread)
         if is_foreign.true_count and any(each.expression for each in filled):
-            raise ArchiveError("its rows seem to have another job's schema: specify --queue, and that job's --schema")
+            raise ArchiveError("its rows seem to have another job's schema: add --queue, --revert and its --schema")
         return is_foreign
 
     def _errors(self, rows: pa.RecordBatch, found: pa.Array, unchanged: pa.Array) -> pa.Array:

@@ -58,9 +58,14 @@ def test_status_destination_dash_prints_snapshots_to_stdout(capsys):
     assert json.loads(capsys.readouterr().out)["status"]["lag"] == 5
 
 
-def test_status_port_in_use_is_an_option_error(address):
-    with status_reporter(address), pytest.raises(OptionError, match="another --status"), status_reporter(address):
-        pass
+async def test_status_is_served_at_another_address_if_its_port_is_in_use(address):
+    other = destination(f"127.0.0.1:{free_port()}")
+    with status_reporter(address):
+        with pytest.raises(OptionError, match="another --status"), status_reporter(address):
+            pass
+        with status_reporter(other) as report:
+            report(STATUS)
+            assert (await fetch_progress(other)).lag == 5
 
 
 def test_status_port_without_a_host_means_all_addresses():

@@ -370,7 +370,7 @@ def test_a_conversion_fails_if_a_parquet_run_adds_a_queue_meanwhile(store, queue
     assert run_job(None, "convert-archive", "--output", lake).values["queues"] == 3
 
 
-def test_a_continuous_job_ends_once_the_jvm_has_died(store, queue, archive):
+def test_a_continuous_job_ends_once_the_jvm_has_died_and_continues_when_it_is_started_again(store, queue, archive):
     def stop_at_length(status):
         if status.queues[0].error and next(reports) > 5:
             stop.set()
@@ -379,8 +379,9 @@ def test_a_continuous_job_ends_once_the_jvm_has_died(store, queue, archive):
     fake.sparkContext.defaultParallelism = 1
     fake.sparkContext.parallelize.side_effect = fake.sparkContext._jsc.sc.side_effect = ConnectionRefusedError
     store.publish(queue, numbered(1))
-    with pytest.raises(SparkStoppedError):
+    with pytest.raises(SparkStoppedError, match="start the job again"):
         archive("--interval", "1s", spark=fake, run_tasks=SparkRunner(fake), report=stop_at_length, stop=stop)
+    assert archive().values["rows"] == 1
 
 
 @contextmanager

@@ -69,6 +69,29 @@ def test_an_invalid_expression_is_refused_before_the_queue_is_claimed(spark, tab
     assert not (table.path / "_delta_log").exists()
 
 
+def test_expressions_are_computed_once_they_are_corrected_as_their_errors_advise(spark, table):
+    table.publish({"n": 1})
+    corrected = "--schema", "n INT, year INT AS year(timestamp) - year(timestamp) + n"
+    with pytest.raises(OptionError, match=r"use the column timestamp.*correct the schema"):
+        table.archive("--schema", "n INT, year INT AS year(now())", spark=spark)
+    with pytest.raises(OptionError, match="run the job with a session"):
+        table.archive(*corrected)
+    table.archive(*corrected, spark=spark)
+    assert table.rows("year") == [(1,)]
+
+
+def test_archive_continues_once_an_invalid_constraint_is_dropped_or_written_in_spark_sql(spark, table):
+    table.archive("--schema", "n INT")
+    table.delta.alter.add_constraint({"valid": "to_hex(n) <> ''"})
+    with pytest.raises(OptionError, match="write it in Spark SQL, or drop it"):
+        table.archive(spark=spark)
+    table.delta.alter.drop_constraint("valid")
+    table.archive(spark=spark)
+    table.delta.alter.add_constraint({"valid": "address LIKE '%'"})
+    table.publish({"n": 1})
+    assert table.archive(spark=spark)["rows"] == 1
+
+
 def test_events_from_wrong_clocks_are_partitioned_by_their_receipt(table):
     times = [datetime.now(UTC) + timedelta(days) for days in (-3, -30, -20_000, 5)]
     table.archive("--schema", "at TIMESTAMP FROM readings[0].time", "--event-time", "at", "--max-event-age", "7d")
@@ -166,6 +189,19 @@ def test_backfill_does_not_compute_the_rows_of_another_job(table):
     with pytest.raises(OptionError, match="specify --queue"):
         table.backfill("--schema", "kw INT AS w * 1000")
     assert table.rows("kw") == [(5,)]
+
+
+def test_rows_of_another_schema_are_computed_once_that_schema_is_given(spark, table):
+    other = QueueTable(table.store, table.path)
+    other.publish({"meter": {"w": 5}})
+    other.archive("--schema", "w INT FROM meter.w")
+    for each in (other, table):
+        each.archive("--schema", "w INT")
+    (failure,) = table.backfill("--schema", "twice INT AS w * 2", spark=spark).failures
+    assert "add --queue, --revert and its --schema" in failure
+    advised = "--queue", other.queue, "--revert", "--schema", "w INT FROM meter.w, twice INT AS w * 2"
+    assert not table.backfill(*advised, spark=spark).failures
+    assert table.rows("w", "twice") == [(5, 10)]
 
 
 def test_backfill_clears_a_value_that_was_read_from_the_wrong_field(table):

@@ -181,6 +181,32 @@ def test_damaged_archive_continues_once_it_is_restored_from_a_backup(table, run,
     assert len(committed_bodies(table.path)) == 2
 
 
+@pytest.mark.parametrize("command", [DELTA, PARQUET])
+def test_progress_of_a_later_release_is_continued_after_an_upgrade(table, run, command):
+    later_release = patch("forebay_spark.archive.progress.VERSION", 99)
+    with later_release:
+        assert not run(command)
+    table.publish(2)
+    assert "upgrade Forebay" in run(command)
+    with later_release:
+        assert not run(command)
+        assert len(committed_bodies(table.path)) == 2
+
+
+def test_checkpoint_of_a_later_release_is_continued_after_an_upgrade(table, run):
+    assert not run(DELTA)
+    later_release = patch("forebay_spark.history.offsets.VERSION", 99)
+    with later_release:
+        query = TableQuery(table.path)
+        query.plan()
+    table.publish(2)
+    assert not run(DELTA)
+    with pytest.raises(OptionError, match="upgrade Forebay"):
+        query.plan()
+    with later_release:
+        assert len(query.rows(query.plan())) == 1
+
+
 OTHER_LOCATION = {
     "feature": (DELTA, lambda table: commit_entries(destination(table), writer_features("rowTracking")), DELTA),
     "event time": (f"{TYPED} --event-time at", id, f"{DELTA} --schema 'b DATE' --event-time b"),

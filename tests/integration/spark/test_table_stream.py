@@ -16,6 +16,7 @@ import pytest
 from deltalake import DeltaTable, write_deltalake
 
 from forebay.client import Store, make_message
+from forebay_spark.archive import log_cleanup, read_archive
 from forebay_spark.archive.conversion import convert_archive
 from forebay_spark.archive.delta_log import DeltaLog
 from forebay_spark.archive.delta_maintenance import Maintenance
@@ -26,6 +27,7 @@ from forebay_spark.connector import register
 from forebay_spark.connector.queue_lane import QueueLane
 from forebay_spark.errors import OptionError, StorageError
 from forebay_spark.history import reader
+from forebay_spark.history.source import TableSource
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import DAY, create_with_rows, row
 from support.spark.archives import committed_files, delta_table, replay_marks, run_archive
@@ -461,6 +463,24 @@ def test_table_on_s3_is_read_without_hadoop(store, bucket, start):
     assert start(bucket, maxRowsPerTrigger=2, **store.options).batches() == [[0, 1], [2]]
 
 
+def test_running_query_continues_on_s3_once_the_log_is_cleaned(store, bucket, start, monkeypatch):
+    table = QueueTable(store, bucket)
+    add(table, 0)
+    query = start(bucket)
+    assert query.batches() == [[0]]
+    monkeypatch.setattr(log_cleanup, "log_retention", lambda _: timedelta(days=-1))
+    add(table, 1)
+    add(table, 2)
+    log = Destination.open(root := Location.parse(bucket), None).storage.files(root / "_delta_log")
+    latest = f"{table.delta.version():020}"
+    assert [file.location.name for file in log] == [
+        f"{latest}.checkpoint.parquet",
+        f"{latest}.json",
+        "_last_checkpoint",
+    ]
+    assert query.batches() == [[1, 2]]
+
+
 def test_files_of_a_virtual_host_are_moved_on_s3_beside_a_delete(bucket, start, monkeypatch):
     def run_and_delete(tasks):
         results = run_here(tasks)
@@ -541,6 +561,9 @@ def test_spark_query_with_a_watermark_counts_old_and_new_messages_once(spark, st
     run()
 
     assert sorted(row.id for row in spark.read.parquet(str(output)).collect()) == list(range(7))
+    with pytest.raises(OptionError, match=r"is a stream: use spark\.readStream, or .*read_archive"):
+        TableSource({"path": str(lake)}).reader(None)
+    assert read_archive(spark, str(lake)).count() == 5
     with pytest.raises(OptionError, match="only the archive can compute body_error and twice"):
         start(lake, **store.options).batch()
     assert start(lake, columns="id", **store.options).batch() == list(range(7))
