@@ -8,6 +8,7 @@ from typing import NamedTuple, Self
 import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable
 
+from forebay.runtime.s3.clouds import local_options
 from forebay_spark.archive.delta_records import Record, read_record, record_number
 from forebay_spark.archive.frontiers import Frontier, read_frontiers
 from forebay_spark.archive.progress import WORK, QueueLayout
@@ -122,13 +123,14 @@ class Snapshot:
         return self._marks
 
     def _open(self, access: TableAccess) -> None:
+        options = local_options(access.options)
         with delta_errors(f"read the table {access.root}"):
-            if not DeltaTable.is_deltatable(access.uri, access.options):
+            if not DeltaTable.is_deltatable(access.uri, options):
                 raise OptionError(
                     f"there is no Delta table at {access.root}: specify the --output of an archive job that has "
                     "started, or run convert-archive if its format is parquet"
                 )
-            self.table = DeltaTable(access.uri, storage_options=access.options)
+            self.table = DeltaTable(access.uri, storage_options=options)
         check_table(self.table, access.root)
         self.access = access
         self.reader = PieceReader(access.files)

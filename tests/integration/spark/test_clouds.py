@@ -19,6 +19,7 @@ from forebay_spark.archive.delta_vacuum import Vacuum
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.table import open_table
 from forebay_spark.errors import OptionError, StorageError
+from forebay_spark.history.snapshot import Snapshot, TableAccess
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import ConflictError, UnfencedError, arrow_files, delta_location, open_storage
 from support.common.ports import free_port
@@ -196,7 +197,7 @@ def test_empty_directories_of_a_hierarchical_namespace_are_ignored(cloud, root, 
 @pytest.mark.parametrize("kind", ["sas", "connection string", "connection string with a sas"])
 def test_azure_accepts_each_kind_of_secret(cloud, root, kind):
     if kind == "sas":
-        use_credentials(AZURE_STORAGE_SAS_TOKEN=f"?{container_sas(root.uri)}\n")
+        use_credentials(AZURE_STORAGE_SAS_TOKEN=f"?{container_sas(root.uri)}\n", AZURE_STORAGE_ACCOUNT_KEY="")
         open_storage(None, root).check_writable(root)
     else:
         secret = (
@@ -208,8 +209,27 @@ def test_azure_accepts_each_kind_of_secret(cloud, root, kind):
 
 
 @ON_AZURE
+def test_deletion_carries_an_account_sas(cloud, root, intercept):
+    def sign_batch(request):
+        """Azurite lacks the rule for a container's batch with an account SAS, but checks that of each deletion."""
+        if "comp=batch" in request.path:
+            assert sas.rpartition("&")[2] in request.path
+            path = f"{request.path.partition('?')[0]}?restype=container&comp=batch&{container_sas(root.uri)}"
+            request = request._replace(path=path)
+        return forward(cloud.address, request)
+
+    sas = account_sas()
+    intercept(sign_batch)
+    use_credentials(AZURE_STORAGE_SAS_TOKEN=sas)
+    storage = open_storage(None, root)
+    storage.write(root / "file", b"")
+    storage.delete(root / "file")
+    assert storage.files(root) == []
+
+
+@ON_AZURE
 @pytest.mark.parametrize("variable", ["AZURE_CLIENT_SECRET", "AZURE_FEDERATED_TOKEN_FILE"])
-def test_azure_exchanges_an_identity_for_a_token(cloud, root, intercept, tmp_path, variable):
+def test_azure_exchanges_an_identity_for_a_token(cloud, root, intercept, store, tmp_path, variable):
     def token_service_and_storage(request):
         if request.path == "/tenant/oauth2/v2.0/token":
             form = parse_qs(request.body.decode())
@@ -224,12 +244,20 @@ def test_azure_exchanges_an_identity_for_a_token(cloud, root, intercept, tmp_pat
         (tmp_path / proof).write_text(proof)
         use_credentials(**{variable: proof if variable.endswith("SECRET") else str(tmp_path / proof)})
 
+    table = QueueTable(store, root.parent / "table")
+    table.publish({"id": 1})
+    table.archive()
     authority = intercept(token_service_and_storage)
     os.environ.update(AZURE_AUTHORITY_HOST=f"{authority}/", AZURE_TENANT_ID="tenant", AZURE_CLIENT_ID="client")
     prove("wrong-proof")
     check_refusal(root, "check AZURE_TENANT_ID, AZURE_CLIENT_ID .*AADSTS700211", "wrong-proof")
     prove("right-proof")
     check_both_libraries(root)
+    if variable.endswith("FILE"):  # an executor's pod has its token at another path than the driver's
+        os.environ[variable] = str(tmp_path / "only-on-the-driver")
+        from_driver = TableAccess.of(root.parent / "table")
+        prove("right-proof")
+        assert Snapshot(from_driver).series(table.queue)
 
 
 @ON_AZURE
@@ -272,7 +300,7 @@ def test_google_asks_the_metadata_server_only_by_choice(cloud, root, intercept):
         with pytest.raises(OptionError, match="FOREBAY_GCS_CREDENTIALS=workload-identity"):
             access()
     assert requests == []
-    os.environ["FOREBAY_GCS_CREDENTIALS"] = "workload-identity"
+    use_credentials(FOREBAY_GCS_CREDENTIALS="workload-identity", GOOGLE_SERVICE_ACCOUNT_KEY="")
     check_refusal(root, "that the pod has a workload identity")
     is_enabled = True
     check_both_libraries(root)

@@ -8,7 +8,7 @@ from uuid import uuid4
 
 from forebay.runtime.network.proxy import object_store_proxy_options
 from forebay.runtime.s3.access import S3Access
-from forebay.runtime.s3.clouds import CloudAccess
+from forebay.runtime.s3.clouds import CloudAccess, local_options
 from forebay.runtime.s3.errors import StorageError as StorageError
 from forebay.runtime.s3.errors import converted, endpoint_remedy
 from forebay.util.bucket_uris import is_azure
@@ -72,7 +72,7 @@ def _open_cloud(access: CloudAccess, retries: int, request_bytes: int) -> "Bucke
     with converted(f"access {access.uri}"):
         store: Bucket = kind(
             access.library_uri.partition("://")[2],
-            config=dict(access.config),
+            config=local_options(dict(access.config)),
             client_options=_client_options(access.endpoint, request_bytes),
             retry_config=_retry_config(retries),
         )

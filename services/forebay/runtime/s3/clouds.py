@@ -6,6 +6,7 @@ complete credential, so every access here has one, unless the user has chosen Go
 
 import base64
 import json
+import os
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -58,7 +59,21 @@ class CloudAccess:
     def delta_options(self) -> dict[str, str]:
         """The storage options for deltalake."""
         allow_http = str(self.endpoint.startswith("http:")).lower()
-        return {**dict(self.config), "allow_http": allow_http, **object_store_proxy_options(self.endpoint)}
+        return {**local_options(dict(self.config)), "allow_http": allow_http, **object_store_proxy_options(self.endpoint)}
+
+
+def local_options(options: Mapping[str, str]) -> dict[str, str]:
+    """Prepare this process for the options of a library, which may come from a Spark driver, and return its own.
+
+    - The libraries also read the environment, and take a blank variable for a credential. Those are removed.
+    - Azure's webhook mounts the token at another path in each pod, so this process's path replaces the driver's.
+    """
+    for name in (*_AZURE_SECRETS, _GOOGLE_KEY, _GOOGLE_FILE):
+        if not first_value(os.environ, name):
+            os.environ.pop(name, None)
+    option = _FEDERATED_FILE.lower()
+    own_file = first_value(os.environ, _FEDERATED_FILE)
+    return {**options, option: own_file} if own_file and option in options else dict(options)
 
 
 def identity_variables(uri: str) -> dict[str, str]:
