@@ -83,6 +83,29 @@ def test_unusable_credentials_are_refused_with_a_remedy_that_works(uri, variable
     assert SECRET not in repr(CloudAccess.from_environment(uri, variables | correction))
 
 
+@pytest.mark.parametrize("form", ["{}\r\n", "\ufeff{}", '"{}"', "'{}'\n"])
+@pytest.mark.parametrize(
+    ("uri", "variables"),
+    [
+        (AZURE, KEY),
+        (AZURE, {"AZURE_STORAGE_SAS_TOKEN": "sp=r&sig=a"}),
+        (AZURE, {CONNECTION: f"AccountName=shop;AccountKey={SECRET}"}),
+        (AZURE, APPLICATION | {"AZURE_CLIENT_SECRET": SECRET}),
+        (GOOGLE, {"GOOGLE_SERVICE_ACCOUNT_KEY": GOOGLE_KEY}),
+    ],
+)
+def test_marks_of_editors_and_quotes_of_env_files_are_ignored(uri, variables, form):
+    saved = {name: form.format(value) for name, value in variables.items()}
+    assert CloudAccess.from_environment(uri, saved) == CloudAccess.from_environment(uri, variables)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_key_file_can_be_saved_by_windows(tmp_path, encoding):
+    (tmp_path / "key.json").write_text(GOOGLE_KEY, encoding=encoding)
+    access = CloudAccess.from_environment(GOOGLE, {"GOOGLE_APPLICATION_CREDENTIALS": str(tmp_path / "key.json")})
+    assert access.delta_options["google_service_account_key"] == GOOGLE_KEY
+
+
 @pytest.mark.parametrize("domain", ["core.windows.net", "core.usgovcloudapi.net", "core.chinacloudapi.cn"])
 def test_azure_endpoint_follows_from_the_uri(domain):
     access = CloudAccess.from_environment(f"abfss://lake@shop.dfs.{domain}", KEY)

@@ -31,6 +31,7 @@ _APPLICATION = ("AZURE_CLIENT_ID", "AZURE_TENANT_ID")
 _AZURE_SECRETS = (*_ACCOUNT_KEY, _CONNECTION_STRING, *_SAS, _CLIENT_SECRET)
 _GOOGLE_KEY = "GOOGLE_SERVICE_ACCOUNT_KEY"
 _GOOGLE_FILE = "GOOGLE_APPLICATION_CREDENTIALS"
+_QUOTED = re.compile(r"""(["'])(.*)\1""", re.DOTALL)
 
 
 @dataclass(frozen=True)
@@ -46,6 +47,7 @@ class CloudAccess:
     @classmethod
     def from_environment(cls, uri: str, environment: Mapping[str, str]) -> Self:
         """Read the variables, and the key file that they name. Raises `ValueError`, which quotes no secret."""
+        environment = _as_meant(environment)
         check_credentials(uri, environment)
         endpoint, config = _azure(uri, environment) if is_azure(uri) else _google(environment)
         return cls(uri, endpoint, tuple(config.items()))
@@ -59,7 +61,11 @@ class CloudAccess:
     def delta_options(self) -> dict[str, str]:
         """The storage options for deltalake."""
         allow_http = str(self.endpoint.startswith("http:")).lower()
-        return {**local_options(dict(self.config)), "allow_http": allow_http, **object_store_proxy_options(self.endpoint)}
+        return {
+            **local_options(dict(self.config)),
+            "allow_http": allow_http,
+            **object_store_proxy_options(self.endpoint),
+        }
 
 
 def local_options(options: Mapping[str, str]) -> dict[str, str]:
@@ -68,11 +74,12 @@ def local_options(options: Mapping[str, str]) -> dict[str, str]:
     - The libraries also read the environment, and take a blank variable for a credential. Those are removed.
     - Azure's webhook mounts the token at another path in each pod, so this process's path replaces the driver's.
     """
+    environment = _as_meant(os.environ)
     for name in (*_AZURE_SECRETS, _GOOGLE_KEY, _GOOGLE_FILE):
-        if not first_value(os.environ, name):
+        if not environment.get(name):
             os.environ.pop(name, None)
     option = _FEDERATED_FILE.lower()
-    own_file = first_value(os.environ, _FEDERATED_FILE)
+    own_file = environment.get(_FEDERATED_FILE)
     return {**options, option: own_file} if own_file and option in options else dict(options)
 
 
@@ -85,6 +92,7 @@ def identity_variables(uri: str) -> dict[str, str]:
 
 def check_credentials(uri: str, environment: Mapping[str, str]) -> None:
     """Raise `ValueError` unless the variables select one kind of credential. This reads no file."""
+    environment = _as_meant(environment)
     if is_azure(uri):
         source = AZURE_SOURCE
         secrets: tuple[str, ...] = _AZURE_SECRETS
@@ -106,6 +114,12 @@ def check_credentials(uri: str, environment: Mapping[str, str]) -> None:
             f"{uri} needs credentials: set {choices}; or choose a workload identity with "
             f"objectStorage.workloadIdentity or {source}={WORKLOAD_IDENTITY}"
         )
+
+
+def _as_meant(environment: Mapping[str, str]) -> dict[str, str]:
+    """Remove an editor's byte order mark, and the quotes that `kubectl --from-env-file` keeps. No value has either."""
+    texts = {name: value.removeprefix("\ufeff").strip() for name, value in environment.items()}
+    return {name: quoted[2] if (quoted := _QUOTED.fullmatch(text)) else text for name, text in texts.items()}
 
 
 def _azure(uri: str, environment: Mapping[str, str]) -> tuple[str, dict[str, str]]:
@@ -160,12 +174,13 @@ def _google(environment: Mapping[str, str]) -> tuple[str, dict[str, str]]:
     if not (path := first_value(environment, _GOOGLE_FILE)):
         return endpoint, config
     try:
-        key = Path(path).read_text(errors="replace")
+        data = Path(path).read_bytes()
     except OSError as error:  # the value is not shown, because it may be the key itself
         raise ValueError(
             f"cannot read the file that {_GOOGLE_FILE} names ({error.strerror}): "
             f"correct the path, or set {_GOOGLE_KEY} to the key's JSON"
         ) from None
+    key = data.decode(json.detect_encoding(data), errors="replace")
     if _json_object(key).get("type") == "authorized_user":  # the login of gcloud, which the libraries read only there
         return endpoint, config | {"google_application_credentials": path}
     return endpoint, config | _google_key(_GOOGLE_FILE, key)
