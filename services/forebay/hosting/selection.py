@@ -33,14 +33,21 @@ def cluster_only(manifests: Manifests) -> Iterator[str]:
             name = user.metadata.name
             yield f"StoreUser {name} has no password, which only Kubernetes generates: set spec.passwordFrom"
     for compaction in manifests.of(Compaction):
-        if not compaction.spec.is_continuous:
-            yield f"Compaction {compaction.metadata.name} needs Kubernetes: run its job with `forebay spark`"
+        yield from _cluster_only_parts(compaction)
     for backup in manifests.of(ScheduledBackup):
         yield f"ScheduledBackup {backup.metadata.name} needs Kubernetes: schedule `forebay backup upload` yourself"
     for service in service_resources(manifests):
         if isinstance(service, Store | Outfeed) and service.spec.restore_from:
             remedy = "use `forebay backup download` and `forebay restore`"
             yield f"{service.kind} {service.metadata.name}: spec.restoreFrom needs Kubernetes: {remedy}"
+
+
+def _cluster_only_parts(compaction: Compaction) -> Iterator[str]:
+    name = compaction.metadata.name
+    if not compaction.spec.is_continuous:
+        yield f"Compaction {name} needs Kubernetes: run its job with `forebay spark`"
+    elif compaction.spec.object_storage:
+        yield f"Compaction {name}: spec.objectStorage needs Kubernetes: the credentials come from the environment"
 
 
 def select_service(manifests: Manifests, model: type[R], name: str) -> R:

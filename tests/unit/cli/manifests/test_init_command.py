@@ -52,6 +52,14 @@ def test_cluster_only_features_of_the_telemetry_example_are_reported(demo):
     assert "Compaction archive needs Kubernetes" in list(cluster_only(read_files([demo])))[1]
 
 
+def test_storage_secret_of_a_continuous_archive_is_reported(demo):
+    init(["telemetry", "demo"])
+    manifest = demo / "telemetry.yaml"
+    storage = "job: archive\n  objectStorage: {secretRef: {name: lake}}"
+    manifest.write_text(manifest.read_text().replace("job: archive", storage))
+    assert "archive: spec.objectStorage needs Kubernetes" in list(cluster_only(read_files([demo])))[1]
+
+
 def test_readme_of_the_directory_does_not_conflict_with_that_of_the_example(demo):
     demo.mkdir()
     (demo / "README.md").write_text("My project")
