@@ -63,7 +63,7 @@ def location_problem(spec: CompactionSpec) -> str:
         return ""
     mounts = [volume for volume in spec.volumes if path.is_relative_to(volume.path)]
     if not mounts:
-        return f"{field} {uri} is not on a volume: specify an s3:// URI, or mount a claim there with spec.volumes"
+        return f"{field} {uri} is not on a volume: use object storage, or mount a claim there with spec.volumes"
     writes_archive = spec.job in (Job.ARCHIVE, Job.CONVERT_ARCHIVE, Job.BACKFILL)
     if writes_archive and max(mounts, key=lambda volume: len(volume.path)).read_only:
         return f"{field} {uri} is on a read-only volume: remove readOnly from its entry in spec.volumes"
