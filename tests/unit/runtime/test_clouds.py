@@ -131,3 +131,8 @@ def test_login_of_gcloud_is_accepted_and_an_external_account_is_not(tmp_path):
 @pytest.mark.parametrize("start", ["Error performing POST", "Failed at"])
 def test_error_of_deltalake_shows_no_signature(start):
     assert SECRET not in delta_problem(f"{start} https://a/?sig={SECRET}&sp=r in 1s", f"vacuum the table {AZURE}/a")
+
+
+def test_missing_token_file_gets_a_remedy_from_deltalake_too():
+    text = "Generic MicrosoftAzure error ↳ Error reading federated token file"
+    assert "or the federated credential" in delta_problem(text, f"read the table {AZURE}/a")

@@ -79,7 +79,7 @@ def converted(action: str) -> Iterator[None]:
 def delta_problem(text: str, action: str) -> str:
     """Return the message for an error of deltalake, which can quote a SAS and names no remedy."""
     text = _without_signature(text)
-    if _cloud(action) and "Error performing" in text:
+    if _cloud(action) and ("Error performing" in text or _NO_TOKEN.search(text)):
         error = _describe(text.replace(" ↳ ", ": "), action)  # it breaks a message at each colon
         if isinstance(error, StorageError):
             return str(error)
