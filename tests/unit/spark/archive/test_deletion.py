@@ -147,6 +147,7 @@ def people(tmp_path_factory):
         ("(paid IS DISTINCT FROM true) AND total = 2", [1]),
         ("try_element_at(tags, 1) = 'b' AND element_at(headers, 'ID') = '042'", [1]),
         ("array_has_any([0], [total - 1])", [0]),
+        ("(share)IN(0.1)", [0]),
     ],
 )
 def test_condition_deletes_the_rows_that_its_author_means(people, tmp_path, condition, deleted):
