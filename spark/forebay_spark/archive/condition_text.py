@@ -6,7 +6,7 @@
   would otherwise convert a text to numbers, so that `id = 42` would match "042", and fail at "ann".
 - `element_at` becomes a subscript. It counts from 1 in Spark too, whereas Spark's subscripts count from 0. Released
   programs rely on subscripts that count from 1 here, so only the index 0, which matches nothing, is refused.
-- `IS DISTINCT FROM true` is refused before AND and OR, which the engine would take for a part of the value.
+- `IS DISTINCT FROM` is refused before AND and OR, which the engine would take for a part of its right side.
 - Random values are refused, because a condition is evaluated more than once.
 - deltalake skips files only by comparisons with quoted text. It converts any other value to the column's type first,
   and so takes `n < 1.5` for `n < 1`.
@@ -44,9 +44,12 @@ _INTEGER_EQUALITIES = (
 )
 _ELEMENT_AT = rf"\b(?:try_)?element_at\s*\(\s*(?P<subject>{_OPERAND})\s*,\s*(?P<key>{NUMBER}|{TEXT})\s*\)"
 _SUBSCRIPT = r"""(?<=[\w\])"`])(?<!\bARRAY)\s*\[\s*"""
+_RIGHT_SIDE = (
+    rf"""(?>(?:CASE\b.*?\bEND\b|(?!(?:AND|OR|WHEN|THEN|ELSE|END)\b)\w+|{_QUOTATION}|{_GROUP}|[^\w,()\[\]'"`])*)"""
+)
 _REFUSED = {
     rf"{_SUBSCRIPT}0+\s*\]": "an array has no element 0: use try_element_at(ARRAY, 1) for the first one",
-    r"\bDISTINCT\s+FROM\s+[\w.]+\s+(?:AND|OR)\b": "IS DISTINCT FROM is ambiguous: put that comparison in parentheses",
+    rf"\bDISTINCT\s+FROM\b{_RIGHT_SIDE}(?:AND|OR)\b": "put that comparison in parentheses: (A IS DISTINCT FROM B)",
     r"\b(?:random|rand|uuid)\s*\(": "it has a random value: use only the values of a row",
 }
 _FLAGS = re.IGNORECASE | re.DOTALL
