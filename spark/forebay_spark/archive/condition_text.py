@@ -73,7 +73,8 @@ def prepare(condition: str, columns: Iterable[str], type_of: Callable[[str], pa.
 
     def with_types(found: re.Match[str]) -> str:
         subject = found["subject"]
-        return found["start"] + typed_comparison(found["before"] or "", subject, found["after"], type_of(subject))
+        comparison = typed_comparison(found["before"] or "", subject, found["after"], type_of(subject))
+        return f"{found['start']} {comparison}"
 
     text = _replace(_VALUE_COMPARISON, with_types, text)
     return _replace("|".join(_INTEGER_EQUALITIES), lambda found: _quote(found[0]), text)

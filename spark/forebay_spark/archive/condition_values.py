@@ -7,6 +7,9 @@ deltalake's queries convert both sides to a common type instead, which selects w
 - They compare no boolean with 1 or 'true', and no time or date with its number of microseconds or days.
 - They convert a text to a number, and fail if it is none. Here a number equals only the same text, and
   is neither greater nor less than a text that is no number.
+
+One kind of text is ordered although it is no number: that which begins with as many digits as the bounds have. Released
+programs select dates with `born < 2020`, and for such digits the orders of texts and of numbers agree.
 """
 
 import re
@@ -28,9 +31,22 @@ def typed_comparison(before: str, subject: str, after: str, kind: pa.DataType) -
     """Join an expression of some type with the operators and values on its two sides."""
     test = before + after
     if kind in _TEXT_TYPES and "'" not in test and _ORDERING.search(test):
-        kind = pa.decimal128(_MAX_DIGITS, 10)
-        subject = f"try_cast({subject} AS DECIMAL({kind.precision}, {kind.scale}))"
+        return _text_between_numbers(before, subject, after)
+    return _joined(before, subject, after, kind)
 
+
+def _text_between_numbers(before: str, text: str, after: str) -> str:
+    kind = pa.decimal128(_MAX_DIGITS, 10)
+    as_number = _joined(before, f"try_cast({text} AS DECIMAL({kind.precision}, {kind.scale}))", after, kind)
+    bounds = re.findall(NUMBER, before + after)
+    if len(set(map(len, bounds))) != 1 or not all(re.fullmatch(r"[1-9]\d*", bound) for bound in bounds):
+        return as_number
+    begins_alike = f"regexp_like({text}, '^[0-9]{{{len(bounds[0])}}}[^0-9]')"
+    as_text = _joined(before, text, after, pa.string())
+    return f"coalesce({as_number}, CASE WHEN {begins_alike} THEN {as_text} END)"
+
+
+def _joined(before: str, subject: str, after: str, kind: pa.DataType) -> str:
     def typed(side: str) -> str:
         return re.sub(VALUE, lambda value: _typed(value[0], kind), side, flags=re.IGNORECASE)
 

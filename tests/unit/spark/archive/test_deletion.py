@@ -91,6 +91,7 @@ PEOPLE = [
         "headers": [("user", "ann"), ("ID", "42")],
         "Total": 1,
         "code": "42",
+        "born": "2019-05-01",
         "weight": 1.0,
         "share": 0.1,
         "paid": True,
@@ -99,7 +100,14 @@ PEOPLE = [
         "tags": ["a", "b"],
         "body": b'{"name": "ann"}',
     },
-    {"headers": [("user", "a = 1"), ("ID", "042")], "Total": 2, "code": "042", "tags": ["b"], "body": b"\xff"},
+    {
+        "headers": [("user", "a = 1"), ("ID", "042")],
+        "Total": 2,
+        "code": "042",
+        "born": "2026-03-01",
+        "tags": ["b"],
+        "body": b"\xff",
+    },
     {"headers": [("ID", "x")], "code": "x", "customer": {"id": 8}, "wide": Decimal("12345678901234567890.13")},
 ]
 
@@ -110,7 +118,7 @@ def people(tmp_path_factory):
     root = tmp_path_factory.mktemp("people")
     columns = parse_schema(
         "Total INT, code STRING, weight DOUBLE, share FLOAT, paid BOOLEAN, wide DECIMAL(30,2), "
-        "customer STRUCT<id: INT>, tags ARRAY<STRING>"
+        "customer STRUCT<id: INT>, tags ARRAY<STRING>, born STRING"
     )
     files = ([row(position, **values)] for position, values in enumerate(PEOPLE))
     create_with_rows(Destination.open(Location.of(root), None), *files, columns=columns)
@@ -142,6 +150,10 @@ def people(tmp_path_factory):
         ("wide > 12345678901234567890.12", [2]),
         ("code IN (42, 'x')", [0, 2]),
         ("code BETWEEN 5 AND 100; -- not x", [0, 1]),
+        ("NOT(code) < 5", [0, 1]),
+        ("born < 2020", [0]),
+        ("born BETWEEN 2020 AND 2030", [1]),
+        ("born < 5 OR born < 20200101", []),
         ("timestamp BETWEEN 0 AND '9999-12-31' AND date = 20513", [0, 1, 2]),
         ("share IS DISTINCT FROM 0.1", [1, 2]),
         ("(paid IS DISTINCT FROM true) AND total = 2", [1]),
