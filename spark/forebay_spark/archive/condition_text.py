@@ -72,7 +72,7 @@ def prepare(condition: str, columns: Iterable[str], type_of: Callable[[str], pa.
     text = _replace(r"(?<![\w.])\w+", lambda found: spellings.get(found[0].lower(), found[0]), text)
 
     def with_types(found: re.Match[str]) -> str:
-        subject = found["subject"]
+        subject = _replace(_VALUE_COMPARISON, with_types, found["subject"])
         comparison = typed_comparison(found["before"] or "", subject, found["after"], type_of(subject))
         return f"{found['start']} {comparison}"
 

@@ -4,7 +4,7 @@ deltalake's queries convert both sides to a common type instead, which selects w
 
 - They read a fraction as a DOUBLE. That differs from the FLOAT 0.1, and cannot tell long decimals or integers apart.
 - They read a time in nanoseconds, which cover only the years 1678 to 2261.
-- They compare no boolean with 1 or 'true', and no time or date with its number of microseconds or days.
+- They compare no boolean with a number or a text, and no time or date with its number of microseconds or days.
 - They convert a text to a number, and fail if it is none. Here a number equals only the same text, and
   is neither greater nor less than a text that is no number.
 
@@ -19,10 +19,11 @@ import pyarrow as pa  # type: ignore[import-untyped]
 
 TEXT = r"'(?:[^']|'')*'"
 NUMBER = r"[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][-+]?\d{1,3})?"
-VALUE = rf"(?:(?:(?:DATE|TIMESTAMP)\s*)?{TEXT}|{NUMBER}|NULL)"
+VALUE = rf"(?:(?:(?:DATE|TIMESTAMP)\s*)?{TEXT}|{NUMBER}|NULL|TRUE|FALSE)"
 
 _MAX_DIGITS = 38
 _TEXT_TYPES = pa.string(), pa.large_string(), pa.string_view()
+_BOOLEANS = {"false": "0", "true": "1"}
 _NANOSECOND_YEARS = range(1678, 2262)
 _ORDERING = re.compile(r"(?<![<=])[<>](?!=?>)|BETWEEN", re.IGNORECASE)
 
@@ -56,6 +57,10 @@ def _joined(before: str, subject: str, after: str, kind: pa.DataType) -> str:
 def _typed(value: str, kind: pa.DataType) -> str:
     if kind == pa.bool_():
         return f"CAST({value} AS BOOLEAN)"
+    if value.lower() in _BOOLEANS and kind in _TEXT_TYPES:
+        return f"'{value.lower()}'"
+    if value.lower() in _BOOLEANS and pa.types.is_integer(kind):
+        return _BOOLEANS[value.lower()]
     if re.fullmatch(NUMBER, value):
         return _number(value, kind)
     time = re.search(r"'(\d{4})-.*", value)

@@ -108,7 +108,12 @@ PEOPLE = [
         "tags": ["b"],
         "body": b"\xff",
     },
-    {"headers": [("ID", "x")], "code": "x", "customer": {"id": 8}, "wide": Decimal("12345678901234567890.13")},
+    {
+        "headers": [("ID", "x"), ("vip", "true")],
+        "code": "x",
+        "customer": {"id": 8},
+        "wide": Decimal("12345678901234567890.13"),
+    },
 ]
 
 
@@ -147,6 +152,8 @@ def people(tmp_path_factory):
         ("date < timestamp '2026-03-01T12:00:00'", [0, 1, 2]),
         ("share = 0.1 AND 0.2 = share * 2 AND share IN (0.1, NULL) AND NOT(abs(share) > (0.1))", [0]),
         ("paid = 1 AND paid <> 'false'", [0]),
+        ("headers['vip'] = true OR total = TRUE", [0, 2]),
+        ("(share = 0.1) = true AND (CASE WHEN share = 0.1 THEN 1 END) = 1", [0]),
         ("wide > 12345678901234567890.12", [2]),
         ("code IN (42, 'x')", [0, 2]),
         ("code BETWEEN 5 AND 100; -- not x", [0, 1]),
