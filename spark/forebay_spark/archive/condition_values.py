@@ -24,7 +24,6 @@ VALUE = rf"(?:(?:(?:DATE|TIMESTAMP)\s*)?{TEXT}|{NUMBER}|NULL|TRUE|FALSE)"
 _MAX_DIGITS = 38
 _TEXT_TYPES = pa.string(), pa.large_string(), pa.string_view()
 _BOOLEANS = {"false": "0", "true": "1"}
-_NANOSECOND_YEARS = range(1678, 2262)
 _ORDERING = re.compile(r"(?<![<=])[<>](?!=?>)|BETWEEN", re.IGNORECASE)
 
 
@@ -63,8 +62,7 @@ def _typed(value: str, kind: pa.DataType) -> str:
         return _BOOLEANS[value.lower()]
     if re.fullmatch(NUMBER, value):
         return _number(value, kind)
-    time = re.search(r"'(\d{4})-.*", value)
-    if pa.types.is_timestamp(kind) and time and int(time[1]) not in _NANOSECOND_YEARS:
+    if pa.types.is_timestamp(kind) and (time := re.search(TEXT, value)):
         return _microseconds(time[0], kind)
     return value
 
@@ -83,7 +81,7 @@ def _number(value: str, kind: pa.DataType) -> str:
 
 
 def _microseconds(value: str, kind: pa.TimestampType) -> str:
-    zone = 'Some("UTC")' if kind.tz else "None"
+    zone = f'Some("{kind.tz}")' if kind.tz else "None"
     return f"arrow_cast({value}, 'Timestamp(Microsecond, {zone})')"
 
 

@@ -2,6 +2,7 @@
 
 import shutil
 from dataclasses import replace
+from datetime import UTC, datetime
 from decimal import Decimal
 from pathlib import Path
 
@@ -92,6 +93,7 @@ PEOPLE = [
         "Total": 1,
         "code": "42",
         "born": "2019-05-01",
+        "ends": datetime(9999, 12, 31, tzinfo=UTC),
         "weight": 1.0,
         "share": 0.1,
         "paid": True,
@@ -105,6 +107,7 @@ PEOPLE = [
         "Total": 2,
         "code": "042",
         "born": "2026-03-01",
+        "ends": datetime(2026, 6, 1, tzinfo=UTC),
         "tags": ["b"],
         "body": b"\xff",
     },
@@ -123,7 +126,7 @@ def people(tmp_path_factory):
     root = tmp_path_factory.mktemp("people")
     columns = parse_schema(
         "Total INT, code STRING, weight DOUBLE, share FLOAT, paid BOOLEAN, wide DECIMAL(30,2), "
-        "customer STRUCT<id: INT>, tags ARRAY<STRING>, born STRING"
+        "customer STRUCT<id: INT>, tags ARRAY<STRING>, born STRING, ends TIMESTAMP"
     )
     files = ([row(position, **values)] for position, values in enumerate(PEOPLE))
     create_with_rows(Destination.open(Location.of(root), None), *files, columns=columns)
@@ -162,6 +165,8 @@ def people(tmp_path_factory):
         ("born BETWEEN 2020 AND 2030", [1]),
         ("born < 5 OR born < 20200101", []),
         ("timestamp BETWEEN 0 AND '9999-12-31' AND date = 20513", [0, 1, 2]),
+        ("timestamp BETWEEN '2026-01-01' AND '9999-12-31'", [0, 1, 2]),
+        ("ends < TIMESTAMP '2027-01-01' OR total < 0", [1]),
         ("share IS DISTINCT FROM 0.1", [1, 2]),
         ("(paid IS DISTINCT FROM true) AND total = 2", [1]),
         ("total = 2 AND code IS DISTINCT FROM 'x AND y'", [1]),
