@@ -13,8 +13,6 @@ from pkgutil import resolve_name
 from pydantic import BaseModel
 from typer.main import get_command
 
-from forebay.util.misuse import Absent
-
 PACKAGES = (
     "forebay.api",
     "forebay.api.v1alpha1",
@@ -82,13 +80,7 @@ def is_ours(value) -> bool:
 
 
 def _members(cls) -> set[str]:
-    names = {
-        name
-        for base in cls.__mro__
-        if is_ours(base)
-        for name, value in vars(base).items()
-        if not isinstance(value, Absent)
-    }
+    names = {name for base in cls.__mro__ if is_ours(base) for name in vars(base)}
     if dataclasses.is_dataclass(cls):
         names |= {field.name for field in dataclasses.fields(cls)}
     if issubclass(cls, BaseModel):

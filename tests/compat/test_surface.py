@@ -1,5 +1,6 @@
 """Programs, scripts and manifests written for a released version keep working."""
 
+import re
 import subprocess
 from functools import cache
 
@@ -48,6 +49,10 @@ def test_recording_omits_the_members_that_are_marked_as_internal():
     recorded = {line.split()[0] for line in python_surface(internal=False)}
     assert "forebay.client.router:Thread.reply" in recorded
     assert "forebay.client.router:Thread.begin_turn" not in recorded
+
+
+def test_recording_imports_no_module_that_an_older_release_may_lack():
+    assert not re.findall(r"(?m)^(?:from|import) forebay.*", (CHECKOUT / "tests/compat/surface.py").read_text())
 
 
 @pytest.mark.parametrize("release", RELEASES)
