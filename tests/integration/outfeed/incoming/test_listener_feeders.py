@@ -47,7 +47,7 @@ async def test_address_at_its_connection_limit_does_not_block_other_addresses():
     async with serving(connections_per_feeder=1) as listener:
         async with NntpSender(listener.port):
             assert [await greeting(listener.port, source) for source in ("127.0.0.1", "127.0.0.2")] == [b"400", b"200"]
-        assert "127.0.0.1 already has 1 connection" in listener.refusal
+        assert "127.0.0.1 already has 1 connection:" in listener.refusal
         await eventually(lambda: not listener.connected)
         assert await greeting(listener.port, "127.0.0.1") == b"200"
 
