@@ -1,6 +1,6 @@
-"""Draw docs/performance.svg from the first table under "Throughput" in docs/performance.md.
+"""Draw docs/performance.svg from the tables in docs/performance.md.
 
-Each row with a number in the column "Ratio" becomes a bar, labeled with the row's first cell.
+Each row with a number in a column "Ratio" becomes a bar, labeled with the row's first cell, below its table's heading.
 """
 
 import math
@@ -9,7 +9,7 @@ import sys
 import textwrap
 from collections.abc import Callable, Iterator, Sequence
 from html import escape
-from itertools import dropwhile, takewhile
+from itertools import groupby
 from pathlib import Path
 from typing import NamedTuple
 
@@ -17,8 +17,8 @@ from generated_page import main
 
 SOURCE = Path(__file__).parents[1] / "performance.md"
 WIDTH, MARGIN, TOP, BOTTOM = 900, 16, 44, 36
-LABEL_WIDTH, LABEL_COLUMNS, LINE_HEIGHT = 400, 54, 16
-VALUE_WIDTH, BAR_HEIGHT, ROW_PADDING = 52, 16, 12
+LABEL_WIDTH, LABEL_COLUMNS, LINE_HEIGHT = 400, 58, 16
+VALUE_WIDTH, BAR_HEIGHT, ROW_PADDING = 52, 14, 8
 TICKS = (0.001, 0.01, 0.1, 0.2, 0.5, 1, 2, 5, 10, 100, 1000)
 RATIO = re.compile(r"(\d+(?:\.\d+)?) ?[x\N{MULTIPLICATION SIGN}]?")
 # The image has its own background, because a page's theme need not follow the system's color scheme.
@@ -32,8 +32,9 @@ STYLE = """\
 
 
 class Bar(NamedTuple):
-    """One row of the table."""
+    """One row of a table."""
 
+    heading: str
     label: str
     ratio: str
     """As written in the table."""
@@ -46,26 +47,33 @@ def cells(line: str) -> list[str]:
 
 
 def read_bars(page: str) -> list[Bar]:
-    """Return the rows that have a ratio. Raise ValueError if the table is missing or malformed."""
-    lines = enumerate(map(str.strip, page.splitlines()), start=1)
-    next((line for _, line in lines if line.casefold() == "## throughput"), None)
-    section = takewhile(lambda each: not each[1].startswith("## "), lines)
-    table = list(takewhile(lambda each: each[1].startswith("|"), dropwhile(lambda each: each[1][:1] != "|", section)))
-    header = [name.casefold() for name in cells(table[0][1])] if table else []
-    if "ratio" not in header:
-        raise ValueError('add a table with the column "Ratio" under "## Throughput"')
+    """Return the rows that have a ratio. Raise ValueError if there is none, or if one is malformed."""
     bars = []
-    for number, line in table[2:]:
-        row = cells(line)
-        if len(row) != len(header):
-            raise ValueError(f"line {number} has {len(row)} cells, but the table has {len(header)} columns")
-        if ratio := row[header.index("ratio")]:
-            if not (found := RATIO.fullmatch(ratio)) or not float(found[1]):
-                raise ValueError(f"line {number}: invalid ratio {ratio!r}: use a positive number or an empty cell")
-            bars.append(Bar(row[0], found[1]))
+    heading = ""
+    header: list[str] = []
+    for number, line in enumerate(map(str.strip, page.splitlines()), start=1):
+        if line.startswith("#"):
+            heading = line.lstrip("# ")
+        if not line.startswith("|"):
+            header = []
+        elif not header:
+            header = [name.casefold() for name in cells(line)]
+        elif "ratio" in header and line.strip("|-: "):
+            row = cells(line)
+            if len(row) != len(header):
+                raise ValueError(f"line {number} has {len(row)} cells, but the table has {len(header)} columns")
+            if ratio := row[header.index("ratio")]:
+                bars.append(Bar(heading, row[0], checked_ratio(ratio, number)))
     if not bars:
-        raise ValueError('the table under "## Throughput" has no ratio: add one')
+        raise ValueError('add a table with the column "Ratio"')
     return bars
+
+
+def checked_ratio(cell: str, line_number: int) -> str:
+    """Return the number in a cell, or raise ValueError."""
+    if not (found := RATIO.fullmatch(cell)) or not float(found[1]):
+        raise ValueError(f"line {line_number}: invalid ratio {cell!r}: use a positive number or an empty cell")
+    return found[1]
 
 
 def draw_bar(bar: Bar, lines: Sequence[str], middle: float, position: Callable[[float], float]) -> Iterator[str]:
@@ -90,12 +98,15 @@ def draw(bars: Sequence[Bar]) -> str:
         return round(center + radius * math.log(ratio) / extent)
 
     rows, bottom = [], TOP
-    for bar in bars:
-        lines = textwrap.wrap(bar.label, LABEL_COLUMNS)
-        height = max(1, len(lines)) * LINE_HEIGHT + ROW_PADDING
+    for heading, group in groupby(bars, lambda bar: bar.heading):
         rows.append(f'<path class="grid" d="M{MARGIN} {bottom}H{WIDTH - MARGIN}"/>')
-        rows += draw_bar(bar, lines, bottom + height / 2, position)
-        bottom += height
+        bottom += LINE_HEIGHT + 2 * ROW_PADDING
+        rows.append(f'<text x="{MARGIN}" y="{bottom - ROW_PADDING}" font-weight="600">{escape(heading)}</text>')
+        for bar in group:
+            lines = textwrap.wrap(bar.label, LABEL_COLUMNS)
+            height = max(1, len(lines)) * LINE_HEIGHT + ROW_PADDING
+            rows += draw_bar(bar, lines, bottom + height / 2, position)
+            bottom += height
     axis = []
     for tick in TICKS:
         if abs((x := position(tick)) - center) <= radius:

@@ -1,4 +1,4 @@
-"""The chart that is drawn from the table in docs/performance.md."""
+"""The chart that is drawn from the tables in docs/performance.md."""
 
 import importlib
 from xml.etree import ElementTree
@@ -10,21 +10,22 @@ from support.common.environment import CHECKOUT
 PAGE = """\
 # Performance
 
-| Other | Ratio |
+| Other | Memory |
 |---|---|
-| before the section | 9 |
+| no ratio | 9 |
 
-## Throughput
+## Store
 
 | Workload | Ratio | Row |
 |---|---|---|
 | [Store](store.md): `a` \\| <b> & c | **4** | x |
 | No rival | | y |
-| UDP | 0.25 | z |
 
-| Second table | Ratio |
-|---|---|
-| ignored | 7 |
+### Announcer
+
+| Workload | Ratio | Row |
+|---|---|---|
+| UDP | 0.25 | z |
 """
 
 
@@ -35,8 +36,8 @@ def chart(monkeypatch):
 
 
 @pytest.mark.parametrize("page", [PAGE, PAGE.replace("\n", " \r\n"), PAGE.replace("Ratio", "RATIO")])
-def test_rows_with_a_ratio_in_the_first_throughput_table_become_bars(chart, page):
-    assert chart.read_bars(page) == [("Store: a | <b> & c", "4"), ("UDP", "0.25")]
+def test_rows_with_a_ratio_become_bars_under_their_heading(chart, page):
+    assert chart.read_bars(page) == [("Store", "Store: a | <b> & c", "4"), ("Announcer", "UDP", "0.25")]
 
 
 def test_reciprocal_ratios_get_equal_bars_on_opposite_sides_of_the_axis(chart):
@@ -49,13 +50,12 @@ def test_reciprocal_ratios_get_equal_bars_on_opposite_sides_of_the_axis(chart):
 @pytest.mark.parametrize(
     ("old", "new", "error"),
     [
-        ("0.25", "0,25", "line 13: invalid ratio '0,25'"),
-        ("0.25", "0", "line 13: invalid ratio '0'"),
-        ("| z |", "|", "line 13 has 2 cells"),
-        ("## Throughput", "## Speed", "add a table"),
-        ("## Throughput", "## Throughput\n\n## Next", "add a table"),
+        ("0.25", "0,25", "line 18: invalid ratio '0,25'"),
+        ("0.25", "0", "line 18: invalid ratio '0'"),
+        ("| z |", "|", "line 18 has 2 cells"),
+        ("Ratio", "Speed", "add a table"),
     ],
 )
-def test_malformed_throughput_table_is_an_error(chart, old, new, error):
+def test_malformed_table_is_an_error(chart, old, new, error):
     with pytest.raises(ValueError, match=error):
         chart.read_bars(PAGE.replace(old, new))
