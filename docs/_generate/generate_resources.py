@@ -76,7 +76,10 @@ helm template shop ./chart | forebay validate -f -
 | A Secret | Read. A binary value or a second copy is an error only if a resource needs it. |
 | A `.json` file in a directory | Read if it has Forebay resources or Secrets. If a YAML file has the same resource, \
 the YAML file wins, with a warning. |
-| A backup from `kubectl get -o json` in a directory | Skipped with a warning if it repeats a YAML file's resource. |
+| A backup from `kubectl get -o json` in a directory | All skipped, with a warning, if it repeats a YAML resource. |
+| A directory | Its `.yaml`, `.yml` and `.json` files are read, including hidden ones, except `._*`. |
+| A subdirectory | Not read, unless a kustomization lists it. |
+| A directory with a `kustomization.yaml` | Only what that file lists is read. |
 """
 
 
