@@ -18,8 +18,8 @@ from forebay.spill.spool.context import SpoolHost
 from forebay.util.aliases import former_attribute, renamed
 
 T = TypeVar("T")
-ROW_OVERHEAD = 200
-"""Approximate bytes that Redis needs for a row besides its value, including two copies of a short key."""
+ROW_OVERHEAD = 170
+"""Bytes of a row besides its value, with two copies of a short key: about 140 in Valkey 9, and 200 in Redis 7."""
 
 
 class Row(NamedTuple):

@@ -6,10 +6,22 @@ from contextlib import AsyncExitStack, asynccontextmanager
 import pytest
 
 from forebay.spill import Kind, Spill, SpillSettings, Spool, SpoolSettings
+from support.common.environment import CACHE
+from support.common.prerequisites import missing
+from support.peers import valkey as valkey_module
 from support.peers.valkey import Valkey, run_valkey
 
+REDIS_8 = CACHE / "redis" / "bin" / "redis-server"
 FAST_ROTATION = SpoolSettings(rotate_bytes=100, rotate_age=0)
 """Settings that rotate streams at a small size, regardless of age."""
+
+
+@pytest.fixture(params=["valkey", pytest.param("redis 8", marks=pytest.mark.external)])
+def any_server(request, monkeypatch):
+    if request.param == "redis 8":
+        if not REDIS_8.exists():
+            missing("Redis 8 is not installed: run tests/support/peers/scripts/install-redis.sh")
+        monkeypatch.setattr(valkey_module, "get_binary_path", lambda: REDIS_8)
 
 
 @pytest.fixture

@@ -11,24 +11,12 @@ from forebay.spill.redis import connection
 from forebay.spill.timetable import Row
 from integration.spill.conftest import connect, drain
 from integration.spill.test_deployments import sentinel_of
-from support.common.environment import CACHE
 from support.common.eventually import eventually
-from support.common.prerequisites import missing
-from support.peers import valkey as valkey_module
 from support.peers.valkey import run_cluster, run_valkey
 from support.spill.acl import documented_user
 from support.spill.compacting import compact
 
-REDIS_8 = CACHE / "redis" / "bin" / "redis-server"
 ENTRIES = [b"%04d" % number for number in range(20)]
-
-
-@pytest.fixture(params=["valkey", pytest.param("redis 8", marks=pytest.mark.external)])
-def any_server(request, monkeypatch):
-    if request.param == "redis 8":
-        if not REDIS_8.exists():
-            missing("Redis 8 is not installed: run tests/support/peers/scripts/install-redis.sh")
-        monkeypatch.setattr(valkey_module, "get_binary_path", lambda: REDIS_8)
 
 
 @asynccontextmanager

@@ -211,7 +211,8 @@ async def measured_memory(valkey, owner):
 
 
 @pytest.mark.parametrize("size", [70, 1000, 50_000])
-async def test_estimates_are_close_to_what_redis_measures(stack, valkey, size):
+async def test_estimates_are_close_to_what_redis_measures(any_server, stack, size):
+    valkey = await stack.enter_async_context(run_valkey())
     (spill,) = await start(stack, valkey.url, "router")
     values = [urandom(size) for _ in range(500_000 // size)]
     await (await loaded(spill, "stream")).append(Kind.BACKLOG, values)
@@ -219,5 +220,5 @@ async def test_estimates_are_close_to_what_redis_measures(stack, valkey, size):
     table.value_bytes = lambda rows: rows * size
     await table.load()
     await table.change([Row(b"%024d" % number, number, value) for number, value in enumerate(values)], [])
-    for owner, estimate in spill.memory_by_owner().items():
-        assert estimate == pytest.approx(await measured_memory(valkey, owner), rel=0.3), owner
+    measured = {owner: await measured_memory(valkey, owner) for owner in ("stream", "table")}
+    assert spill.memory_by_owner() == pytest.approx(measured, rel=0.25)
