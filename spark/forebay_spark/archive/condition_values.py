@@ -73,11 +73,19 @@ def _number(value: str, kind: pa.DataType) -> str:
         return f"'{int(value) if is_integer else value}'"
     if kind == pa.float32():
         return f"CAST('{value}' AS FLOAT)"
+    if pa.types.is_decimal(kind) or pa.types.is_integer(kind):
+        return value if is_integer and _holds(kind, int(value)) else _exact(value)
     if not is_integer:
-        return _exact(value) if pa.types.is_decimal(kind) or pa.types.is_integer(kind) else value
+        return value
     if pa.types.is_timestamp(kind):
         return _microseconds(value, kind)
     return f"CAST({value} AS DATE)" if kind == pa.date32() else value
+
+
+def _holds(kind: pa.DataType, number: int) -> bool:
+    """The engine fails to convert a quoted integer that is out of range."""
+    limit: int = 10 ** (kind.precision - kind.scale) if pa.types.is_decimal(kind) else 2 ** (kind.bit_width - 1)
+    return abs(number) < limit
 
 
 def _microseconds(value: str, kind: pa.TimestampType) -> str:

@@ -1,23 +1,27 @@
 """`delete_rows` commits beside a busy archive, and leaves no copies if it fails."""
 
+import re
 import shutil
 from dataclasses import replace
 from datetime import UTC, datetime
 from decimal import Decimal
 from pathlib import Path
 
+import numpy as np
 import pyarrow as pa
 import pytest
 
 from forebay.api.table_schema import parse_schema
 from forebay_spark.archive import delete_rows
+from forebay_spark.archive.conditions import remaining_rows
 from forebay_spark.archive.delta_deletion import TableDeletion
 from forebay_spark.archive.delta_log import DeltaLog
 from forebay_spark.archive.delta_maintenance import Maintenance
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.progress import ArchiveError
-from forebay_spark.archive.table import table_files
+from forebay_spark.archive.table import table_files, table_schema
 from forebay_spark.archive.tasks import run_here
+from forebay_spark.errors import OptionError
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import DAY, append_to_table, create_with_rows, row
 from support.spark.archives import committed_bodies, delta_table, table_rows
@@ -133,75 +137,157 @@ def people(tmp_path_factory):
     return root
 
 
-@pytest.mark.parametrize(
-    ("condition", "deleted"),
-    [
-        ("headers['user'] = 'ann'", [0]),
-        ("headers['user'] IS NULL", [2]),
-        ("headers.ID = 42", [0]),
-        ("headers['user'] = 'a = 1' -- it's [0]", [1]),
-        ("customer.id = 8", [2]),
-        ("array_contains(tags, 'a') OR tags[1] = 'b'", [0, 1]),
-        ("try_cast(body AS STRING) LIKE '%ann%'", [0]),
-        ("TOTAL = 2;", [1]),
-        ("total < 1.5", [0]),
-        ("total = 1.5", []),
-        ("total - 1 = 1 AND total <> 1 + 2", [1]),
-        ("total < '10'", [0, 1]),
-        ("code = 42", [0]),
-        ("42 = code", [0]),
-        ("code NOT IN (42, 43)", [1, 2]),
-        ("weight IN (1, 2) AND weight = 1", [0]),
-        ("date < timestamp '2026-03-01T12:00:00'", [0, 1, 2]),
-        ("share = 0.1 AND 0.2 = share * 2 AND share IN (0.1, NULL) AND NOT(abs(share) > (0.1))", [0]),
-        ("paid = 1 AND paid <> 'false'", [0]),
-        ("headers['vip'] = true OR total = TRUE", [0, 2]),
-        ("(share = 0.1) = true AND (CASE WHEN share = 0.1 THEN 1 END) = 1", [0]),
-        ("wide > 12345678901234567890.12", [2]),
-        ("code IN (42, 'x')", [0, 2]),
-        ("code BETWEEN 5 AND 100; -- not x", [0, 1]),
-        ("NOT(code) < 5", [0, 1]),
-        ("born < 2020", [0]),
-        ("born BETWEEN 2020 AND 2030", [1]),
-        ("born < 5 OR born < 20200101", []),
-        ("timestamp BETWEEN 0 AND '9999-12-31' AND date = 20513", [0, 1, 2]),
-        ("timestamp BETWEEN '2026-01-01' AND '9999-12-31'", [0, 1, 2]),
-        ("ends < TIMESTAMP '2027-01-01' OR total < 0", [1]),
-        ("share IS DISTINCT FROM 0.1", [1, 2]),
-        ("(paid IS DISTINCT FROM true) AND total = 2", [1]),
-        ("total = 2 AND code IS DISTINCT FROM 'x AND y'", [1]),
-        ("try_element_at(tags, 1) = 'b' AND element_at(headers, 'ID') = '042'", [1]),
-        ("array_has_any([0], [total - 1])", [0]),
-        ("(share)IN(0.1)", [0]),
-    ],
-)
+MEANINGS = [
+    ("headers['user'] = 'ann'", [0]),
+    ("headers['user'] IS NULL", [2]),
+    ("headers.ID = 42", [0]),
+    ("headers['user'] = 'a = 1' -- it's [0]", [1]),
+    ("customer.id = 8", [2]),
+    ("array_contains(tags, 'a') OR tags[1] = 'b'", [0, 1]),
+    ("try_cast(body AS STRING) LIKE '%ann%'", [0]),
+    ("TOTAL = 2;", [1]),
+    ("total < 1.5", [0]),
+    ("total = 1.5", []),
+    ("total - 1 = 1 AND total <> 1 + 2", [1]),
+    ("total < '10'", [0, 1]),
+    ("code = 42", [0]),
+    ("42 = code", [0]),
+    ("code NOT IN (42, 43)", [1, 2]),
+    ("weight IN (1, 2) AND weight = 1", [0]),
+    ("date < timestamp '2026-03-01T12:00:00'", [0, 1, 2]),
+    ("share = 0.1 AND 0.2 = share * 2 AND share IN (0.1, NULL) AND NOT(abs(share) > (0.1))", [0]),
+    ("paid = 1 AND paid <> 'false'", [0]),
+    ("headers['vip'] = true OR total = TRUE", [0, 2]),
+    ("(share = 0.1) = true AND (CASE WHEN share = 0.1 THEN 1 END) = 1", [0]),
+    ("wide > 12345678901234567890.12", [2]),
+    ("code IN (42, 'x')", [0, 2]),
+    ("code BETWEEN 5 AND 100; -- not x", [0, 1]),
+    ("NOT(code) < 5", [0, 1]),
+    ("born < 2020", [0]),
+    ("born BETWEEN 2020 AND 2030", [1]),
+    ("born < 5 OR born < 20200101", []),
+    ("timestamp BETWEEN 0 AND '9999-12-31' AND date = 20513", [0, 1, 2]),
+    ("timestamp BETWEEN '2026-01-01' AND '9999-12-31'", [0, 1, 2]),
+    ("ends < TIMESTAMP '2027-01-01' OR total < 0", [1]),
+    ("share IS DISTINCT FROM 0.1", [1, 2]),
+    ("(paid IS DISTINCT FROM true) AND total = 2", [1]),
+    ("total = 2 AND code IS DISTINCT FROM 'x AND y'", [1]),
+    ("try_element_at(tags, 1) = 'b' AND element_at(headers, 'ID') = '042'", [1]),
+    ("array_has_any([0], [total - 1])", [0]),
+    ("(share)IN(0.1)", [0]),
+    ("total IN (1, 3000000000) OR wide = 100000000000000000000000000000", [0]),
+    ("abs(abs(abs(abs(share)))) = 0.1", [0]),
+    ("CASE WHEN paid THEN share END = 0.1", [0]),
+    ("paid IS NOT DISTINCT FROM 0.1 = share", [0, 1, 2]),
+    ("code = 42 = true", [0]),
+    ("total = 1 OR total = 3000000000", [0]),
+]
+
+
+@pytest.mark.parametrize(("condition", "deleted"), MEANINGS)
 def test_condition_deletes_the_rows_that_its_author_means(people, tmp_path, condition, deleted):
     shutil.copytree(people, tmp_path, dirs_exist_ok=True)
     assert delete_rows(str(tmp_path), condition) == len(deleted)
     assert table_rows(tmp_path, "position") == [(each,) for each in range(3) if each not in deleted]
 
 
+CONTEXTS = [
+    "CASE WHEN position >= 0 THEN {} END",
+    "CASE WHEN position >= 0 THEN {} ELSE false END",
+    "CASE WHEN position >= 0 THEN {} WHEN position < 0 THEN false END",
+    "CASE WHEN position < 0 THEN false ELSE {} END",
+    "CASE {} WHEN true THEN true END",
+    "CASE true WHEN {} THEN true END",
+    "coalesce({}, false)",
+    "coalesce(NULL, {})",
+    "array_has([{}], true)",
+    "CAST({} AS INT) = 1",
+    "{} IS TRUE",
+]
+
+
+@pytest.fixture(scope="module")
+def matches(people):
+    """Returns the positions of the people who match a condition."""
+    rows = [row(position, **values) for position, values in enumerate(PEOPLE)]
+    table = pa.Table.from_pylist(rows, table_schema(delta_table(people)))
+    return lambda condition: np.flatnonzero(~remaining_rows(table, condition)).tolist()
+
+
+@pytest.mark.parametrize(("condition", "deleted"), MEANINGS)
+def test_comparison_means_the_same_wherever_it_stands(matches, condition, deleted):
+    comparison = re.split(";| --", condition)[0]
+    # IS TRUE binds tighter than NOT, which then makes a null true.
+    contexts = [each for each in CONTEXTS if not (each.endswith("IS TRUE") and comparison.startswith("NOT"))]
+    wrapped = [each.format(comparison) for each in contexts]
+    expected = f"position IN ({', '.join(map(str, [-1, *deleted]))})"
+    differs = " OR ".join(f"coalesce(({each}), false) <> ({expected})" for each in wrapped)  # one query is cheaper
+    assert not matches(differs), [each for each in wrapped if matches(each) != deleted]
+
+
 @pytest.mark.parametrize(
-    ("condition", "problem"),
+    ("subject", "value", "deleted"),
     [
-        ("total > 0 ALSO code = 'x'", "not one SQL expression"),
-        ("total > 0, code = 'x'", "not one SQL expression"),
-        ("total = 1) OR (total = 2", "not one SQL expression"),
-        ("total > 0 LIMIT 1", "not one SQL expression"),
-        ("total - 1", "boolean"),
-        ("42", "boolean"),
-        ("paid IS DISTINCT FROM true AND total = 2", "put that comparison in parentheses"),
-        ("paid IS DISTINCT FROM 'true' AND total = 2", "put that comparison in parentheses"),
-        ("paid IS NOT DISTINCT FROM (total = 1) OR total = 2", "put that comparison in parentheses"),
-        ("tags[0] = 'a'", "use try_element_at"),
-        ("random() < 2", "random"),
-        ('code = "x"', "No field named x"),
+        ("code", "42", [0]),
+        ("42", "code", [0]),
+        ("share * 2", "0.2", [0]),
+        ("paid", "1", [0]),
+        ("wide", "12345678901234567890.13", [2]),
+        ("total", "3000000000", []),
+        ("headers['vip']", "true", [2]),
+        ("ends", "'9999-12-31'", [0]),
+        ("CASE code WHEN 42 THEN share END", "0.1", [0]),
     ],
 )
-def test_doubtful_condition_is_refused_and_deletes_nothing(people, condition, problem):
-    with pytest.raises(OSError, match=problem):
-        delete_rows(str(people), condition)
-    assert delta_table(people).version() == 0
+def test_case_compares_as_an_equality_does(matches, subject, value, deleted):
+    case = f"CASE {subject} WHEN NULL THEN false WHEN {value} THEN true END"
+    assert matches(case) == matches(f"{subject} = {value}") == deleted
+
+
+@pytest.mark.parametrize("name", ["end", "case", "when", "then", "else", "as"])
+def test_column_may_have_the_name_of_a_keyword(name):
+    codes = ["42", "042", "x"]
+    rows = pa.table({name: codes, "order": [{name: code} for code in codes]})
+    conditions = [
+        "{0} = 42",
+        "42 = {0} AND {0} < 100",
+        "order.{0} IN (42, 'y')",
+        "CASE WHEN {0} LIKE '4%' THEN {0} ELSE {0} END = 42",
+        "CASE order.{0} WHEN 42 THEN 42 = {0} END",
+    ]
+    for condition in conditions:
+        assert remaining_rows(rows, condition.format(name)).tolist() == [False, True, True], condition
+
+
+@pytest.mark.parametrize(
+    ("condition", "problem", "corrected", "deleted"),
+    [
+        (" ;", "such as customer_id = 42", "code = 42", 1),
+        ("total > 0 ALSO code = 'x'", "check its keywords", "total > 0 OR code = 'x'", 3),
+        ("total > 0, code = 'x'", "check its keywords", "total > 0 AND code = 'x'", 0),
+        ("total > 0 LIMIT 1", "check its keywords", "total > 0", 2),
+        ("CASE code WHEN 42 THEN true", "check its keywords", "CASE code WHEN 42 THEN true END", 1),
+        ("total = 1) OR (total = 2", "and parentheses", "(total = 1) OR (total = 2)", 2),
+        ("total - 1", "boolean", "total - 1 > 0", 1),
+        ("42", "boolean", "code = 42", 1),
+        ("paid IS DISTINCT FROM true AND total = 2", "in parentheses", "(paid IS DISTINCT FROM true) AND total = 2", 1),
+        ("paid IS DISTINCT FROM 'true' AND paid", "in parentheses", "(paid IS DISTINCT FROM 'true') AND paid", 0),
+        ("paid IS NOT DISTINCT FROM (paid) OR paid", "in parentheses", "(paid IS NOT DISTINCT FROM (paid)) OR paid", 3),
+        ("paid IS DISTINCT FROM ((((NULL)))) OR paid", "in parentheses", "(paid IS DISTINCT FROM NULL) OR paid", 1),
+        ("tags[0] = 'a'", r"use try_element_at\(ARRAY, 1\)", "try_element_at(tags, 1) = 'a'", 1),
+        ("element_at(tags, 0) = 'a'", r"use try_element_at\(ARRAY, 1\)", "try_element_at(tags, 1) = 'a'", 1),
+        ("random() < 2", "use only the values of a row", "total < 2", 1),
+        ('code = "x"', "No field named x", "code = 'x'", 1),
+    ],
+)
+def test_doubtful_condition_deletes_nothing_until_it_is_corrected(
+    people, tmp_path, condition, problem, corrected, deleted
+):
+    shutil.copytree(people, tmp_path, dirs_exist_ok=True)
+    with pytest.raises(OSError if condition.strip(" ;") else OptionError, match=problem):
+        delete_rows(str(tmp_path), condition)
+    assert delta_table(tmp_path).version() == 0
+    assert delete_rows(str(tmp_path), corrected) == deleted
 
 
 def test_dry_run_counts_the_rows_and_warns_only_of_a_subscript_that_differs_in_spark(people, caplog):
