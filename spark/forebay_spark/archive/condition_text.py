@@ -2,7 +2,7 @@
 
 - A name matches a column in any letter case, as in Spark.
 - A value gets the type of the expression with which it is compared, but keeps its fraction. See `condition_values`.
-  This holds wherever the comparison stands, so `CASE x WHEN 1` becomes `CASE WHEN x = 1`.
+  This holds wherever the comparison stands, so `CASE x WHEN 1` becomes `CASE WHEN x = 1`, and `(- 1)` becomes `-1`.
 - An integer that is tested for equality is quoted. The engine converts quoted text to the type of the other side. It
   would otherwise convert a text to numbers, so that `id = 42` would match "042", and fail at "ann".
 - `element_at` becomes a subscript. It counts from 1 in Spark too, whereas Spark's subscripts count from 0. Released
@@ -19,12 +19,12 @@ from collections.abc import Callable, Iterable
 
 import pyarrow as pa  # type: ignore[import-untyped]
 
-from forebay_spark.archive.condition_values import NUMBER, TEXT, VALUE, typed_comparison
+from forebay_spark.archive.condition_values import NAME, NUMBER, TEXT, VALUE, typed_comparison
 
 _QUOTATION = rf"""{TEXT}|"[^"]*"|`[^`]*`"""
 _COMMENT = r"--[^\n]*|/\*.*?\*/"
 _EQUALS = r"(?:<=>|<>|[!=]?=)"
-_START = r"(?:^|[(\[,]|(?<![\w.])(?:AND|OR|NOT|WHEN|THEN|ELSE|DISTINCT\s+FROM)\b)\s*"
+_START = r"(?:^|[(\[,]|(?<![\w.])(?:AND|OR|(?<!\bIS\s)NOT|WHEN|THEN|ELSE|DISTINCT\s+FROM)\b)\s*"
 _END = rf"(?=\s*(?:$|[)\],]|{_EQUALS}|(?:AND|OR|IS|AS|WHEN|THEN|ELSE|END)\b))"
 _KEYWORD = r"(?:AND|OR|NOT|IN|IS|AS|BETWEEN|I?LIKE|DISTINCT\s+FROM|CASE|WHEN|THEN|ELSE|END|TRUE|FALSE)\b"
 _ENCLOSED = rf"""{_QUOTATION}|[^()\[\]'"`]"""
@@ -35,8 +35,11 @@ _OPERAND = rf"(?>(?:\s*(?:\.\w+|(?!{_KEYWORD})\w+|{_QUOTATION}|{_GROUP}|[-+*/%|:
 _DISTINCT = rf"\bIS\s+(?:NOT\s+)?DISTINCT\s+FROM\b(?!\s*(?:{VALUE}|{_OPERAND})\s*{_EQUALS})"
 """An equality that follows is its right side."""
 _OPERATOR = rf"\s*(?:{_EQUALS}|[<>]=?|{_DISTINCT})\s*"
-_LIST = rf"\s*\(\s*{VALUE}(?:\s*,\s*{VALUE})*\s*\)"
-_TEST = rf"{_OPERATOR}(?:{VALUE}|{_LIST})|\s*\b(?:NOT\s+)?(?:IN{_LIST}|BETWEEN\s*{VALUE}\s*AND\s*{VALUE})"
+_ITEM = rf"(?>{VALUE}|{NAME})"
+_LIST = rf"\s*\(\s*{_ITEM}(?:\s*,\s*{_ITEM})*\s*\)"
+_TEST = rf"{_OPERATOR}{VALUE}|\s*\b(?:NOT\s+)?(?:IN{_LIST}|BETWEEN\s*{_ITEM}\s*AND\s*{_ITEM})"
+_ENCLOSED_VALUE = rf"(?P<start>{_START}|(?:[<>=]|\bBETWEEN)\s*)\(\s*(?P<value>{VALUE})\s*\)(?={_END}|\s*[<>])"
+_SPACED_SIGN = r"(?<=[-+])\s+(?=[\d.])"
 _CASE_AS_NAME = rf"CASE(?!\s+(?:END\s+)?WHEN\b)(?={_END}|\s*[<>*/%|]|\s+(?:NOT\s+)?(?:IN|BETWEEN|I?LIKE)\b)"
 _KEYWORD_AS_NAME = (
     rf"(?P<start>{_START}|(?:[-+*/%|<>=]|(?<![\w.])(?:BETWEEN|I?LIKE|CASE(?!\s+WHEN\b))\b)\s*)"
@@ -48,6 +51,7 @@ _VALUE_COMPARISON = (
     rf"(?P<start>{_START})(?P<before>{VALUE}{_OPERATOR})?(?P<subject>{_OPERAND})"
     rf"(?P<after>(?(before)|(?:{_TEST}))){_END}"
 )
+_FRACTION = r"(?<![\w.])\d*\.\d+"
 _INTEGER = r"-?\d+"
 _INTEGER_EQUALITIES = (
     rf"(?<![<>]){_EQUALS}\s*{_INTEGER}{_END}",
@@ -58,7 +62,7 @@ _ELEMENT_AT = rf"\b(?:try_)?element_at\s*\(\s*(?P<subject>{_OPERAND})\s*,\s*(?P<
 _SUBSCRIPT = r"""(?<=[\w\])"`])(?<!\bARRAY)\s*\[\s*"""
 _AFTER_SIDE = r"(?:AND|OR|WHEN|THEN|ELSE|END|IS\s+(?:NOT\s+)?(?:TRUE|FALSE|DISTINCT))\b"
 _SIDE = rf"""(?>(?:\.\w+|(?!{_AFTER_SIDE})\w+|{_QUOTATION}|{_GROUP}|[^\w,()\[\]'"`])*)"""
-_TESTED_DISTINCT = rf"(?P<start>(?>{_START}))(?!NOT\b)(?P<comparison>{_SIDE}IS\s+(?:NOT\s+)?DISTINCT\b{_SIDE})(?=IS\b)"
+_TESTED_DISTINCT = rf"(?P<start>{_START})(?!\s|NOT\b)(?P<comparison>{_SIDE}IS\s+(?:NOT\s+)?DISTINCT\b{_SIDE})(?=IS\b)"
 _REFUSED = {
     rf"{_SUBSCRIPT}0+\s*\]": "an array has no element 0: use try_element_at(ARRAY, 1) for the first one",
     rf"\bDISTINCT\s+FROM\b{_SIDE}(?:AND|OR|IS)\b": "put that comparison in parentheses: (A IS DISTINCT FROM B)",
@@ -76,6 +80,9 @@ def prepare(condition: str, columns: Iterable[str], type_of: Callable[[str], pa.
     """Return the text to evaluate, given the type of each expression. Raises `ValueError`."""
     text = _replace(_COMMENT, lambda _: " ", condition).rstrip().removesuffix(";")
     text = _with_plain_cases(_with_column_names(text, columns))
+    text = _replace(_SPACED_SIGN, lambda _: "", text)
+    while _contains(_ENCLOSED_VALUE, text):
+        text = _replace(_ENCLOSED_VALUE, lambda found: f"{found['start']} {found['value']} ", text)
     while _contains(_ELEMENT_AT, text):
         text = _replace(_ELEMENT_AT, lambda found: f"{found['subject']}[{found['key']}]", text)
     text = _replace(_TESTED_DISTINCT, lambda found: f"{found['start']} ({found['comparison']}) ", text)
@@ -85,7 +92,11 @@ def prepare(condition: str, columns: Iterable[str], type_of: Callable[[str], pa.
 
     def with_types(found: re.Match[str]) -> str:
         subject = _replace(_VALUE_COMPARISON, with_types, found["subject"])
-        comparison = typed_comparison(found["before"] or "", subject, found["after"], type_of(subject))
+        kind = type_of(subject)
+        if kind == pa.float64() and type_of(_replace(_FRACTION, lambda _: "NULL", subject)) == pa.float32():
+            subject = f"CAST({subject} AS FLOAT)"  # only a fraction has widened it, as in coalesce(share, 0.5)
+            kind = pa.float32()
+        comparison = typed_comparison(found["before"] or "", subject, found["after"], kind)
         return f"{found['start']} {comparison} "
 
     text = _replace(_VALUE_COMPARISON, with_types, text)
@@ -136,11 +147,8 @@ def _with_plain_cases(text: str) -> str:
 
 
 def _plain_case(subject: str, *parts: str) -> str:
-    def operand(text: str) -> str:
-        return text if re.fullmatch(rf"\s*{VALUE}\s*", text, _FLAGS) else f"({text})"
-
     clauses = [
-        f"WHEN {operand(subject)} = {operand(text)}" if word == "WHEN" and subject.strip() else f"{word} {text}"
+        f"WHEN ({subject}) = ({text})" if word == "WHEN" and subject.strip() else f"{word} {text}"
         for word, text in zip(parts[::2], parts[1::2], strict=True)
     ]
     return f"(CASE {' '.join(clauses)} END)"

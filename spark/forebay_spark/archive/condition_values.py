@@ -19,26 +19,28 @@ import pyarrow as pa  # type: ignore[import-untyped]
 
 TEXT = r"'(?:[^']|'')*'"
 NUMBER = r"[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][-+]?\d{1,3})?"
-VALUE = rf"(?:(?:(?:DATE|TIMESTAMP)\s*)?{TEXT}|{NUMBER}|NULL|TRUE|FALSE)"
+VALUE = rf"(?:(?:(?:DATE|TIMESTAMP)\s*)?{TEXT}|{NUMBER}|(?:NULL|TRUE|FALSE)\b)"
+NAME = r'(?:[^\W\d][\w.]*|"[^"]*")'
 
 _MAX_DIGITS = 38
 _TEXT_TYPES = pa.string(), pa.large_string(), pa.string_view()
 _BOOLEANS = {"false": "0", "true": "1"}
-_ORDERING = re.compile(r"(?<![<=])[<>](?!=?>)|BETWEEN", re.IGNORECASE)
+_VALUE_OR_NAME = re.compile(f"({VALUE})|{NAME}", re.IGNORECASE)
+_ORDERING = re.compile(r"(?<![<=])[<>](?!=?>)|\bBETWEEN\b", re.IGNORECASE)
 
 
 def typed_comparison(before: str, subject: str, after: str, kind: pa.DataType) -> str:
     """Join an expression of some type with the operators and values on its two sides."""
-    test = before + after
-    if kind in _TEXT_TYPES and "'" not in test and _ORDERING.search(test):
-        return _text_between_numbers(before, subject, after)
+    test = f"{before} {after}"
+    numbers = [value for value in _VALUE_OR_NAME.findall(test) if re.fullmatch(NUMBER, value)]
+    if kind in _TEXT_TYPES and numbers and "'" not in test and _ORDERING.search(test):
+        return _text_between_numbers(before, subject, after, numbers)
     return _joined(before, subject, after, kind)
 
 
-def _text_between_numbers(before: str, text: str, after: str) -> str:
+def _text_between_numbers(before: str, text: str, after: str, bounds: list[str]) -> str:
     kind = pa.decimal128(_MAX_DIGITS, 10)
     as_number = _joined(before, f"try_cast({text} AS DECIMAL({kind.precision}, {kind.scale}))", after, kind)
-    bounds = re.findall(NUMBER, before + after)
     if len(set(map(len, bounds))) != 1 or not all(re.fullmatch(r"[1-9]\d*", bound) for bound in bounds):
         return as_number
     begins_alike = f"regexp_like({text}, '^[0-9]{{{len(bounds[0])}}}[^0-9]')"
@@ -48,7 +50,7 @@ def _text_between_numbers(before: str, text: str, after: str) -> str:
 
 def _joined(before: str, subject: str, after: str, kind: pa.DataType) -> str:
     def typed(side: str) -> str:
-        return re.sub(VALUE, lambda value: _typed(value[0], kind), side, flags=re.IGNORECASE)
+        return _VALUE_OR_NAME.sub(lambda found: _typed(found[0], kind) if found[1] else found[0], side)
 
     return typed(before) + subject + typed(after)
 

@@ -180,6 +180,12 @@ MEANINGS = [
     ("CASE WHEN paid THEN share END = 0.1", [0]),
     ("paid IS NOT DISTINCT FROM 0.1 = share", [0, 1, 2]),
     ("code = 42 = true", [0]),
+    ("(0.1) = share AND share = ((0.1)) AND -share = - 0.1", [0]),
+    ("coalesce(share, 0.5) = 0.1 AND total * 0.1 < 0.10000000001", [0]),
+    ("code IN (42, born) AND share BETWEEN share AND 0.1", [0]),
+    ("code BETWEEN code AND code", [0, 1, 2]),
+    ("total IS NOT NULL = paid", [0]),
+    ("NOT paid IS DISTINCT FROM true IS TRUE", [0]),
     ("total = 1 OR total = 3000000000", [0]),
 ]
 
@@ -288,6 +294,12 @@ def test_doubtful_condition_deletes_nothing_until_it_is_corrected(
         delete_rows(str(tmp_path), condition)
     assert delta_table(tmp_path).version() == 0
     assert delete_rows(str(tmp_path), corrected) == deleted
+
+
+def test_long_conditions_are_applied(matches):
+    assert matches(f"code IN ({', '.join(map(str, range(10_000)))})") == [0]
+    assert matches(f"total IN ({'NULL, ' * 100} 1 + 1)") == [1]  # a pattern could take exponential time to fail
+    assert matches(" OR ".join(f"code = {number}" for number in range(1000))) == [0]
 
 
 def test_dry_run_counts_the_rows_and_warns_only_of_a_subscript_that_differs_in_spark(people, caplog):
