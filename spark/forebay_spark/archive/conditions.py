@@ -12,6 +12,7 @@ import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable, QueryBuilder, write_deltalake
 from numpy.typing import NDArray
 
+from forebay_spark.archive.condition_syntax import MALFORMED
 from forebay_spark.archive.condition_text import prepare
 from forebay_spark.archive.delta_actions import ENGINE
 from forebay_spark.archive.table import delta_errors
@@ -19,7 +20,6 @@ from forebay_spark.errors import StorageError
 
 _INDEX = "forebay_row_index"
 _SCRATCH = "forebay_scratch"
-_MALFORMED = "the condition is not one SQL expression: check its keywords and parentheses"
 _SPARK_COLUMN_ID = re.compile(r"#\d+L?")
 _DATE = re.compile(r"\d{4}-\d\d-\d\d")
 _SPARK_LITERAL = re.compile(rf"{_DATE.pattern}|(?<!\w)-?\d+")
@@ -91,7 +91,7 @@ def remaining_rows(rows: pa.Table, condition: str) -> NDArray[np.bool_]:
                 matches = pa.table(engine.execute(query).read_all())
         except StorageError as error:
             is_malformed = "ParserError" in str(error)  # its message points at the words around the condition
-            raise ConditionError(_MALFORMED if is_malformed else str(error)) from None
+            raise ConditionError(f"cannot apply the condition: {MALFORMED}" if is_malformed else str(error)) from None
         except ValueError as error:
             raise ConditionError(f"cannot apply the condition: {error}") from None
     stays = np.ones(len(rows), np.bool_)

@@ -21,7 +21,7 @@ import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable
 
 from forebay.util.plurals import Count
-from forebay_spark.archive.condition_text import can_skip_files, prepare
+from forebay_spark.archive.condition_text import skipping_predicate
 from forebay_spark.archive.conditions import check_condition
 from forebay_spark.archive.delta_actions import change_data_entry
 from forebay_spark.archive.delta_log import DeltaLog, Revision
@@ -101,10 +101,8 @@ class TableDeletion:
     def _candidates(self, table: DeltaTable, schema: pa.Schema) -> list[TableFile]:
         """Return the files that are not examined yet, unless their statistics rule out a match."""
         files = [each for each in table_files(table, self._root) if each.location not in self._clean]
-        condition = prepare(self._condition, schema.names)
-        if not can_skip_files(condition):
-            return files
         try:
+            condition = skipping_predicate(self._condition, schema.names)
             with delta_errors("skip files"):
                 names = {uri.rpartition("/")[2] for uri in table.file_uris(file_pruning_predicate=condition)}
         except (StorageError, ValueError):  # it skips files only by simple conditions

@@ -187,6 +187,18 @@ MEANINGS = [
     ("total IS NOT NULL = paid", [0]),
     ("NOT paid IS DISTINCT FROM true IS TRUE", [0]),
     ("total = 1 OR total = 3000000000", [0]),
+    ("paid IS DISTINCT FROM true AND total = 2", [1]),
+    ("paid IS DISTINCT FROM ((((NULL)))) OR total = 2", [0, 1]),
+    ("code = 40 + 2 AND code = CAST(42 AS INT)", [0]),
+    ("code = total + 41 OR total + 40 IN (code, born)", [0]),
+    ("code > total", [0, 1]),
+    ("code BETWEEN 40 AND born", [1]),
+    ("coalesce(code, 0) = 42 OR nullif(code, 42) IS NULL", [0]),
+    ("share IN (0.1, weight + 5) AND 0.1 BETWEEN share AND weight + 1 AND share = 0.05 * 2", [0]),
+    ("coalesce(ends, '2020-01-01') < '2021-01-01' AND coalesce(date, '2020-01-01') > '2021-01-01'", [2]),
+    ("element_at(array_concat(tags, tags), 3) = 'a' AND position('2' IN code) = 2", [0]),
+    ("code NOT LIKE '0%' AND code ~ '^4' AND total >> 1 = 0", [0]),
+    (r"code IN (E'it\'s = 1', 42)", [0]),
 ]
 
 
@@ -223,8 +235,9 @@ def matches(people):
 @pytest.mark.parametrize(("condition", "deleted"), MEANINGS)
 def test_comparison_means_the_same_wherever_it_stands(matches, condition, deleted):
     comparison = re.split(";| --", condition)[0]
-    # IS TRUE binds tighter than NOT, which then makes a null true.
-    contexts = [each for each in CONTEXTS if not (each.endswith("IS TRUE") and comparison.startswith("NOT"))]
+    # IS TRUE binds tighter than NOT and IS DISTINCT FROM, and would then apply to only a part.
+    is_divided = comparison.startswith("NOT") or "DISTINCT" in comparison
+    contexts = [each for each in CONTEXTS if not (each.endswith("IS TRUE") and is_divided)]
     wrapped = [each.format(comparison) for each in contexts]
     expected = f"position IN ({', '.join(map(str, [-1, *deleted]))})"
     differs = " OR ".join(f"coalesce(({each}), false) <> ({expected})" for each in wrapped)  # one query is cheaper
@@ -265,6 +278,10 @@ def test_column_may_have_the_name_of_a_keyword(name):
         assert remaining_rows(rows, condition.format(name)).tolist() == [False, True, True], condition
 
 
+def nested(condition, levels):
+    return "(" * levels + condition + ")" * levels
+
+
 @pytest.mark.parametrize(
     ("condition", "problem", "corrected", "deleted"),
     [
@@ -276,10 +293,11 @@ def test_column_may_have_the_name_of_a_keyword(name):
         ("total = 1) OR (total = 2", "and parentheses", "(total = 1) OR (total = 2)", 2),
         ("total - 1", "boolean", "total - 1 > 0", 1),
         ("42", "boolean", "code = 42", 1),
-        ("paid IS DISTINCT FROM true AND total = 2", "in parentheses", "(paid IS DISTINCT FROM true) AND total = 2", 1),
-        ("paid IS DISTINCT FROM 'true' AND paid", "in parentheses", "(paid IS DISTINCT FROM 'true') AND paid", 0),
-        ("paid IS NOT DISTINCT FROM (paid) OR paid", "in parentheses", "(paid IS NOT DISTINCT FROM (paid)) OR paid", 3),
-        ("paid IS DISTINCT FROM ((((NULL)))) OR paid", "in parentheses", "(paid IS DISTINCT FROM NULL) OR paid", 1),
+        ("code = 4 2", "check its keywords", "code = 42", 1),
+        ("total IN ()", "check its keywords", "total IN (1)", 1),
+        pytest.param("CASE " * 40 + "total", "check its keywords", "total = 1", 1, id="unfinished"),
+        pytest.param(nested("total = 1", 60), "35 levels", nested("code NOT BETWEEN 5 AND 7", 35), 2, id="deep"),
+        pytest.param(nested("total = 1", 1000), "35 levels", "total = 1", 1, id="very deep"),
         ("tags[0] = 'a'", r"use try_element_at\(ARRAY, 1\)", "try_element_at(tags, 1) = 'a'", 1),
         ("element_at(tags, 0) = 'a'", r"use try_element_at\(ARRAY, 1\)", "try_element_at(tags, 1) = 'a'", 1),
         ("random() < 2", "use only the values of a row", "total < 2", 1),
@@ -298,7 +316,7 @@ def test_doubtful_condition_deletes_nothing_until_it_is_corrected(
 
 def test_long_conditions_are_applied(matches):
     assert matches(f"code IN ({', '.join(map(str, range(10_000)))})") == [0]
-    assert matches(f"total IN ({'NULL, ' * 100} 1 + 1)") == [1]  # a pattern could take exponential time to fail
+    assert matches(f"CASE code {' '.join(f'WHEN {number} THEN true' for number in range(1000))} END") == [0]
     assert matches(" OR ".join(f"code = {number}" for number in range(1000))) == [0]
 
 
