@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Literal, cast
 from forebay.runtime.s3.access import S3Access
 from forebay.runtime.s3.client import RETRY_DELAYS, confirm_empty_listing, open_bucket
 from forebay.runtime.s3.clouds import CloudAccess
-from forebay.runtime.s3.errors import StorageError, converted
+from forebay.runtime.s3.errors import BUSY, StorageError, converted
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import lease
 from forebay_spark.storage.base import ConflictError, FileInfo, Storage, UnfencedError
@@ -39,8 +39,13 @@ class S3Storage(Storage):
         self._open_bucket = partial(open_bucket, access, location.bucket)
         # With the retries that suit a running job, a wrong endpoint would take minutes to report.
         self._store = self._open_bucket(retries=1)
-        if not self._has_objects(location):
-            confirm_empty_listing(self._store, f"{_key(location)}/", f"list {location}")
+        try:
+            self._check_server(location)
+        except StorageError as error:
+            if error.status not in BUSY:
+                raise
+            self._store = self._open_bucket()
+            self._check_server(location)
         self._store = self._open_bucket(request_bytes=SMALL_BYTES)
         self._without_retries = self._open_bucket(retries=0, request_bytes=SMALL_BYTES)
 
@@ -129,6 +134,10 @@ class S3Storage(Storage):
     def lock(self, directory: Location) -> AbstractContextManager[Callable[[], None]]:
         """Hold a lease."""
         return lease.hold_lease(self, directory, lease.DURATION)
+
+    def _check_server(self, location: Location) -> None:
+        if not self._has_objects(location):
+            confirm_empty_listing(self._store, f"{_key(location)}/", f"list {location}")
 
     def _put_if(self, file: Location, contents: memoryview, version: str | None) -> str:
         """Repeat a conditional write here, because obstore would not tell that a conflict followed a lost answer."""

@@ -134,6 +134,20 @@ def test_file_of_several_parts_appears_when_it_is_closed(root):
     assert storage.read(root / "large") == data
 
 
+@pytest.mark.parametrize("status", [429, 503])
+def test_busy_server_is_named_and_awaited(cloud, root, intercept, monkeypatch, status):
+    def refuse_at_first(request):
+        return refusals.pop() if refusals else forward(cloud.address, request)
+
+    monkeypatch.setattr("forebay.runtime.s3.client.RETRY_DELAYS", (0.001, 0.002))
+    refusals = [Response(status, {})] * 20
+    intercept(refuse_at_first)
+    with pytest.raises(StorageError, match=rf"is overloaded or unavailable, so try again later \(HTTP {status}\)"):
+        open_storage(None, root)
+    del refusals[4:]
+    assert open_storage(None, root).files(root) == []
+
+
 @ON_AZURE
 def test_lost_race_is_reported_without_a_retry(root, monkeypatch):
     storage = open_storage(None, root)

@@ -20,6 +20,8 @@ REMEDIES = {
     "RequestTimeTooSkewed": "correct this machine's clock",
 }
 DEFAULT_REMEDY = "check AWS_ENDPOINT_URL and that the server is running"
+BUSY = (HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.SERVICE_UNAVAILABLE)
+"""The statuses with which the clouds throttle a client."""
 _REMEDIES_BY_TEXT = {
     "InvalidCertificate": "name the server's CA in SSL_CERT_FILE, or on Kubernetes in the Secret's ca.crt",
     "builder error": "install the system's CA certificates, or name a file of them in SSL_CERT_FILE",
@@ -111,6 +113,8 @@ def _describe(text: str, action: str) -> OSError:
         return FileNotFoundError(f"cannot {action}: no such object")
     elif cloud and status in _DENIED:
         remedy = cloud.denied
+    elif status in BUSY:
+        remedy = "the server is overloaded or unavailable, so try again later"
     else:
         remedy = REMEDIES.get(code, endpoint_remedy(action))
     error = StorageError(f"cannot {action}: {remedy} ({f'HTTP {status} {code}'.strip()})")
