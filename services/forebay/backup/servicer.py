@@ -20,6 +20,8 @@ log = structlog.stdlib.get_logger(__name__)
 
 STALL_SECONDS = 60.0
 """Timeout for the client to accept one response."""
+STALLED = "the client did not read"
+"""Identifies the error after that timeout, which has no reason of its own."""
 
 
 class BackupServicer(BackupServiceServicer):
@@ -93,6 +95,6 @@ async def _send(context: Context, response: pb.BackupResponse) -> None:
         async with asyncio.timeout(STALL_SECONDS):
             await context.write(response)
     except TimeoutError as error:
-        raise BackupError(f"the client did not read for {STALL_SECONDS:g} s") from error
+        raise BackupError(f"{STALLED} for {STALL_SECONDS:g} s") from error
     except grpc.aio.InternalError as error:
         raise BackupError("the client disconnected") from error

@@ -5,6 +5,7 @@ import time
 from contextlib import closing
 from dataclasses import replace
 from io import BytesIO
+from unittest.mock import Mock
 
 import grpc
 import pytest
@@ -15,7 +16,9 @@ from forebay.backup import servicer
 from forebay.backup.export import BackupExport
 from forebay.backup.image import RETAINED
 from forebay.backup.reader import ArchiveReader
+from forebay.cli.backup.object_storage import upload_backup
 from forebay.cli.backup.save import back_up
+from forebay.cli.errors import CliError
 from forebay.cli.options import Output
 from forebay.msgstore import RealDisk
 from forebay.pb.backup.v1.backup_pb2 import BackupRequest
@@ -119,6 +122,26 @@ async def test_backup_is_aborted_when_its_client_stops_reading(store, stalled, m
     with pytest.raises(AioRpcError, match="did not read") as raised:
         await stall_again()
     assert raised.value.code() is grpc.StatusCode.ABORTED
+
+
+async def test_upload_names_its_location_when_that_is_too_slow(store, monkeypatch):
+    def write_slowly(data):
+        monkeypatch.setattr(servicer, "STALL_SECONDS", 0.2)
+        aborted.wait(0.5)
+
+    def warn(event, reason):
+        aborted.set()
+
+    aborted = threading.Event()
+    monkeypatch.setattr(servicer, "log", Mock(warning=warn))
+    await store.start()
+    with (store.data / "large").open("wb") as sparse:
+        sparse.truncate(1 << 30)
+    upload = Mock(write=write_slowly)
+    repository = Mock(location="gs://backups/main", begin=lambda info, reservation: upload)
+    with pytest.raises(CliError, match="the upload to gs://backups/main was too slow"):
+        await upload_backup(repository, store.address, None, None, None, Output.JSON)
+    upload.abort.assert_called_once()
 
 
 async def test_a_shutdown_aborts_a_backup(store, stalled):

@@ -18,12 +18,14 @@ from forebay.backup.archive import CHUNK_BYTES, BackupInfo
 from forebay.backup.errors import BackupError, LocationError
 from forebay.backup.reader import ArchiveReader
 from forebay.backup.repository import BackupRepository, Reservation
+from forebay.backup.servicer import STALL_SECONDS, STALLED
 from forebay.cli.backup.progress import TransferProgress
 from forebay.cli.backup.save import save_archive, stream_backup
-from forebay.cli.errors import InputError
+from forebay.cli.errors import CliError, InputError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json
 from forebay.cli.terminal import echo
+from forebay.runtime.errors import AbortedError
 from forebay.runtime.s3.transfer import Upload
 
 
@@ -76,9 +78,14 @@ async def upload_backup(
         if started is None:
             raise BackupError(f"the service at {address} sent no archive: check the address")
         backup = await asyncio.to_thread(repository.commit, *started)
-    except BaseException:
+    except BaseException as error:
         if started:
             started[1].abort()
+        if isinstance(error, AbortedError) and STALLED in str(error):
+            raise CliError(
+                f"the upload to {repository.location} was too slow: a part must take less than {STALL_SECONDS:g} s",
+                "Check the bandwidth to the server and its load, and run the backup again.",
+            ) from error
         raise
     deleted = await asyncio.to_thread(repository.prune, backup, *retention) if retention else []
     result = {"backup": backup.name, "location": repository.location, "bytes": backup.size, "deleted": len(deleted)}
