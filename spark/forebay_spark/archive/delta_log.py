@@ -29,7 +29,7 @@ from forebay_spark.archive.delta_protocol import check_removals, check_writable
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import sync
 from forebay_spark.archive.statistics import STATISTICS_PROPERTY, bounded_columns
-from forebay_spark.archive.table import LOG, check_table, commit_file, delta_errors, open_table
+from forebay_spark.archive.table import LOG, check_table, commit_file, delta_errors, open_table, write_checkpoint
 from forebay_spark.errors import BusyError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import delta_location
@@ -178,7 +178,7 @@ class DeltaLog:
         with self.latest() as table:
             file = self._destination.root / LOG / f"{table.version():020}.checkpoint.parquet"
             if not self._destination.storage.exists(file):
-                table.create_checkpoint()
+                write_checkpoint(table, self._destination.root, self._destination.spark)
                 self._synced = table.version() - 1
                 self._sync(table.version())
         return file

@@ -11,6 +11,7 @@ from urllib.parse import unquote
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 
+from forebay.runtime.s3.client import request_seconds
 from forebay.runtime.s3.errors import delta_problem
 from forebay_spark.archive.columns import PARTITION_COLUMNS, TABLE_SCHEMA, nullable
 from forebay_spark.archive.delta_protocol import check_readable
@@ -27,6 +28,8 @@ COMMIT_NAME = re.compile(r"\d{20}\.json")
 SCHEMA_PROPERTY = "forebay.schema"
 EVENT_TIME_PROPERTY = "forebay.eventTime"
 MAX_ERROR_LENGTH = 500
+CHECKPOINT_PART_BYTES = 10 << 20
+"""The most that deltalake sends in one request."""
 _DESCRIBED = ("position", "timestamp", "store", "incarnation")
 OWN_NAME = re.compile(r"part-([0-9a-f]{32}|[\dto-]+)\.parquet")
 """Matches the names of the job's own files, also of converted ones."""
@@ -76,6 +79,21 @@ def open_table(root: Location, spark: "SparkSession | None" = None) -> "DeltaTab
         table = DeltaTable(uri, storage_options=options)
     check_table(table, root)
     return table
+
+
+def write_checkpoint(table: "DeltaTable", root: Location, spark: "SparkSession | None") -> None:
+    """Summarize the loaded version. Call it within `delta_errors`.
+
+    deltalake limits a whole request to 30 seconds, which is too short for a large upload on a slow link. Only this
+    client gets more, so that the others still repeat a lost request soon.
+    """
+    from deltalake import DeltaTable
+
+    if not root.is_local:
+        uri, options = delta_location(root, spark)
+        patient = options | {"timeout": f"{request_seconds(CHECKPOINT_PART_BYTES):.0f}s"}
+        table = DeltaTable(uri, table.version(), storage_options=patient)
+    table.create_checkpoint()
 
 
 def check_table(table: "DeltaTable", root: Location) -> None:

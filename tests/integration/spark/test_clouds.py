@@ -4,6 +4,7 @@ import json
 import os
 import random
 import re
+import time
 from contextlib import ExitStack
 from datetime import timedelta
 from urllib.parse import parse_qs
@@ -14,7 +15,7 @@ from deltalake import DeltaTable
 
 from forebay_spark.__main__ import main
 from forebay_spark.archive import delete_rows, read_archive
-from forebay_spark.archive.delta_log import DeltaLog
+from forebay_spark.archive.delta_log import DeltaLog, create_table
 from forebay_spark.archive.delta_vacuum import Vacuum
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.table import open_table
@@ -146,6 +147,26 @@ def test_busy_server_is_named_and_awaited(cloud, root, intercept, monkeypatch, s
         open_storage(None, root)
     del refusals[4:]
     assert open_storage(None, root).files(root) == []
+
+
+def test_checkpoint_may_take_longer_than_other_requests(cloud, root, intercept, monkeypatch):
+    def slow_checkpoint(request):
+        if request.method == "PUT" and request.path.endswith("parquet"):
+            uploads.append(request.path)
+            time.sleep(1.5)
+        return forward(cloud.address, request)
+
+    def with_short_default(location, spark):
+        uri, options = delta_location(location, spark)
+        return uri, options | {"timeout": "1s"}
+
+    uploads = []
+    intercept(slow_checkpoint)
+    destination = Destination.open(root, None)
+    create_table(destination, [], [])
+    monkeypatch.setattr("forebay_spark.archive.table.delta_location", with_short_default)
+    assert destination.storage.exists(DeltaLog(destination).checkpoint())
+    assert len(uploads) == 1
 
 
 @ON_AZURE

@@ -79,11 +79,16 @@ def _open_cloud(access: CloudAccess, retries: int, request_bytes: int) -> "Bucke
     return store
 
 
+def request_seconds(request_bytes: int) -> float:
+    """Return the time that a request of some size may take until its answer begins."""
+    return TIMEOUT + request_bytes // MIN_BYTES_PER_SECOND
+
+
 def _client_options(url: str, request_bytes: int) -> "ClientConfig":
     return {
         "allow_http": url.startswith("http:"),
         "connect_timeout": timedelta(seconds=TIMEOUT),
-        "read_timeout": timedelta(seconds=TIMEOUT + request_bytes // MIN_BYTES_PER_SECOND),
+        "read_timeout": timedelta(seconds=request_seconds(request_bytes)),
         "timeout": _UNLIMITED,
         "pool_max_idle_per_host": "0",  # a server may close an idle connection just as it is reused
         **cast("ClientConfig", object_store_proxy_options(url)),
