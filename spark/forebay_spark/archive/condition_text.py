@@ -61,11 +61,12 @@ def has_array_subscript(condition: str) -> bool:
 
 
 def _read(condition: str, columns: Iterable[str]) -> Expression:
-    spellings = {name.upper(): name for name in columns}
+    spellings = {name.lower(): name for name in columns}  # in upper case, ß would equal ss
 
     def spelled(previous: str, token: str) -> str:
-        is_column = word(token) in spellings and word(token).isidentifier() and word(previous) != "."
-        return token.replace(token.strip(), spellings[word(token)]) if is_column else token
+        name = token.strip()
+        is_column = name.lower() in spellings and name.isidentifier() and word(previous) != "."
+        return token.replace(name, spellings[name.lower()]) if is_column else token
 
     return parse([spelled(*pair) for pair in pairwise(["", *tokenize(condition)])])
 

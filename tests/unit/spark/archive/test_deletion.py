@@ -199,6 +199,7 @@ MEANINGS = [
     ("element_at(array_concat(tags, tags), 3) = 'a' AND position('2' IN code) = 2", [0]),
     ("code NOT LIKE '0%' AND code ~ '^4' AND total >> 1 = 0", [0]),
     (r"code IN (E'it\'s = 1', 42)", [0]),
+    ("code = 42OR total = 5", [0]),
 ]
 
 
@@ -276,6 +277,12 @@ def test_column_may_have_the_name_of_a_keyword(name):
     ]
     for condition in conditions:
         assert remaining_rows(rows, condition.format(name)).tolist() == [False, True, True], condition
+
+
+def test_columns_that_are_alike_only_in_upper_case_are_told_apart():
+    rows = pa.table({"maße": [1, 2], "masse": [2, 1]})
+    assert remaining_rows(rows, "Maße = 1").tolist() == [False, True]
+    assert remaining_rows(rows, "Masse = 1").tolist() == [True, False]
 
 
 def nested(condition, levels):
