@@ -1,7 +1,8 @@
 """Prepares the text of a condition for deltalake's SQL engine, so that it selects the rows that its author means.
 
 - A name matches a column in any letter case, as in Spark.
-- The sides of every comparison get matching types, also in IN, BETWEEN and CASE. See `condition_values`.
+- The sides of every comparison get matching types, also in IN, BETWEEN, CASE, tuples and `array_contains`. See
+  `condition_values`.
 - `element_at` becomes a subscript. It counts from 1 in Spark too, whereas Spark's subscripts count from 0. Released
   programs rely on subscripts that count from 1 here, so only the index 0, which matches nothing, is refused.
 - Random values are refused, because a condition is evaluated more than once.
@@ -29,7 +30,15 @@ from forebay_spark.archive.condition_syntax import (
     tokenize,
     word,
 )
-from forebay_spark.archive.condition_values import ORDERINGS, Side, alternatives, comparison, equal_sides, is_value
+from forebay_spark.archive.condition_values import (
+    ORDERINGS,
+    Side,
+    alternatives,
+    comparison,
+    equal_sides,
+    equal_tuples,
+    is_value,
+)
 
 _CHOOSING_FUNCTIONS = {"COALESCE", "IFNULL", "NVL", "NULLIF"}
 _RANDOM_FUNCTIONS = {"RANDOM", "RAND", "UUID"}
@@ -91,6 +100,9 @@ class _Writer:
         match part:
             case Group():
                 return self._group(part)
+            case Comparison(left, operator, right) if _members(left) and operator not in ORDERINGS:
+                first, second = equal_tuples(self._sides(left), self._sides(right))
+                return f" {first} {operator} {second} "
             case Comparison(left, operator, right):
                 return f" {comparison(self._side(left), operator, self._side(right))} "
             case Membership():
@@ -102,10 +114,17 @@ class _Writer:
     def _side(self, expression: Expression) -> Side:
         return Side(_value(expression) or self.text(expression), self._type_of)
 
+    def _sides(self, expression: Expression) -> list[Side]:
+        return [self._side(each) for each in _members(expression) or [expression]]
+
     def _group(self, group: Group) -> str:
         function = word(group.function)
         if function in _CHOOSING_FUNCTIONS:
             items = alternatives([self._side(item) for item in group.items])
+        elif function in ("ARRAY_CONTAINS", "ARRAY_HAS") and len(group.items) == 2:
+            array = self.text(group.items[0])
+            element = Side(f"({array})[1]", self._type_of)
+            items = [array, self._side(group.items[1]).beside(element)]
         else:
             items = [self.text(item) for item in group.items]
         if function in ("ELEMENT_AT", "TRY_ELEMENT_AT") and len(items) == 2 and is_value(items[1]):
@@ -113,10 +132,10 @@ class _Writer:
         return f"{group.function}{group.opening}{', '.join(items)}{group.closing}"
 
     def _membership(self, membership: Membership) -> str:
-        subject = self._side(membership.subject)
+        subject = self._sides(membership.subject)
         lists = defaultdict(list)  # by the conversion that the subject needs
         for item in membership.items:
-            left, right = equal_sides(subject, self._side(item))
+            left, right = equal_tuples(subject, self._sides(item))
             lists[left].append(right)
         tests = [f"{left} IN ({', '.join(items)})" for left, items in lists.items()]
         return tests[0] if len(tests) == 1 else f"({' OR '.join(tests)})"
@@ -137,6 +156,14 @@ class _Writer:
         if len(subjects) == 1:
             return subjects.pop(), [right for _, right in pairs]
         return "", [f"({left}) = ({right})" for left, right in pairs]
+
+
+def _members(expression: Expression) -> list[Expression]:
+    """Return the members of a tuple such as `(tenant, id)`, or none for any other expression."""
+    match expression:
+        case [Group(items, "(", "")] if len(items) > 1:
+            return items
+    return []
 
 
 def _value(expression: Expression) -> str:

@@ -77,6 +77,16 @@ def equal_sides(left: Side, right: Side) -> tuple[str, str]:
     return left.beside(right), right.beside(left)
 
 
+def equal_tuples(left: Sequence[Side], right: Sequence[Side]) -> tuple[str, str]:
+    """Return the texts of two tuples, or single sides, that are tested for equality. Raises `ValueError`."""
+    if len(left) != len(right):
+        raise ValueError(f"it compares {len(left)} with {len(right)} values: give both sides the same number")
+    if len(left) == 1:
+        return equal_sides(left[0], right[0])
+    lefts, rights = zip(*map(equal_sides, left, right), strict=True)
+    return f"struct({', '.join(lefts)})", f"struct({', '.join(rights)})"  # no CAST may begin a plain tuple
+
+
 def comparison(left: Side, operator: str, right: Side) -> str:
     """Return the text that compares two sides."""
     if operator in ORDERINGS and left.is_text and right.is_number:

@@ -200,6 +200,9 @@ MEANINGS = [
     ("code NOT LIKE '0%' AND code ~ '^4' AND total >> 1 = 0", [0]),
     (r"code IN (E'it\'s = 1', 42)", [0]),
     ("code = 42OR total = 5", [0]),
+    ("(total, code) IN ((1, 42), (2, 42)) OR (total, code) = (2, 42)", [0]),
+    ("(share, paid) = (0.1, 1)", [0]),
+    ("array_contains([code], 42)", [0]),
 ]
 
 
@@ -301,6 +304,7 @@ def nested(condition, levels):
         ("total - 1", "boolean", "total - 1 > 0", 1),
         ("42", "boolean", "code = 42", 1),
         ("code = 4 2", "check its keywords", "code = 42", 1),
+        ("(total, code) IN (1, 42)", "2 with 1 values", "(total, code) IN ((1, 42))", 1),
         ("total IN ()", "check its keywords", "total IN (1)", 1),
         pytest.param("CASE " * 40 + "total", "check its keywords", "total = 1", 1, id="unfinished"),
         pytest.param(nested("total = 1", 60), "35 levels", nested("code NOT BETWEEN 5 AND 7", 35), 2, id="deep"),
