@@ -11,12 +11,13 @@ from typing import TypeAlias
 
 MALFORMED = "it is not one SQL expression: check its keywords and parentheses, and nest at most 35 levels"
 TEXT = r"'(?:[^']|'')*'"
+DATE = r"\d{4}-\d\d-\d\d"
 UNSIGNED = r"(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][-+]?\d{1,3})?"
 
 _TOKEN = re.compile(
     r"(?P<space>(?:\s+|--[^\n]*|/\*.*?\*/)*)"
     rf"""(?P<text>[eE]'(?:[^'\\]|\\.|'')*'|{TEXT}|"[^"]*"|`[^`]*`|\$\$.*?\$\$"""
-    rf"|{UNSIGNED}|\w+|<=>|[<>!=]=|<[<>@]|[->=@]>|.|\Z)",
+    rf"|{DATE}|{UNSIGNED}|\w+|<=>|[<>!=]=|<[<>@]|[->=@]>|.|\Z)",
     re.DOTALL,
 )
 _CLOSING = {"(": ")", "[": "]", "{": "}"}

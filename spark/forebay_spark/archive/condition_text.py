@@ -5,6 +5,7 @@
   `condition_values`.
 - `element_at` becomes a subscript. It counts from 1 in Spark too, whereas Spark's subscripts count from 0. Released
   programs rely on subscripts that count from 1 here, so only the index 0, which matches nothing, is refused.
+- Typing errors that the engine accepts with another meaning are refused: `1 < n < 5`, and a date without quotes.
 - Random values are refused, because a condition is evaluated more than once.
 - deltalake skips files only by comparisons with quoted text. It converts any other value to the column's type first,
   and so takes `n < 1.5` for `n < 1`. An integer can be quoted if it is tested for equality.
@@ -18,6 +19,7 @@ from itertools import pairwise
 import pyarrow as pa  # type: ignore[import-untyped]
 
 from forebay_spark.archive.condition_syntax import (
+    DATE,
     MALFORMED,
     TEXT,
     Case,
@@ -56,6 +58,9 @@ def prepare(condition: str, columns: Iterable[str], type_of: Callable[[str], pa.
         raise ValueError("an array has no element 0: use try_element_at(ARRAY, 1) for the first one")
     if any(name in _RANDOM_FUNCTIONS and after == "(" for name, after in pairwise(map(word, tokens))):
         raise ValueError("it has a random value: use only the values of a row")
+    for token in map(word, tokens):
+        if re.fullmatch(DATE, token):
+            raise ValueError(f"{token} would be a subtraction: write a date as '{token}'")
     return text
 
 
@@ -100,6 +105,10 @@ class _Writer:
         match part:
             case Group():
                 return self._group(part)
+            case Comparison([Comparison(operator=first)], second) if (
+                first[0] == second[0] and {first, second} <= ORDERINGS
+            ):
+                raise ValueError(f"A {first} B {second} C is no range in SQL: write A {first} B AND B {second} C")
             case Comparison(left, operator, right) if _members(left) and operator not in ORDERINGS:
                 first, second = equal_tuples(self._sides(left), self._sides(right))
                 return f" {first} {operator} {second} "

@@ -7,6 +7,7 @@ deltalake's queries convert both sides to a common type instead, which selects w
 - They compare no boolean with a number or a text, and no time or date with its number of microseconds or days.
 - They convert a text to a number, and fail if it is none. Here a number equals only the same text, and
   is neither greater nor less than a text that is no number. That also holds for a number that is computed.
+  An integer such as `042` or `+42` could mean two texts, and is refused.
 
 One kind of text is ordered although it is no number: that which begins with as many digits as the bound has. Released
 programs select dates with `born < 2020`, and for such digits the orders of texts and of numbers agree.
@@ -136,7 +137,11 @@ def _typed(value: str, kind: pa.DataType) -> str:
 def _number(value: str, kind: pa.DataType) -> str:
     is_integer = value.lstrip("-+").isdecimal()
     if kind in _TEXT_TYPES:
-        return f"'{int(value) if is_integer else value}'"
+        if is_integer and value != str(int(value)):
+            raise ValueError(f"{value} is compared with text: write '{value}' or '{int(value)}'")
+        return f"'{value}'"
+    if kind == pa.date32() and re.fullmatch(r"(?:19|20)\d{6}", value):
+        raise ValueError(f"{value} would be a number of days: write a date as '{value[:4]}-{value[4:6]}-{value[6:]}'")
     if kind == pa.float32():
         return f"CAST('{value}' AS FLOAT)"
     if pa.types.is_decimal(kind) or pa.types.is_integer(kind):

@@ -12,7 +12,7 @@ import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable, QueryBuilder, write_deltalake
 from numpy.typing import NDArray
 
-from forebay_spark.archive.condition_syntax import MALFORMED
+from forebay_spark.archive.condition_syntax import DATE, MALFORMED
 from forebay_spark.archive.condition_text import prepare
 from forebay_spark.archive.delta_actions import ENGINE
 from forebay_spark.archive.table import delta_errors
@@ -21,11 +21,10 @@ from forebay_spark.errors import StorageError
 _INDEX = "forebay_row_index"
 _SCRATCH = "forebay_scratch"
 _SPARK_COLUMN_ID = re.compile(r"#\d+L?")
-_DATE = re.compile(r"\d{4}-\d\d-\d\d")
-_SPARK_LITERAL = re.compile(rf"{_DATE.pattern}|(?<!\w)-?\d+")
+_SPARK_LITERAL = re.compile(rf"{DATE}|(?<!\w)-?\d+")
 _SPARK_TOKEN = re.compile(r"[(),]|[^ (),]+")
 _EXACT_SPARK_TOKEN = re.compile(
-    rf"<=>|[<>]=?|=|[(),]|AND|OR|NOT|IN|true|false|0|-?[1-9]\d*|{_DATE.pattern}|[A-Za-z_]\w*{_SPARK_COLUMN_ID.pattern}"
+    rf"<=>|[<>]=?|=|[(),]|AND|OR|NOT|IN|true|false|0|-?[1-9]\d*|{DATE}|[A-Za-z_]\w*{_SPARK_COLUMN_ID.pattern}"
 )
 """delta-spark logs literals without quotes, so that a string can pass for a column, a number or a subtraction."""
 
