@@ -5,6 +5,7 @@ deltalake's queries convert both sides to a common type instead, which selects w
 - They read a fraction as a DOUBLE. That differs from the FLOAT 0.1, and cannot tell long decimals or integers apart.
 - They read a time in nanoseconds, which cover only the years 1678 to 2261.
 - They compare no boolean with a number or a text, and no time or date with its number of microseconds or days.
+  A number that looks like a year, a date or another unit is refused, because `>` would match every row.
 - They convert a text to a number, and fail if it is none. Here a number equals only the same text, and
   is neither greater nor less than a text that is no number. That also holds for a number that is computed.
   An integer such as `042` or `+42` could mean two texts, and is refused.
@@ -26,6 +27,8 @@ ORDERINGS = {"<", "<=", ">", ">="}
 _NUMBER = re.compile(rf"[-+]?{UNSIGNED}")
 _VALUE = re.compile(rf"(?:DATE|TIMESTAMP)?{TEXT}|{_NUMBER.pattern}|NULL|TRUE|FALSE", re.IGNORECASE)
 _FRACTION = re.compile(r" ?\d*\.\d+")
+_YEAR_OR_DAY = r"(?:19|20)\d\d(?:\d{4})?"
+_SECONDS_OR_MILLISECONDS = r"\d{10}|\d{13}"
 _MAX_DIGITS = 38
 _TEXT_TYPES = pa.string(), pa.large_string(), pa.string_view()
 _BOOLEANS = {"false": "0", "true": "1"}
@@ -140,8 +143,11 @@ def _number(value: str, kind: pa.DataType) -> str:
         if is_integer and value != str(int(value)):
             raise ValueError(f"{value} is compared with text: write '{value}' or '{int(value)}'")
         return f"'{value}'"
-    if kind == pa.date32() and re.fullmatch(r"(?:19|20)\d{6}", value):
-        raise ValueError(f"{value} would be a number of days: write a date as '{value[:4]}-{value[4:6]}-{value[6:]}'")
+    if kind == pa.date32() and re.fullmatch(_YEAR_OR_DAY, value):
+        date = f"{value[:4]}-{value[4:6] or '01'}-{value[6:] or '01'}"
+        raise ValueError(f"{value} would be a number of days: write a date as '{date}'")
+    if pa.types.is_timestamp(kind) and re.fullmatch(f"{_YEAR_OR_DAY}|{_SECONDS_OR_MILLISECONDS}", value):
+        raise ValueError(f"{value} would be microseconds, and so in 1970: write a time as '2026-03-01T12:00:00Z'")
     if kind == pa.float32():
         return f"CAST('{value}' AS FLOAT)"
     if pa.types.is_decimal(kind) or pa.types.is_integer(kind):
