@@ -71,7 +71,8 @@ async def pods(tmp_path):
 def shared_valkey() -> Iterator[Valkey]:
     """Run one Valkey for all tests."""
     with asyncio.Runner() as runner:
-        context = run_valkey()
+        # The first use of each command would allocate a histogram, which a test of memory would take for its own.
+        context = run_valkey("--latency-tracking", "no")
         yield runner.run(context.__aenter__())
         runner.run(context.__aexit__(None, None, None))
 
