@@ -13,6 +13,7 @@ from pika.spec import Basic, Confirm, Connection
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.access.principal import UNRESTRICTED
 from forebay.store.grpc.servicer import StoreServicer
+from forebay.store.queueing.commit.schedule import CommitSchedule
 from forebay.store.queueing.publishing.messages import read_batch
 from support.store.amqp_peer import AmqpPeer
 from support.store.broker import BrokerHarness
@@ -31,6 +32,12 @@ OPTIONS = {
     "single active consumer": ({"single_active_consumer": True}, 0),
 }
 """The settings of a queue, and the further calls that they may take."""
+
+
+@pytest.fixture(autouse=True)
+def no_timed_commits(monkeypatch):
+    """On a slow machine, acknowledgements would get a commit of their own before the next message arrives."""
+    monkeypatch.setattr(CommitSchedule, "_on_timer", lambda schedule: None)
 
 
 @contextmanager
