@@ -16,6 +16,8 @@ from support.peers.valkey import run_cluster, run_valkey
 from support.spill.acl import documented_user
 from support.spill.compacting import compact
 
+pytestmark = pytest.mark.slow
+
 ENTRIES = [b"%04d" % number for number in range(20)]
 
 
