@@ -32,6 +32,7 @@ from typing import Any
 
 from deltalake import DeltaTable, Schema
 
+from forebay_spark.archive.condition_syntax import tokenize
 from forebay_spark.archive.conditions import ConditionError, check_condition, logged_deletion
 from forebay_spark.archive.delta_actions import Entry, add_entry, logged_path
 from forebay_spark.archive.delta_records import Records, read_record, recorded_queue
@@ -148,7 +149,8 @@ class OverwrittenCommit:
                 check_condition(table_schema(table), condition)
                 until = last_receipt(self._destination, map(self._location, _actions(entries, "remove")))
                 until = until or datetime.fromtimestamp((until_ms or 0) / 1000, UTC)
-                self.deletions.add(f"({condition}\n) AND (timestamp IS NULL OR timestamp <= '{until.isoformat()}')")
+                expression = "".join(tokenize(condition))  # without comments and a final semicolon
+                self.deletions.add(f"({expression}) AND (timestamp IS NULL OR timestamp <= '{until.isoformat()}')")
                 return True
         return False
 

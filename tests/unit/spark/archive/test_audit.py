@@ -227,10 +227,11 @@ def test_overwritten_deletion_is_repeated(table, ledger, tmp_path):
     assert positions(table) == [0, 2]
 
 
-def test_deletion_that_an_optimize_overwrites_is_repeated_without_later_messages(table, ledger):
+@pytest.mark.parametrize("ending", ["", " -- odd rows", "; -- odd rows"])
+def test_deletion_that_an_optimize_overwrites_is_repeated_without_later_messages(table, ledger, ending):
     commit_rows(table, ledger, [1, 2])
     with overwriting(table, lambda other: other.optimize.compact()):
-        delete_rows(table.root, "position % 2 = 1")
+        delete_rows(table.root, f"position % 2 = 1{ending}")
         commit_rows(table, ledger, [3], seconds=0.000001)
     assert positions(table) == [0, 1, 2, 3]
     assert (gaps(table), positions(table)) == ([], [0, 2, 3])
