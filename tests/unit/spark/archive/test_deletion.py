@@ -282,7 +282,7 @@ def test_column_may_have_the_name_of_a_keyword(name):
         assert remaining_rows(rows, condition.format(name)).tolist() == [False, True, True], condition
 
 
-def test_columns_that_are_alike_only_in_upper_case_are_told_apart():
+def test_column_name_with_sharp_s_does_not_match_one_with_ss():
     rows = pa.table({"maße": [1, 2], "masse": [2, 1]})
     assert remaining_rows(rows, "Maße = 1").tolist() == [False, True]
     assert remaining_rows(rows, "Masse = 1").tolist() == [True, False]
