@@ -83,11 +83,17 @@ def installed(name):
 @pytest.fixture
 async def busy(server):
     """A Store with a monitor, an administrator, and a consumer that holds one of two messages."""
-    server.listen("management")
+
+    async def has_memory_limit():
+        async with aiohttp.request("GET", f"http://monitor:monitor@127.0.0.1:{port}/api/nodes") as response:
+            return "mem_limit" in (await response.json())[0]
+
+    port = server.listen("management")
     server.user("monitor", "monitor", permissions=[{}], tags=["monitoring"], rabbitmqTags=True)
     server.users["guest"] |= {"tags": ["administrator"], "rabbitmqTags": True, "limits": {"maxChannels": 77}}
     server.policy("cap", "^orders$", maxLength=9)
     await server.start()
+    await eventually(has_memory_limit)  # it takes effect at the next check of the memory
     with connect(server) as connection:
         channel = connection.channel(7)
         channel.confirm_delivery()
