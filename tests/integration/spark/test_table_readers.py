@@ -11,7 +11,7 @@ from forebay_spark.archive import read_archive
 from support.common.archives import extract_all
 from support.common.environment import CHECKOUT, SCALE, SEED
 from support.spark.archives import committed_files, delta_table, run_archive
-from support.spark.random_tables import SCHEMA, encode, random_filters, random_rows, wrong_answers
+from support.spark.random_tables import SCHEMA, encode, native_dataset, random_filters, random_rows, wrong_answers
 
 pytestmark = pytest.mark.slow
 
@@ -72,7 +72,7 @@ def test_the_manuals_readers_work_straight_after_a_delete(table):
 
 def test_the_next_run_repairs_a_table_of_release_0_3(store, tmp_path):
     def counts():
-        table = duckdb.from_arrow(delta_table(tmp_path).to_pyarrow_dataset())
+        table = duckdb.from_arrow(native_dataset(tmp_path))
         conditions = "region = 'eu'", "total > 2", "celsius < 5", "paid", "address = 'orders'"
         return [len(table.filter(condition).select("position").fetchall()) for condition in conditions]
 

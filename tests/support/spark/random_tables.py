@@ -11,6 +11,7 @@ import duckdb
 import polars as pl
 import pyarrow as pa
 import pyarrow.dataset as ds
+from pyarrow.fs import LocalFileSystem, SubTreeFileSystem
 
 from support.spark.archives import delta_table
 
@@ -108,9 +109,14 @@ def random_filters(generator, comparisons):
     return filters
 
 
+def native_dataset(lake):
+    """Read without deltalake's own file system, whose threads need the GIL and can block DuckDB's scan for good."""
+    return delta_table(lake).to_pyarrow_dataset(filesystem=SubTreeFileSystem(str(lake), LocalFileSystem()))
+
+
 def wrong_answers(lake, rows, filters):
     """Yield the filters that a reader without a JVM gets wrong."""
-    dataset = delta_table(lake).to_pyarrow_dataset()
+    dataset = native_dataset(lake)
     frame = pl.scan_delta(str(lake))
     for each in filters:
         literal = pa.array([each.value], dataset.schema.field(each.column).type)
