@@ -54,10 +54,12 @@ async def test_listener_binds_once_the_port_becomes_free(listeners, occupied, cl
     addresses = listen_addresses(occupied)
     await listeners.listen(addresses, *LISTEN_OPTIONS)
     udp = listeners.udp_port
-    await clock.run(BIND_BACKOFF.first)
+    await eventually(lambda: clock.sleepers)
+    clock.advance(BIND_BACKOFF.first)
+    await eventually(lambda: clock.sleepers)  # the first retry has returned from its thread
     assert list(listeners.problems) == ["http"], "it is not free yet"
     occupied.close()
-    await clock.run(BIND_BACKOFF.longest)
+    clock.advance(BIND_BACKOFF.longest)
     await eventually(lambda: listeners.http_port)
     assert (listeners.problems, listeners.http_port, listeners.udp_port) == ({}, addresses.http.port, udp)
 
