@@ -167,7 +167,7 @@ async def test_message_that_a_crashed_queue_has_saved_keeps_its_id(store):
     crashed = process.live
     crashed.crash(RuntimeError("a defect"))
     assert await publisher.outcomes(1) == [REFUSED]
-    # Small steps, so that the window does not end while a thread reads the queue.
+    # Advance in small steps, so that the deduplication window does not end while a thread reads the queue.
     await store.until(lambda: store.clock.advance(0.005) or process.live not in (None, crashed))
     await send(store, with_ids("a"))
     assert await stored(store) == "a"

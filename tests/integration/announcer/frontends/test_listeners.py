@@ -90,7 +90,8 @@ async def test_stopped_listeners_do_not_retry_binding(listeners, occupied, clock
     await listeners.stop()
     occupied.close()
     await clock.run(2 * BIND_BACKOFF.longest)
-    assert (listeners.problems, listeners.http_port, listeners.udp_port) == ({}, None, None)
+    async with listeners._lock:  # a retry would hold it until its thread has returned
+        assert (listeners.problems, listeners.http_port, listeners.udp_port) == ({}, None, None)
 
 
 async def test_cancelled_bind_releases_its_port():
