@@ -32,7 +32,7 @@ class _Blocked(NamedTuple):
 class ConduitWriter:
     """Orders the writes to one conduit and queues those that wait for window space."""
 
-    __slots__ = ("_blocked", "_full_at", "companions", "conduit", "delays_local")
+    __slots__ = ("_blocked", "_full_at", "_tried_base", "companions", "conduit", "delays_local")
 
     def __init__(self, conduit: TransmitConduit) -> None:
         self.conduit = conduit
@@ -43,6 +43,8 @@ class ConduitWriter:
         self._blocked: deque[_Blocked] = deque()
         self._full_at = -1
         """The window's free bytes when it was last found full."""
+        self._tried_base = -1
+        """The window's base before that attempt. Another thread may have freed the space that `_full_at` shows."""
 
     @property
     def blocked(self) -> bool:
@@ -69,7 +71,8 @@ class ConduitWriter:
         """Time of the next work: immediately if writes are waiting and the window has gained space."""
         if not self.blocked:
             return self.conduit.due
-        if self.conduit.window.free_samples and self.conduit.window.free_bytes != self._full_at:
+        window = self.conduit.window
+        if window.free_samples and (window.free_bytes != self._full_at or window.base != self._tried_base):
             return -inf
         return min(self.conduit.due, min((each.write.deadline for each in self._blocked), default=inf))
 
@@ -135,6 +138,7 @@ class ConduitWriter:
         """Write items that passed `check`. Those that do not fit wait until `deadline`."""
         write = Write(items, deadline)
         if not self.blocked:
+            self._tried_base = self.conduit.window.base
             write.written = self.put(encoder, items, now, origin, large=large)
             if write.written < len(items):
                 self._full_at = self.conduit.window.free_bytes
@@ -164,6 +168,7 @@ class ConduitWriter:
                 self.companions.clear()
                 self.delays_local = False
             return
+        self._tried_base = self.conduit.window.base
         self.conduit.proceed(now)
         for late in [each for each in blocked if each.write.deadline <= now]:
             blocked.remove(late)

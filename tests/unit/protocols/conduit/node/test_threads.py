@@ -6,6 +6,7 @@ from threading import Event
 import pytest
 
 from forebay.protocols.conduit.conduits.settings import ConduitSettings
+from forebay.protocols.conduit.conduits.transmit import TransmitConduit
 from forebay.protocols.conduit.session.peer import PeerState
 from support.conduit.simulated_network import SimNet, numbered
 
@@ -104,6 +105,36 @@ def test_blocked_writer_does_not_stop_receiving():
     samples = numbered(50)
     two.write(two.publish(RID), *samples)
     net.run_until(lambda: one.received[RID] == samples)
+
+
+@pytest.mark.parametrize("is_resumed", [False, True])
+def test_write_continues_if_the_window_is_freed_just_after_it_was_found_full(monkeypatch, is_resumed):
+    net = SimNet()
+    one, two = net.start("one", conduit=SMALL, lease=0.0), net.start("two", conduit=SMALL, lease=0.0)
+    two.subscribe(RID)
+    net.run_until(lambda: one.node.declarations.subscribers(RID))
+    publisher, samples = one.publish(RID), numbered(2 * SMALL.window_samples)
+    net.run(1.0)
+    first = len(samples) if is_resumed else SMALL.window_samples
+    one.node.write(publisher, samples[:first], net.now)
+    answers = [answer for sent in one.node.outgoing() for answer in two.node.receive(sent.datagram, "one", net.now)]
+    assert answers
+    drain = TransmitConduit.drain
+
+    def drain_and_receive(conduit):
+        """Act as a receiver thread that runs at this point."""
+        drain(conduit)
+        while answers:
+            one.node.receive(answers.pop(0).datagram, "two", net.now)
+
+    monkeypatch.setattr(TransmitConduit, "drain", drain_and_receive)
+    if is_resumed:
+        one.node.housekeep(net.now)
+    else:
+        one.node.write(publisher, samples[first:], net.now)
+    assert not answers
+    assert one.node.transmission.due() <= net.now
+    net.run_until(lambda: two.received[RID] == samples)
 
 
 def test_an_expired_peer_is_kept_until_its_receiver_is_done(pool, blocking_handler):
