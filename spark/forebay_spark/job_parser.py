@@ -18,11 +18,11 @@ _PARSERS: dict[Kind, Callable[[str], object] | str] = {
     Kind.LOCATION: arguments.location,
     Kind.PROPERTY: arguments.spark_property,
     # These are imported only by the jobs that need them.
-    Kind.COUNT: "forebay_spark.archive.arguments:row_count",
-    Kind.TIME_ZONE: "forebay_spark.archive.arguments:time_zone",
-    Kind.COLUMNS: "forebay_spark.archive.arguments:table_columns",
-    Kind.DESCRIPTOR_SET: "forebay_spark.archive.arguments:descriptor_set",
-    Kind.STATUS_ADDRESS: "forebay_spark.archive.reporting:destination",
+    Kind.COUNT: "forebay_spark.archive.job.arguments:row_count",
+    Kind.TIME_ZONE: "forebay_spark.archive.job.arguments:time_zone",
+    Kind.COLUMNS: "forebay_spark.archive.job.arguments:table_columns",
+    Kind.DESCRIPTOR_SET: "forebay_spark.archive.job.arguments:descriptor_set",
+    Kind.STATUS_ADDRESS: "forebay_spark.archive.job.reporting:destination",
     Kind.DAY: "forebay_spark.jobs.backfill:day",
     Kind.RATE: "forebay_spark.jobs.replay:rate",
 }

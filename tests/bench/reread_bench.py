@@ -19,8 +19,8 @@ import pyarrow.compute as pc
 from bench.common import ratio_line, scratch_directory
 from forebay.api.table_schema import parse_schema
 from forebay_spark.archive.columns import TIMESTAMP, conform, file_schema, full_schema
-from forebay_spark.archive.delta_actions import add_action
-from forebay_spark.archive.delta_log import create_table
+from forebay_spark.archive.delta.actions import add_action
+from forebay_spark.archive.delta.log import create_table
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import FileWriter, verify_files
 from forebay_spark.archive.reading import microseconds

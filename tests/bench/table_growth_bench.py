@@ -16,7 +16,7 @@ from deltalake import DeltaTable
 
 from bench.common import scratch_directory
 from forebay_spark.archive.columns import TABLE_SCHEMA
-from forebay_spark.archive.delta_actions import add_action, append_entries
+from forebay_spark.archive.delta.actions import add_action, append_entries
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.table import commit_file, table_schema
 from forebay_spark.bodies.parsing import parse_bodies

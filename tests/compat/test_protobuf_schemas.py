@@ -7,7 +7,7 @@ import pytest
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto, FileDescriptorSet
 
 from forebay.api.message_type import MessageType
-from forebay_spark.archive.schema_history import BodySchema, SchemaHistory
+from forebay_spark.archive.schemas.history import BodySchema, SchemaHistory
 from forebay_spark.bodies.parsing import parse_bodies
 from support.common.environment import DATA
 from support.spark.real_protobuf import ten_spans

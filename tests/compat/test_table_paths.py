@@ -4,9 +4,9 @@ import pyarrow as pa
 import pytest
 
 from compat.fixtures import unpack
-from forebay_spark.archive.delta_log import DeltaLog
-from forebay_spark.archive.delta_maintenance import Maintenance
+from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.maintenance.housekeeping import Maintenance
 from forebay_spark.archive.replay_key import read_marks
 from forebay_spark.runtime.locations import Location
 from support.common.environment import DATA

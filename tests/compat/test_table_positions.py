@@ -5,7 +5,7 @@ import time
 import pyarrow.parquet as pq
 
 from compat.fixtures import unpack
-from forebay_spark.archive.delta_log import DeltaLog
+from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination
 from forebay_spark.runtime.locations import Location
 from support.common.environment import DATA

@@ -2,7 +2,7 @@
 
 import tarfile
 
-from forebay_spark.archive.schema_history import SchemaHistory
+from forebay_spark.archive.schemas.history import SchemaHistory
 from support.common.archives import extract_all
 from support.common.environment import CHECKOUT
 from support.spark.archives import delta_table

@@ -7,17 +7,17 @@ from dataclasses import replace
 from deltalake.transaction import AddAction
 
 from forebay_spark.archive.columns import TABLE_SCHEMA
-from forebay_spark.archive.delta_actions import add_action
-from forebay_spark.archive.delta_archive import check_table_location, has_commits
-from forebay_spark.archive.delta_log import DeltaLog, create_table
-from forebay_spark.archive.delta_records import write_record
-from forebay_spark.archive.delta_schema import apply_options
-from forebay_spark.archive.delta_settings import TableOptions
+from forebay_spark.archive.delta.actions import add_action
+from forebay_spark.archive.delta.archive import check_table_location, has_commits
+from forebay_spark.archive.delta.log import DeltaLog, create_table
+from forebay_spark.archive.delta.records import write_record
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import FOOTER_READERS, read_footer
 from forebay_spark.archive.parquet_archive import ParquetLedger, date_of
 from forebay_spark.archive.parts import Part, find_parts
 from forebay_spark.archive.progress import WORK, ArchiveError, QueueLayout, parquet_queues
+from forebay_spark.archive.schemas.changes import apply_options
+from forebay_spark.archive.schemas.settings import TableOptions
 from forebay_spark.archive.sources import DEFAULT_STORE
 from forebay_spark.archive.table import table_files
 from forebay_spark.errors import BusyError, OptionError

@@ -6,11 +6,11 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Protocol, Self, TypeVar
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay_spark.archive.expressions import EvaluatorCache
 from forebay_spark.archive.files import DataFile, Target, verify_files
 from forebay_spark.archive.gaps import Gap
 from forebay_spark.archive.progress import Progress, QueueLayout
-from forebay_spark.archive.rows import TableRows
+from forebay_spark.archive.schemas.expressions import EvaluatorCache
+from forebay_spark.archive.schemas.rows import TableRows
 from forebay_spark.archive.sources import Source
 from forebay_spark.archive.tasks import MergeTask, RowTask, SparkRunner, TaskRunner, run_here
 from forebay_spark.errors import JobError

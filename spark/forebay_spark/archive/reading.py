@@ -11,7 +11,7 @@ from pyspark.sql import functions as sql
 from pyspark.sql.types import DateType, StructField, StructType
 
 from forebay_spark.archive.columns import TABLE_SCHEMA, optional_fields
-from forebay_spark.archive.delta_protocol import quoted
+from forebay_spark.archive.delta.protocol import quoted
 from forebay_spark.archive.parts import Part, current_parts, find_parts
 from forebay_spark.archive.progress import (
     DATE_PREFIX,
@@ -203,7 +203,7 @@ def select_files(spark: SparkSession | None, root: Location, queues: Collection[
 def _select_from_table(
     spark: SparkSession | None, storage: Storage, root: Location, queues: Collection[str], times: TimeRange
 ) -> Selection:
-    from forebay_spark.archive.delta_records import largest_body  # tasks need not import deltalake
+    from forebay_spark.archive.delta.records import largest_body  # tasks need not import deltalake
 
     table = open_table(root, spark)
     listed, by_receipt = table_files(table, root), not event_time(table)

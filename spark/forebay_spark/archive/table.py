@@ -14,7 +14,7 @@ import pyarrow.compute as pc  # type: ignore[import-untyped]
 from forebay.runtime.s3.client import request_seconds
 from forebay.runtime.s3.errors import delta_problem
 from forebay_spark.archive.columns import PARTITION_COLUMNS, TABLE_SCHEMA, nullable
-from forebay_spark.archive.delta_protocol import check_readable
+from forebay_spark.archive.delta.protocol import check_readable
 from forebay_spark.errors import OptionError, StorageError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import Storage, delta_location

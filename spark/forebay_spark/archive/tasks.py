@@ -25,7 +25,7 @@ from forebay_spark.archive.columns import (
 )
 from forebay_spark.archive.files import FileWriter, Target, WrittenFile, open_parquet, read_batches
 from forebay_spark.archive.progress import ArchiveError
-from forebay_spark.archive.rows import REJECTED, TableRows
+from forebay_spark.archive.schemas.rows import REJECTED, TableRows
 from forebay_spark.archive.sources import Source
 from forebay_spark.connector.partitions import RangePartition, read_partition
 from forebay_spark.connector.replay_marks import ReplayMarks

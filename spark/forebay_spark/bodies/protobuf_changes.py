@@ -30,7 +30,7 @@ from forebay.api.table_schema import (
     format_schema,
 )
 from forebay_spark.archive.columns import arrow_type
-from forebay_spark.archive.widening import common_type
+from forebay_spark.archive.schemas.widening import common_type
 from forebay_spark.bodies.proposal import MAX_COLUMNS, name_columns
 from forebay_spark.bodies.protobuf import BASE64, UTF8, entry_fields, has_encoded_elements, has_fields, wire_type
 from forebay_spark.bodies.protobuf_columns import PREFIX, depths, field_columns

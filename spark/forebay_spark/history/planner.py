@@ -7,10 +7,10 @@ from typing import NamedTuple, TypeVar
 
 import pyarrow as pa  # type: ignore[import-untyped]
 
-from forebay_spark.archive.delta_settings import TableOptions
 from forebay_spark.archive.frontiers import Frontier
 from forebay_spark.archive.reading import check_queues
-from forebay_spark.archive.rows import TableRows
+from forebay_spark.archive.schemas.rows import TableRows
+from forebay_spark.archive.schemas.settings import TableOptions
 from forebay_spark.archive.sources import Source
 from forebay_spark.connector.ranges import LEVEL_POSITIONS, QueueRanges, overlap
 from forebay_spark.connector.readers import DEFAULT_PARTITION_ROWS

@@ -5,7 +5,7 @@ from pyspark.sql.pandas.types import from_arrow_schema
 from pyspark.sql.types import StructType
 
 from forebay_spark.archive.columns import holds, optional_fields
-from forebay_spark.archive.rows import TableRows
+from forebay_spark.archive.schemas.rows import TableRows
 from forebay_spark.errors import OptionError
 from forebay_spark.history.settings import Settings
 

@@ -9,7 +9,7 @@ import pyarrow.compute as pc  # type: ignore[import-untyped]
 from pyspark.sql.datasource import InputPartition
 
 from forebay_spark.archive.columns import conform, with_columns
-from forebay_spark.archive.rows import TableRows
+from forebay_spark.archive.schemas.rows import TableRows
 from forebay_spark.archive.sources import Source
 from forebay_spark.archive.tasks import message_rows, without_replays
 from forebay_spark.connector.partitions import RangePartition, read_partition

@@ -15,15 +15,15 @@ from typing import TYPE_CHECKING
 
 from forebay.api.table_schema import check_event_time
 from forebay.util.plurals import Count
-from forebay_spark.archive.archiver import ArchiveRun
-from forebay_spark.archive.arguments import body_schema
 from forebay_spark.archive.destination import Archive, Destination
 from forebay_spark.archive.frontiers import FrontierWriter
+from forebay_spark.archive.job.archiver import ArchiveRun
+from forebay_spark.archive.job.arguments import body_schema
+from forebay_spark.archive.job.reporting import status_reporter
+from forebay_spark.archive.job.rounds import Rounds
+from forebay_spark.archive.job.status import QueueStatus, StatusCallback
 from forebay_spark.archive.parquet_archive import ParquetArchive
-from forebay_spark.archive.reporting import status_reporter
-from forebay_spark.archive.rounds import Rounds
 from forebay_spark.archive.sources import Source, resolve_sources
-from forebay_spark.archive.status import QueueStatus, StatusCallback
 from forebay_spark.archive.storage_files import StorageFiles
 from forebay_spark.archive.table import is_table
 from forebay_spark.archive.tasks import run_here
@@ -127,8 +127,8 @@ def _open_archive(
     if exists and options.format == "parquet":
         raise OptionError(f"--format is parquet, but {root} is a Delta table: omit --format, or use another location")
     if exists or options.format == "delta" or root.is_azure_or_google:
-        from forebay_spark.archive.delta_archive import DeltaArchive
-        from forebay_spark.archive.delta_settings import TableOptions
+        from forebay_spark.archive.delta.archive import DeltaArchive
+        from forebay_spark.archive.schemas.settings import TableOptions
 
         storage.check_fencing(root)
         table = TableOptions(

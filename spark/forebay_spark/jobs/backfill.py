@@ -13,19 +13,19 @@ from functools import partial
 from typing import TYPE_CHECKING, cast
 
 from forebay.api.table_schema import Column, names_in
-from forebay_spark.archive.arguments import body_schema
-from forebay_spark.archive.backfill import Backfill
-from forebay_spark.archive.delta_archive import has_commits
-from forebay_spark.archive.delta_log import DeltaLog
-from forebay_spark.archive.delta_properties import is_append_only
-from forebay_spark.archive.delta_repair import repair_statistics
-from forebay_spark.archive.delta_schema import apply_options
-from forebay_spark.archive.delta_settings import TableOptions
+from forebay_spark.archive.delta.archive import has_commits
+from forebay_spark.archive.delta.log import DeltaLog
+from forebay_spark.archive.delta.properties import is_append_only
 from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.job.arguments import body_schema
+from forebay_spark.archive.maintenance.repair import repair_statistics
 from forebay_spark.archive.progress import WORK
 from forebay_spark.archive.reading import check_queues
-from forebay_spark.archive.rows import TableRows
-from forebay_spark.archive.schema_history import BodySchema, SchemaHistory
+from forebay_spark.archive.schemas.backfill import Backfill
+from forebay_spark.archive.schemas.changes import apply_options
+from forebay_spark.archive.schemas.history import BodySchema, SchemaHistory
+from forebay_spark.archive.schemas.rows import TableRows
+from forebay_spark.archive.schemas.settings import TableOptions
 from forebay_spark.archive.table import TableFile, table_files
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.result import JobResult

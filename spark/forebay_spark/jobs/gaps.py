@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from forebay_spark.archive.cleared_gaps import ClearedGaps
-from forebay_spark.archive.delta_records import read_record, record_number
+from forebay_spark.archive.delta.records import read_record, record_number
 from forebay_spark.archive.progress import WORK, Progress, QueueLayout, parquet_queues, read_progress
 from forebay_spark.archive.sources import DEFAULT_STORE
 from forebay_spark.archive.table import is_table, open_table

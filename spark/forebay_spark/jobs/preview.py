@@ -16,13 +16,13 @@ import pyarrow as pa  # type: ignore[import-untyped]
 from forebay.api.table_schema import Column, format_schema
 from forebay.client.store.client import Store
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay_spark.archive.arguments import body_schema
 from forebay_spark.archive.columns import full_schema, optional_fields, typed_schema, utc_dates, with_columns
-from forebay_spark.archive.expressions import RowEvaluator
+from forebay_spark.archive.job.arguments import body_schema
 from forebay_spark.archive.reading import check_queues
-from forebay_spark.archive.rows import TableRows
-from forebay_spark.archive.sampling import sample_rows
-from forebay_spark.archive.schema_history import BodySchema, SchemaHistory
+from forebay_spark.archive.schemas.expressions import RowEvaluator
+from forebay_spark.archive.schemas.history import BodySchema, SchemaHistory
+from forebay_spark.archive.schemas.rows import TableRows
+from forebay_spark.archive.schemas.sampling import sample_rows
 from forebay_spark.archive.sources import DEFAULT_STORE
 from forebay_spark.archive.table import is_table, open_table, table_files, table_schema
 from forebay_spark.archive.tasks import RowTask

@@ -12,7 +12,7 @@ import pytest
 from forebay.client import make_message
 from forebay.runtime import ServiceError
 from forebay_spark.archive import delete_rows
-from forebay_spark.archive.delta_log import DeltaLog
+from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination
 from forebay_spark.errors import StorageError
 from forebay_spark.runtime.locations import Location

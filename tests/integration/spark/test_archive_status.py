@@ -11,8 +11,8 @@ from aiohttp.test_utils import RawTestServer
 
 from forebay.runtime.network.address import Address
 from forebay_operator.pods.driver_client import MAX_RESPONSE_BYTES, DriverError, fetch_progress
-from forebay_spark.archive.reporting import destination, status_reporter
-from forebay_spark.archive.status import ArchiveStatus, QueueStatus
+from forebay_spark.archive.job.reporting import destination, status_reporter
+from forebay_spark.archive.job.status import ArchiveStatus, QueueStatus
 from forebay_spark.errors import OptionError
 from support.common.ports import free_port
 

@@ -18,7 +18,8 @@ import pyarrow as pa
 import pytest
 from deltalake import write_deltalake
 
-from forebay_spark.archive import conversion, rounds
+from forebay_spark.archive import conversion
+from forebay_spark.archive.job import rounds
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.archive.tasks import SparkRunner, SparkStoppedError, run_here
 from forebay_spark.errors import BusyError, OptionError
@@ -109,9 +110,9 @@ def test_extreme_times_and_nested_columns_survive_a_merge_and_a_checkpoint(store
 def test_a_failed_commit_does_not_block_the_next_while_the_clock_is_behind(store, queue, archive, lake):
     archive()
     store.publish(queue, numbered(1))
-    with patch("forebay_spark.archive.delta_records.time") as clock:
+    with patch("forebay_spark.archive.delta.records.time") as clock:
         clock.time_ns.return_value = 0
-        with patch("forebay_spark.archive.delta_log.DeltaLog._write", side_effect=Killed), pytest.raises(Killed):
+        with patch("forebay_spark.archive.delta.log.DeltaLog._write", side_effect=Killed), pytest.raises(Killed):
             archive()
         assert not archive().failures
     assert committed_bodies(lake) == numbered(1)
@@ -256,7 +257,7 @@ def test_replaced_and_abandoned_files_are_vacuumed_after_the_retention(store, qu
     store.publish(queue, numbered(4))
     with pytest.raises(Killed):
         archive("--retention", "2d", run_tasks=abandon)
-    with patch("forebay_spark.archive.delta_actions._now_ms", return_value=int(time.time() - DAY) * 1000):
+    with patch("forebay_spark.archive.delta.actions._now_ms", return_value=int(time.time() - DAY) * 1000):
         compacted = archive("--max-rows-per-batch", 8).values["filesCompacted"]
     foreign = committed_files(lake)[0].parent / "mine.parquet"
     shutil.copy(committed_files(lake)[0].path, foreign.path)
@@ -277,7 +278,7 @@ def test_a_batch_that_a_vacuum_could_have_deleted_is_not_committed(store, queue,
         return run_here(tasks)
 
     store.publish(queue, numbered(2))
-    with patch("forebay_spark.archive.delta_ledger.time") as clock:
+    with patch("forebay_spark.archive.delta.ledger.time") as clock:
         clock.time.return_value = 0
         (failure,) = archive(run_tasks=run_slowly).failures
     assert "raise --retention" in failure

@@ -15,9 +15,9 @@ from deltalake import DeltaTable
 
 from forebay_spark.__main__ import main
 from forebay_spark.archive import delete_rows, read_archive
-from forebay_spark.archive.delta_log import DeltaLog, create_table
-from forebay_spark.archive.delta_vacuum import Vacuum
+from forebay_spark.archive.delta.log import DeltaLog, create_table
 from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.maintenance.vacuum import Vacuum
 from forebay_spark.archive.table import open_table
 from forebay_spark.errors import OptionError, StorageError
 from forebay_spark.history.snapshot import Snapshot, TableAccess
@@ -106,7 +106,7 @@ def test_table_is_archived_filled_streamed_erased_vacuumed_and_replayed(spark, s
 
     assert delete_rows(root, "id = 1") == 1
     destination = Destination.open(root, None)
-    monkeypatch.setattr("forebay_spark.archive.delta_vacuum.retention", lambda table: timedelta())
+    monkeypatch.setattr("forebay_spark.archive.maintenance.vacuum.retention", lambda table: timedelta())
     Vacuum(destination, DeltaLog(destination)).run(lambda figures: None, lambda: False)
     stored = [file.location for file in destination.storage.files(root) if file.location.name.startswith("part-")]
     assert stored == sorted(committed_files(root))

@@ -28,7 +28,7 @@ def test_computed_columns_are_written_once_and_a_failure_affects_only_its_value(
     table.publish(
         *({"n": n, "email": "a@example.org"} for n in (1, 0, 2, 4, 1000)), headers={"site": "7"}, content_type="a/b"
     )
-    with patch("forebay_spark.archive.delta_log.DeltaLog._write", side_effect=Killed), pytest.raises(Killed):
+    with patch("forebay_spark.archive.delta.log.DeltaLog._write", side_effect=Killed), pytest.raises(Killed):
         table.archive(*options, spark=spark)
 
     assert table.archive(*options, spark=spark)["bodyErrors"] == 3

@@ -14,10 +14,13 @@ import pytest
 from deltalake import write_deltalake
 
 from forebay.runtime import ForebayError
-from forebay_spark.archive import delete_rows, delta_deletion, delta_log, row_filter
-from forebay_spark.archive.backfill import Backfill
-from forebay_spark.archive.delta_log import DeltaLog
+from forebay_spark.archive import delete_rows
+from forebay_spark.archive.delta import log as delta_log
+from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.erasure import deletion as delta_deletion
+from forebay_spark.archive.erasure import row_filter
+from forebay_spark.archive.schemas.backfill import Backfill
 from forebay_spark.archive.tasks import run_here
 from forebay_spark.errors import BusyError, OptionError
 from forebay_spark.history import reader
@@ -273,7 +276,7 @@ def test_rows_without_a_partition_are_rewritten_once_an_update_has_set_it(table,
 
 
 @pytest.mark.parametrize(
-    ("module", "refused"), [("delta_ledger", TYPED), ("delta_schema", f"{DELTA} --schema 'n BIGINT'")]
+    ("module", "refused"), [("delta.ledger", TYPED), ("schemas.changes", f"{DELTA} --schema 'n BIGINT'")]
 )
 def test_slow_write_is_committed_with_a_longer_retention(table, run, module, refused):
     assert not run(TYPED)

@@ -8,8 +8,9 @@ import polars as pl
 import pyarrow.dataset as ds
 import pytest
 
-from forebay_spark.archive import delta_schema, delta_vacuum
+from forebay_spark.archive.maintenance import vacuum as delta_vacuum
 from forebay_spark.archive.progress import ArchiveError
+from forebay_spark.archive.schemas import changes as delta_schema
 from forebay_spark.errors import JobError, OptionError
 from support.common.commands import run_command
 from support.spark.archives import committed_files

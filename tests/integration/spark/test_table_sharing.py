@@ -13,8 +13,8 @@ from deltalake import Field, write_deltalake
 from forebay.runtime import ForebayError
 from forebay_spark.archive import delete_rows, read_archive
 from forebay_spark.archive.columns import TABLE_SCHEMA
-from forebay_spark.archive.delta_actions import add_action, logged_path
-from forebay_spark.archive.delta_log import DeltaLog, create_table
+from forebay_spark.archive.delta.actions import add_action, logged_path
+from forebay_spark.archive.delta.log import DeltaLog, create_table
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.progress import QueueLayout
 from forebay_spark.runtime.locations import Location
@@ -58,7 +58,7 @@ def test_restore_fails_one_run_with_a_gap_that_names_the_version_with_the_rows(t
 
 
 def test_round_commits_more_queues_than_it_writes_at_once_as_one_version(table, monkeypatch):
-    monkeypatch.setattr("forebay_spark.archive.rounds.GATHERING_SECONDS", 600)
+    monkeypatch.setattr("forebay_spark.archive.job.rounds.GATHERING_SECONDS", 600)
     queues = [table.store.new_queue() for _ in range(5)]
     for queue in queues:
         table.store.publish(queue, [b"1"])
@@ -70,7 +70,7 @@ def test_round_commits_more_queues_than_it_writes_at_once_as_one_version(table, 
 def test_deletion_rewrites_files_on_the_executors(spark, table):
     table.publish({"n": 1}, {"n": 2})
     table.archive("--schema", "n INT")
-    with patch("forebay_spark.archive.row_filter.FileWriter", side_effect=AssertionError("on the driver")):
+    with patch("forebay_spark.archive.erasure.row_filter.FileWriter", side_effect=AssertionError("on the driver")):
         assert delete_rows(str(table.path), "n = 1", spark=spark) == 1
     assert table.rows("n") == [(2,)]
 
@@ -203,7 +203,7 @@ def test_a_privacy_delete_beside_a_merge_leaves_no_copy(table, first):
             erase(table)
     assert table.rows("customer_id") == [(41,), (43,), (44,)]
 
-    with patch("forebay_spark.archive.delta_vacuum.retention", return_value=timedelta()):  # as if it had passed
+    with patch("forebay_spark.archive.maintenance.vacuum.retention", return_value=timedelta()):  # as if it had passed
         table.archive()
     bodies = [
         body for file in table.path.glob("queue=*/*/*") for body in pq.ParquetFile(file).read()["body"].to_pylist()

@@ -16,11 +16,12 @@ import pytest
 from deltalake import DeltaTable, write_deltalake
 
 from forebay.client import Store, make_message
-from forebay_spark.archive import log_cleanup, read_archive
+from forebay_spark.archive import read_archive
 from forebay_spark.archive.conversion import convert_archive
-from forebay_spark.archive.delta_log import DeltaLog
-from forebay_spark.archive.delta_maintenance import Maintenance
+from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.maintenance import log_cleanup
+from forebay_spark.archive.maintenance.housekeeping import Maintenance
 from forebay_spark.archive.progress import ArchiveError, QueueLayout
 from forebay_spark.archive.tasks import run_here
 from forebay_spark.connector import register

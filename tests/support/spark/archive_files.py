@@ -8,8 +8,8 @@ import pyarrow.parquet as pq
 from deltalake import write_deltalake
 
 from forebay_spark.archive.columns import PARQUET_FILE_SCHEMA, PARTITION_COLUMNS, TABLE_SCHEMA, file_schema, full_schema
-from forebay_spark.archive.delta_actions import add_action
-from forebay_spark.archive.delta_log import create_table
+from forebay_spark.archive.delta.actions import add_action
+from forebay_spark.archive.delta.log import create_table
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import DataFile, FileWriter, verify_files
 from forebay_spark.archive.parts import part_name

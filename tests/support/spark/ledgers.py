@@ -5,9 +5,9 @@ from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
-from forebay_spark.archive.delta_ledger import DeltaLedger, TableCommits
-from forebay_spark.archive.delta_log import DeltaLog
-from forebay_spark.archive.delta_settings import TableOptions
+from forebay_spark.archive.delta.ledger import DeltaLedger, TableCommits
+from forebay_spark.archive.delta.log import DeltaLog
+from forebay_spark.archive.schemas.settings import TableOptions
 from forebay_spark.archive.sources import Source
 from forebay_spark.archive.table import commit_file
 from support.spark.archive_files import row, write_rows

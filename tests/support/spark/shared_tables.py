@@ -6,10 +6,10 @@ import time
 from pathlib import Path
 
 from forebay_spark.archive import delete_rows
-from forebay_spark.archive.delta_actions import metadata_entry
-from forebay_spark.archive.delta_log import DeltaLog
-from forebay_spark.archive.delta_maintenance import Maintenance
+from forebay_spark.archive.delta.actions import metadata_entry
+from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.maintenance.housekeeping import Maintenance
 from forebay_spark.archive.progress import Progress
 from forebay_spark.history.snapshot import Snapshot, TableAccess
 from forebay_spark.runtime.locations import Location

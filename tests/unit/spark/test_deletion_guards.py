@@ -6,8 +6,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from forebay_spark.archive.delta_deletion import TableDeletion
-from forebay_spark.archive.delta_vacuum import DATE_PREFIX, QUEUE_PREFIX, Vacuum
+from forebay_spark.archive.erasure.deletion import TableDeletion
+from forebay_spark.archive.maintenance.vacuum import DATE_PREFIX, QUEUE_PREFIX, Vacuum
 from forebay_spark.storage import s3
 from forebay_spark.storage.s3 import StorageError
 

@@ -8,7 +8,7 @@ import pyarrow as pa
 import pytest
 from deltalake.transaction import Transaction
 
-from forebay_spark.archive.delta_log import Change, DeltaLog, create_table
+from forebay_spark.archive.delta.log import Change, DeltaLog, create_table
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import FileWriter, Target
 from forebay_spark.runtime.locations import Location

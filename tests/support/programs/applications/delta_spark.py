@@ -16,7 +16,7 @@ from unittest.mock import patch
 import pytest
 
 from forebay_spark.archive import delete_rows, read_archive
-from forebay_spark.archive.delta_log import DeltaLog
+from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.runtime.session import spark_session
 from support.common.environment import CHECKOUT, SEED

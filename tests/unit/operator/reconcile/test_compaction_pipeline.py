@@ -11,7 +11,7 @@ from forebay.pb.store.v1.store_pb2 import QueueStatus
 from forebay_operator.kube.kinds import COMPACTION, NETWORK_POLICY, POD, SECRET, SPARK_APPLICATION
 from forebay_operator.queue import Depth, Key
 from forebay_spark.__main__ import build_parser
-from forebay_spark.archive.arguments import body_schema
+from forebay_spark.archive.job.arguments import body_schema
 from support.kube.operator_harness import NAMESPACE, resource, store, storequeue
 from support.spark.protobuf_orders import descriptor_set, order_type
 from unit.operator.reconcile.test_compaction import CompactionHarness

@@ -6,10 +6,11 @@ import pytest
 
 from forebay.client import Store
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay_spark.archive import frontiers, rounds
-from forebay_spark.archive.delta_ledger import DeltaLedger
-from forebay_spark.archive.delta_rewrites import Replacement
+from forebay_spark.archive import frontiers
+from forebay_spark.archive.delta.ledger import DeltaLedger
+from forebay_spark.archive.delta.rewrites import Replacement
 from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.job import rounds
 from forebay_spark.archive.parquet_archive import ParquetLedger
 from forebay_spark.runtime.locations import Location
 from support.spark.archives import committed_bodies, run_archive

@@ -7,13 +7,14 @@ from types import SimpleNamespace
 import pytest
 
 from forebay.api.table_schema import parse_schema
-from forebay_spark.archive import commit_copies, delete_rows
-from forebay_spark.archive.backfill import Backfill
-from forebay_spark.archive.delta_maintenance import Maintenance
-from forebay_spark.archive.delta_schema import apply_options
-from forebay_spark.archive.delta_settings import TableOptions
+from forebay_spark.archive import delete_rows
+from forebay_spark.archive.delta import commit_copies
 from forebay_spark.archive.destination import Destination, RulesChangedError
-from forebay_spark.archive.schema_history import BodySchema
+from forebay_spark.archive.maintenance.housekeeping import Maintenance
+from forebay_spark.archive.schemas.backfill import Backfill
+from forebay_spark.archive.schemas.changes import apply_options
+from forebay_spark.archive.schemas.history import BodySchema
+from forebay_spark.archive.schemas.settings import TableOptions
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import create_with_rows, row, write_rows
 from support.spark.archives import committed_bodies, committed_files, delta_table, read_file, table_rows

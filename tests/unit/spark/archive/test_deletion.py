@@ -13,11 +13,11 @@ import pytest
 
 from forebay.api.table_schema import parse_schema
 from forebay_spark.archive import delete_rows
-from forebay_spark.archive.conditions import remaining_rows
-from forebay_spark.archive.delta_deletion import TableDeletion
-from forebay_spark.archive.delta_log import DeltaLog
-from forebay_spark.archive.delta_maintenance import Maintenance
+from forebay_spark.archive.conditions.evaluation import remaining_rows
+from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.erasure.deletion import TableDeletion
+from forebay_spark.archive.maintenance.housekeeping import Maintenance
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.archive.table import table_files, table_schema
 from forebay_spark.archive.tasks import run_here

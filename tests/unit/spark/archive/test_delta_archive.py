@@ -9,13 +9,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from forebay_spark.archive import delta_ledger
 from forebay_spark.archive.columns import TABLE_SCHEMA
-from forebay_spark.archive.delta_actions import add_action
-from forebay_spark.archive.delta_log import Change, DeltaLog
-from forebay_spark.archive.delta_maintenance import Maintenance
-from forebay_spark.archive.delta_vacuum import Vacuum
+from forebay_spark.archive.delta import ledger as delta_ledger
+from forebay_spark.archive.delta.actions import add_action
+from forebay_spark.archive.delta.log import Change, DeltaLog
 from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.maintenance.housekeeping import Maintenance
+from forebay_spark.archive.maintenance.vacuum import Vacuum
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.errors import BusyError
 from forebay_spark.runtime.locations import Location

@@ -7,8 +7,8 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from forebay_spark.archive import files
-from forebay_spark.archive.delta_maintenance import plan_merges
 from forebay_spark.archive.files import FileWriter, Target
+from forebay_spark.archive.maintenance.housekeeping import plan_merges
 from forebay_spark.archive.table import TableFile
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import ArrowFiles

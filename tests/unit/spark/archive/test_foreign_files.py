@@ -11,13 +11,13 @@ import polars as pl
 import pytest
 from deltalake import DeltaTable
 
-from forebay_spark.archive import delta_vacuum
-from forebay_spark.archive.delta_actions import logged_path
-from forebay_spark.archive.delta_log import DeltaLog
-from forebay_spark.archive.delta_maintenance import Maintenance
-from forebay_spark.archive.delta_properties import RETENTION_PROPERTY
+from forebay_spark.archive.delta.actions import logged_path
+from forebay_spark.archive.delta.log import DeltaLog
+from forebay_spark.archive.delta.properties import RETENTION_PROPERTY
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import DataFile
+from forebay_spark.archive.maintenance import vacuum as delta_vacuum
+from forebay_spark.archive.maintenance.housekeeping import Maintenance
 from forebay_spark.archive.progress import QueueLayout
 from forebay_spark.archive.table import table_files
 from forebay_spark.runtime.locations import Location

@@ -9,7 +9,7 @@ import pytest
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.gaps import MAX_GAPS, Gap, append_gap
-from forebay_spark.archive.reporting import to_progress
+from forebay_spark.archive.job.reporting import to_progress
 from support.spark.archives import committed_bodies, run_archive
 from support.spark.jobs import run_job
 from unit.spark.archive.test_archiver import BODIES, LEDGERS, archive, store

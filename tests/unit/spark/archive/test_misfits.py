@@ -1,6 +1,6 @@
 """The share of misfits among a queue's latest rows."""
 
-from forebay_spark.archive.misfits import MisfitShare
+from forebay_spark.archive.job.misfits import MisfitShare
 
 
 def test_the_share_needs_some_rows_and_forgets_old_ones():

@@ -6,12 +6,12 @@ import pyarrow as pa
 import pytest
 
 from forebay.api.table_schema import parse_schema
-from forebay_spark.archive.delta_log import DeltaLog
-from forebay_spark.archive.delta_maintenance import Maintenance
-from forebay_spark.archive.delta_schema import apply_options
-from forebay_spark.archive.delta_settings import TableOptions
+from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination
-from forebay_spark.archive.schema_history import BodySchema
+from forebay_spark.archive.maintenance.housekeeping import Maintenance
+from forebay_spark.archive.schemas.changes import apply_options
+from forebay_spark.archive.schemas.history import BodySchema
+from forebay_spark.archive.schemas.settings import TableOptions
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import create_with_rows, row
 from support.spark.archives import committed_files, delta_table

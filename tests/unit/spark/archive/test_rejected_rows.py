@@ -13,9 +13,9 @@ from forebay.api.table_schema import parse_schema
 from forebay_spark.archive import delete_rows
 from forebay_spark.archive.columns import TABLE_SCHEMA, file_schema, full_schema
 from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.erasure.rejected_rows import RejectedRows
 from forebay_spark.archive.files import FileWriter, Target
 from forebay_spark.archive.progress import QueueLayout
-from forebay_spark.archive.rejected_rows import RejectedRows
 from forebay_spark.archive.table import EVENT_TIME_PROPERTY, SCHEMA_PROPERTY
 from forebay_spark.errors import OptionError, StorageError
 from forebay_spark.runtime.locations import Location

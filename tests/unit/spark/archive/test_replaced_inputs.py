@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.api.table_schema import parse_schema
-from forebay_spark.archive.schema_history import BodySchema, SchemaHistory, Version
+from forebay_spark.archive.schemas.history import BodySchema, SchemaHistory, Version
 from support.spark.protobuf_orders import ORDER, order_type
 
 FIRST = "n BIGINT FROM id HIDDEN, twice BIGINT AS 2 * n"

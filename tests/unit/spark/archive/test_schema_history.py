@@ -5,9 +5,9 @@ import pytest
 
 from forebay.api.table_schema import format_schema, parse_schema
 from forebay_spark.archive.columns import arrow_type
-from forebay_spark.archive.kept_values import keep_values
-from forebay_spark.archive.schema_history import BodySchema, SchemaHistory
-from forebay_spark.archive.widening import common_type, widened
+from forebay_spark.archive.schemas.history import BodySchema, SchemaHistory
+from forebay_spark.archive.schemas.kept_values import keep_values
+from forebay_spark.archive.schemas.widening import common_type, widened
 from forebay_spark.errors import OptionError
 from support.spark.protobuf_orders import EXTENDED, order_type
 

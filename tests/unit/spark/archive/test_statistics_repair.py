@@ -2,10 +2,10 @@
 
 import pytest
 
-from forebay_spark.archive.delta_log import DeltaLog
-from forebay_spark.archive.delta_repair import repair_statistics
+from forebay_spark.archive.delta.log import DeltaLog
+from forebay_spark.archive.delta.statistics import STATISTICS_PROPERTY
 from forebay_spark.archive.destination import Destination
-from forebay_spark.archive.statistics import STATISTICS_PROPERTY
+from forebay_spark.archive.maintenance.repair import repair_statistics
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import append_to_table, create_with_rows, row
 from support.spark.archives import delta_table, table_rows

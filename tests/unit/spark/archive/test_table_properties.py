@@ -12,10 +12,10 @@ import pyarrow.parquet as pq
 import pytest
 
 from forebay_spark.archive import delete_rows
-from forebay_spark.archive.delta_log import DeltaLog
-from forebay_spark.archive.delta_properties import LOG_RETENTION_PROPERTY, RETENTION_PROPERTY, retention
+from forebay_spark.archive.delta.log import DeltaLog
+from forebay_spark.archive.delta.properties import LOG_RETENTION_PROPERTY, RETENTION_PROPERTY, retention
 from forebay_spark.archive.destination import Destination
-from forebay_spark.archive.log_cleanup import clean_log
+from forebay_spark.archive.maintenance.log_cleanup import clean_log
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import DAY

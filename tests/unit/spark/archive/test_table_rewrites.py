@@ -10,14 +10,15 @@ import pytest
 from deltalake import DeltaTable
 
 from forebay.api.table_schema import parse_schema
-from forebay_spark.archive import backfill_task, delta_rewrites
-from forebay_spark.archive.backfill import Backfill
-from forebay_spark.archive.delta_log import DeltaLog
-from forebay_spark.archive.delta_maintenance import Maintenance
-from forebay_spark.archive.delta_schema import apply_options
-from forebay_spark.archive.delta_settings import TableOptions
+from forebay_spark.archive.delta import rewrites as delta_rewrites
+from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination
-from forebay_spark.archive.schema_history import BodySchema
+from forebay_spark.archive.maintenance.housekeeping import Maintenance
+from forebay_spark.archive.schemas import backfill_task
+from forebay_spark.archive.schemas.backfill import Backfill
+from forebay_spark.archive.schemas.changes import apply_options
+from forebay_spark.archive.schemas.history import BodySchema
+from forebay_spark.archive.schemas.settings import TableOptions
 from forebay_spark.errors import SparkFailedError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.result import JobResult

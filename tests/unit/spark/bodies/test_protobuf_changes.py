@@ -6,8 +6,8 @@ import pytest
 from forebay.api.message_type import load_message_type
 from forebay.api.table_schema import format_schema, parse_schema
 from forebay_spark.archive.columns import arrow_type
-from forebay_spark.archive.schema_history import BodySchema, SchemaHistory
-from forebay_spark.archive.widening import common_type
+from forebay_spark.archive.schemas.history import BodySchema, SchemaHistory
+from forebay_spark.archive.schemas.widening import common_type
 from forebay_spark.bodies.parsing import parse_bodies
 from forebay_spark.bodies.proposal import name_columns
 from forebay_spark.bodies.protobuf_changes import follow_message

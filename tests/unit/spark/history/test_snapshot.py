@@ -4,9 +4,9 @@ import pytest
 
 from forebay_spark.archive import delete_rows
 from forebay_spark.archive import table as table_module
-from forebay_spark.archive.delta_log import DeltaLog
-from forebay_spark.archive.delta_maintenance import Maintenance
+from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.maintenance.housekeeping import Maintenance
 from forebay_spark.history.snapshot import Snapshot, TableAccess
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import create_with_rows, row

@@ -1,0 +1,1 @@
+"""Parses, checks and evaluates the SQL conditions that select rows to delete."""

@@ -1,0 +1,219 @@
+"""Prepares the text of a condition for deltalake's SQL engine, so that it selects the rows that its author means.
+
+- A name matches a column in any letter case, as in Spark.
+- The sides of every comparison get matching types, also in IN, BETWEEN, CASE, tuples and `array_contains`. See
+  `conditions.values`.
+- `element_at` becomes a subscript. It counts from 1 in Spark too, whereas Spark's subscripts count from 0. Released
+  programs rely on subscripts that count from 1 here, so only the index 0, which matches nothing, is refused.
+- Typing errors that the engine accepts with another meaning are refused: `1 < n < 5`, and a date without quotes.
+- Random values are refused, because a condition is evaluated more than once.
+- deltalake skips files only by comparisons with quoted text. It converts any other value to the column's type first,
+  and so takes `n < 1.5` for `n < 1`. An integer can be quoted if it is tested for equality.
+"""
+
+import re
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator
+from itertools import pairwise
+
+import pyarrow as pa  # type: ignore[import-untyped]
+
+from forebay_spark.archive.conditions.syntax import (
+    DATE,
+    MALFORMED,
+    TEXT,
+    Case,
+    Comparison,
+    Expression,
+    Group,
+    Membership,
+    ends_value,
+    parse,
+    tokenize,
+    word,
+)
+from forebay_spark.archive.conditions.values import (
+    ORDERINGS,
+    Side,
+    alternatives,
+    comparison,
+    equal_sides,
+    equal_tuples,
+    is_value,
+)
+
+_CHOOSING_FUNCTIONS = {"COALESCE", "IFNULL", "NVL", "NULLIF"}
+_RANDOM_FUNCTIONS = {"RANDOM", "RAND", "UUID"}
+_WORDS_BEFORE_ARRAY = {"ARRAY", "AND", "OR", "NOT", "CASE", "WHEN", "THEN", "ELSE", "FROM"}
+
+
+def prepare(condition: str, columns: Iterable[str], type_of: Callable[[str], pa.DataType]) -> str:
+    """Return the text to evaluate, given the type of each expression. Raises `ValueError`."""
+    try:
+        text = _Writer(type_of).text(_read(condition, columns))
+    except RecursionError:
+        raise ValueError(MALFORMED) from None
+    tokens = tokenize(text)
+    if any(re.fullmatch(r"0+ ?\]", index) for index in _subscripts(tokens)):
+        raise ValueError("an array has no element 0: use try_element_at(ARRAY, 1) for the first one")
+    if any(name in _RANDOM_FUNCTIONS and after == "(" for name, after in pairwise(map(word, tokens))):
+        raise ValueError("it has a random value: use only the values of a row")
+    for token in map(word, tokens):
+        if re.fullmatch(DATE, token):
+            raise ValueError(f"{token} would be a subtraction: write a date as '{token}'")
+    return text
+
+
+def skipping_predicate(condition: str, columns: Iterable[str]) -> str:
+    """Return what deltalake may compare with the statistics of files. Raises `ValueError` if there is nothing."""
+    return _quoted_comparisons(_read(condition, columns))
+
+
+def has_array_subscript(condition: str) -> bool:
+    """Return whether a condition selects another element in Spark SQL."""
+    return any(not index.startswith("'") for index in _subscripts(tokenize(condition)))
+
+
+def _read(condition: str, columns: Iterable[str]) -> Expression:
+    spellings = {name.lower(): name for name in columns}  # in upper case, ß would equal ss
+
+    def spelled(previous: str, token: str) -> str:
+        name = token.strip()
+        is_column = name.lower() in spellings and name.isidentifier() and word(previous) != "."
+        return token.replace(name, spellings[name.lower()]) if is_column else token
+
+    return parse([spelled(*pair) for pair in pairwise(["", *tokenize(condition)])])
+
+
+def _subscripts(tokens: list[str]) -> Iterator[str]:
+    """Yield the first two tokens after the opening bracket of each subscript."""
+    for position, (previous, token) in enumerate(pairwise(tokens)):
+        if word(token) == "[" and ends_value(previous) and word(previous) not in _WORDS_BEFORE_ARRAY:
+            yield "".join(tokens[position + 2 : position + 4]).strip()
+
+
+class _Writer:
+    """Turns an expression back into text."""
+
+    def __init__(self, type_of: Callable[[str], pa.DataType]) -> None:
+        self._type_of = type_of
+
+    def text(self, expression: Expression) -> str:
+        return "".join(map(self._part, expression)).strip()
+
+    def _part(self, part: str | Group | Comparison | Membership | Case) -> str:
+        match part:
+            case Group():
+                return self._group(part)
+            case Comparison([Comparison(operator=first)], second) if (
+                first[0] == second[0] and {first, second} <= ORDERINGS
+            ):
+                raise ValueError(f"A {first} B {second} C is no range in SQL: write A {first} B AND B {second} C")
+            case Comparison(left, operator, right) if _members(left) and operator not in ORDERINGS:
+                first, second = equal_tuples(self._sides(left), self._sides(right))
+                return f" {first} {operator} {second} "
+            case Comparison(left, operator, right):
+                return f" {comparison(self._side(left), operator, self._side(right))} "
+            case Membership():
+                return f" {self._membership(part)} "
+            case Case():
+                return f" {self._case(part)} "
+        return part
+
+    def _side(self, expression: Expression) -> Side:
+        return Side(_value(expression) or self.text(expression), self._type_of)
+
+    def _sides(self, expression: Expression) -> list[Side]:
+        return [self._side(each) for each in _members(expression) or [expression]]
+
+    def _group(self, group: Group) -> str:
+        function = word(group.function)
+        if function in _CHOOSING_FUNCTIONS:
+            items = alternatives([self._side(item) for item in group.items])
+        elif function in ("ARRAY_CONTAINS", "ARRAY_HAS") and len(group.items) == 2:
+            array = self.text(group.items[0])
+            element = Side(f"({array})[1]", self._type_of)
+            items = [array, self._side(group.items[1]).beside(element)]
+        else:
+            items = [self.text(item) for item in group.items]
+        if function in ("ELEMENT_AT", "TRY_ELEMENT_AT") and len(items) == 2 and is_value(items[1]):
+            return f" ({items[0]})[{items[1]}]"
+        return f"{group.function}{group.opening}{', '.join(items)}{group.closing}"
+
+    def _membership(self, membership: Membership) -> str:
+        subject = self._sides(membership.subject)
+        lists = defaultdict(list)  # by the conversion that the subject needs
+        for item in membership.items:
+            left, right = equal_tuples(subject, self._sides(item))
+            lists[left].append(right)
+        tests = [f"{left} IN ({', '.join(items)})" for left, items in lists.items()]
+        return tests[0] if len(tests) == 1 else f"({' OR '.join(tests)})"
+
+    def _case(self, case: Case) -> str:
+        subject, tests = self._case_tests(case)
+        *results, otherwise = alternatives([self._side(result) for result in case.results])
+        branches = [f"WHEN {test} THEN {result}" for test, result in zip(tests, results, strict=True)]
+        return f"CASE {subject} {' '.join(branches)} ELSE {otherwise} END"
+
+    def _case_tests(self, case: Case) -> tuple[str, list[str]]:
+        """Return what follows CASE, and what follows each WHEN. The engine is much faster if there is a subject."""
+        if not case.subject:
+            return "", [self.text(test) for test in case.tests]
+        subject = self._side(case.subject)
+        pairs = [equal_sides(subject, self._side(test)) for test in case.tests]
+        subjects = {left for left, _ in pairs}
+        if len(subjects) == 1:
+            return subjects.pop(), [right for _, right in pairs]
+        return "", [f"({left}) = ({right})" for left, right in pairs]
+
+
+def _members(expression: Expression) -> list[Expression]:
+    """Return the members of a tuple such as `(tenant, id)`, or none for any other expression."""
+    match expression:
+        case [Group(items, "(", "")] if len(items) > 1:
+            return items
+    return []
+
+
+def _value(expression: Expression) -> str:
+    """Return the literal that an expression is, without parentheses, or ""."""
+    match expression:
+        case [Group([inner], "(", "")]:
+            return _value(inner)
+        case [str(token)]:
+            text = token.strip()
+        case [str(prefix), str(token)] if word(prefix) in ("-", "+", "DATE", "TIMESTAMP"):
+            text = prefix.strip() + token.strip()
+        case _:
+            return ""
+    return text if is_value(text) else ""
+
+
+def _quoted_comparisons(expression: Expression) -> str:
+    parts = []
+    for part in expression:
+        match part:
+            case str() if word(part) in ("AND", "OR", "NOT"):
+                parts.append(part)
+            case Group([inner], "(", ""):
+                parts.append(f"({_quoted_comparisons(inner)})")
+            case Comparison([str(column)], operator, right) if _is_name(column) and "DISTINCT" not in operator:
+                parts.append(f"{column} {operator} {_quoted(right, is_equality=operator not in ORDERINGS)}")
+            case Membership([str(column)], items) if _is_name(column):
+                parts.append(f"{column} IN ({', '.join(_quoted(item, is_equality=True) for item in items)})")
+            case _:
+                raise ValueError("the condition does not only compare columns with values")
+    return " ".join(parts)
+
+
+def _is_name(token: str) -> bool:
+    return token.strip(' "').isidentifier() and not is_value(token.strip())
+
+
+def _quoted(expression: Expression, *, is_equality: bool) -> str:
+    value = _value(expression)
+    if is_equality and re.fullmatch(r"-?\d+", value):
+        return f"'{int(value)}'"
+    if not re.fullmatch(TEXT, value):
+        raise ValueError("the value cannot be quoted")
+    return value

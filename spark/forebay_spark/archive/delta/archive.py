@@ -1,0 +1,124 @@
+"""An archive in the format `delta`."""
+
+import logging
+import re
+from collections.abc import Callable, Collection, Iterator
+from contextlib import contextmanager, suppress
+from functools import partial
+
+from forebay.api.table_schema import format_schema
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay_spark.archive.delta.ledger import DeltaLedger, TableCommits
+from forebay_spark.archive.delta.log import DeltaLog, create_table
+from forebay_spark.archive.destination import Count, Destination
+from forebay_spark.archive.gaps import Gap
+from forebay_spark.archive.maintenance.housekeeping import Maintenance
+from forebay_spark.archive.progress import WORK, Progress, parquet_queues
+from forebay_spark.archive.schemas.changes import apply_options
+from forebay_spark.archive.schemas.history import BodySchema
+from forebay_spark.archive.schemas.rows import TableRows
+from forebay_spark.archive.schemas.settings import TableOptions
+from forebay_spark.archive.sources import Source
+from forebay_spark.archive.table import LOG, is_table
+from forebay_spark.errors import BusyError, OptionError
+from forebay_spark.storage import delta_location
+
+log = logging.getLogger(__name__)
+
+
+class DeltaArchive:
+    """A Delta table. The constructor creates it if necessary, and applies the options."""
+
+    def __init__(self, destination: Destination, options: TableOptions, sources: Collection[Source]) -> None:
+        self._destination = destination
+        self._sources = sources
+        storage, root = destination.storage, destination.root
+        queues = sorted({source.queue for source in sources})
+        if not has_commits(destination):
+            # In this order, because the table's directories appear as soon as another run has created it.
+            if parquet_queues(storage, root) and not has_commits(destination):
+                raise OptionError(f"{root} is a Parquet archive: run convert-archive first, or use another location")
+            rules = options.settings(None, queues).rules[queues[0]]
+            destination.check_rules(rules)
+            check_table_location(destination)
+            create_table(destination, [], [], rules.columns)
+        self._log = DeltaLog(destination)
+        self._commits = TableCommits(destination, self._log)
+        self._commits.audit.run(thorough=True)
+        self._ledgers: dict[Source, DeltaLedger] = {}
+        with self._log.latest() as table:
+            settings = options.settings(table, queues, storage.directories(root / WORK))
+        for queue, rules in settings.rules.items():
+            destination.check_rules(rules)
+            _note_differences(queue, options.schema, rules)
+        apply_options(destination, self._log, options, queues)
+        self._options = options
+        self._maintenance = Maintenance(destination, self._log, queues)
+
+    @property
+    def found_gaps(self) -> Collection[Gap]:
+        """The gaps that other engines have caused, as far as this run has recorded them."""
+        return self._commits.audit.found_gaps
+
+    def begin_round(self, sources: Collection[Source], seconds: float) -> None:
+        """Gather the batches of these sources in one commit."""
+        self._commits.audit.is_due = True
+        self._commits.group.expect(sources, seconds)
+
+    def end_turn(self, source: Source) -> None:
+        """Stop waiting for a source."""
+        self._commits.group.withdraw(source)
+
+    @contextmanager
+    def open(self, source: Source, positions: pb.GetPositionsResponse) -> Iterator[DeltaLedger]:
+        """Load a source's progress. No lock is needed, because a stale run cannot commit."""
+        others = {each.store for each in self._sources if each.queue == source.queue}
+        if former := self._ledgers.get(source):
+            with suppress(BusyError):
+                former.check_current()  # repeats its last commits if they were overwritten
+        ledger = DeltaLedger(self._commits, source, partial(self._options.rows, queue=source.queue))
+        ledger.load(lambda store, progress: store not in others and _describes(progress, positions))
+        self._ledgers[source] = ledger
+        yield ledger
+
+    def maintain(self, count: Count, stopping: Callable[[], bool]) -> None:
+        """Complete the statistics, merge small files, and vacuum."""
+        self._commits.audit.run(thorough=True)  # a vacuum would delete the files of an overwritten commit
+        self._maintenance.run(count, stopping)
+
+
+def _note_differences(queue: str, given: BodySchema, rules: TableRows) -> None:
+    """Warn if the options are behind the table's schema."""
+    kept = [format_schema([column]) for column in rules.columns if given.columns and column not in given.columns]
+    if given.time_zone not in ("", rules.time_zone):
+        kept.append(f"the time zone {rules.time_zone}")
+    if given.message not in (None, rules.message):
+        kept.append("a later descriptor set")
+    if kept:
+        log.warning(
+            "%s: the table's schema applies, with %s; backfill --revert can change it back", queue, ", ".join(kept)
+        )
+
+
+def check_table_location(destination: Destination) -> None:
+    """Raise `OptionError` unless deltalake can reach a location."""
+    delta_location(destination.root, destination.spark)
+    if found := re.search(r"[%\\\x00-\x1f]", str(destination.root.path)):
+        raise OptionError(f"the path of a Delta table cannot contain {found[0]!r}: rename {destination.root}")
+
+
+def has_commits(destination: Destination) -> bool:
+    """Return whether a table exists. A run that was killed while creating one can leave a log without a commit."""
+    storage, log = destination.storage, destination.root / LOG
+    if not is_table(storage, destination.root):
+        return False
+    return storage.exists(log / f"{0:020}.json") or any(
+        file.location.name.endswith((".json", ".parquet")) for file in storage.files(log)
+    )
+
+
+def _describes(progress: Progress, positions: pb.GetPositionsResponse) -> bool:
+    """Return whether a progress certainly belongs to this queue."""
+    if progress.claim == positions.claimed_by:
+        return True
+    return bool(positions.incarnation and progress.ranges and progress.ranges.incarnation == positions.incarnation)

@@ -1,0 +1,150 @@
+"""Notices what other engines undo: it repeats an overwritten commit, and records the rows of a RESTORE as gaps.
+
+- A commit that differs from its copy was overwritten, and `OverwrittenCommit` decides what to repeat. Several lost
+  commits are repeated oldest first, because a later one may depend on an earlier one.
+- The copy of a lost commit is deleted only after the repair, so the next run continues if this one is killed.
+- The rows that a RESTORE has removed are not added again, because the table's owner has asked for that state. They
+  become a gap, since their queues no longer have them.
+- A gap is recorded once for each cause and version, however many runs find it.
+"""
+
+import logging
+import threading
+from collections.abc import Iterable
+from dataclasses import replace
+from datetime import UTC, datetime
+from functools import partial
+
+from deltalake import DeltaTable, Transaction
+
+from forebay_spark.archive.cleared_gaps import ClearedGaps
+from forebay_spark.archive.delta.actions import append_entries
+from forebay_spark.archive.delta.commit_copies import CommitCopy
+from forebay_spark.archive.delta.log import Change, DeltaLog, Revision
+from forebay_spark.archive.delta.lost_rows import LostRows, removed_rows
+from forebay_spark.archive.delta.overwritten_commit import OverwrittenCommit
+from forebay_spark.archive.delta.records import EXAMINED, Records, lasting_transaction
+from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.erasure.deletion import TableDeletion
+from forebay_spark.archive.gaps import Cause, Gap, append_gap
+from forebay_spark.archive.progress import WORK, QueueLayout
+from forebay_spark.archive.table import commit_file, read_entries
+
+log = logging.getLogger(__name__)
+
+
+class Audit:
+    """The checks of one table, for all of its queues. Methods raise `ForebayError` and `OSError`."""
+
+    def __init__(self, destination: Destination, delta_log: DeltaLog) -> None:
+        self._destination = destination
+        self._storage = destination.storage
+        self._root = destination.root
+        self._log = delta_log
+        self._lock = threading.RLock()
+        self._examined: int | None = None
+        self.is_due = False
+        self.restores = 0
+        """Counts the events that may have added gaps to the records."""
+        self.found_gaps: list[Gap] = []
+
+    def transactions(self) -> list[Transaction]:
+        """Return what a commit must include, so that the next run does not search the same versions."""
+        return [] if self._examined is None else [lasting_transaction(EXAMINED, self._examined)]
+
+    def run_if_due(self) -> None:
+        """Check the recent commits, if `is_due` was set since the last call."""
+        with self._lock:
+            if self.is_due:
+                self.is_due = False
+                self.run(thorough=False)
+
+    def run(self, *, thorough: bool) -> None:
+        """Check the commits that are due, or those of all runs if it is `thorough`, and search the new versions."""
+        with self._lock:
+            self.repeat_lost_commits(thorough=thorough)
+            with self._log.latest() as table:
+                latest = table.version()
+                examined = table.transaction_version(EXAMINED) if self._examined is None else self._examined
+            self._examined = latest if examined is None else min(examined, latest)
+            for version in range(self._examined + 1, latest + 1):
+                self._examine(version)
+                self._examined = version
+
+    def repeat_lost_commits(self, *, thorough: bool) -> None:
+        """Do the first half of `run`."""
+        with self._log.latest() as table:
+            table_id, latest = str(table.metadata().id), table.version()
+        lost = self._log.copies.lost(table_id, latest, thorough=thorough)
+        if lost and not thorough:  # they must be repeated in their order
+            lost = self._log.copies.lost(table_id, latest, thorough=True)
+        for copy in lost:
+            self._repeat(copy)
+
+    def _repeat(self, copy: CommitCopy) -> None:
+        self._log.reload()
+        self._examine(copy.version)
+        commit = OverwrittenCommit(self._destination, copy.version, self._log.copies.entries(copy))
+        gaps: list[Gap] = []
+
+        def prepare(table: DeltaTable) -> Revision | None:
+            records = Records(self._storage, self._root, table)
+            entries, lost = commit.repeat(table, records)
+            gaps[:] = self._add_gaps(records, lost, Cause.COMMIT_OVERWRITTEN, copy.version)
+            if commit.is_change_lost:
+                queues = self._storage.directories(self._root / WORK)
+                subject = [LostRows(queue, "", "", 0, ()) for queue in sorted(queues) if records[queue]][:1]
+                gaps.extend(self._add_gaps(records, subject, Cause.CHANGE_LOST, copy.version))
+            entries += append_entries((), records.write())
+            return Revision(entries, commit.condition) if entries else None
+
+        self._log.commit(prepare)
+        for condition in commit.deletions:
+            TableDeletion(self._destination, self._log, condition).run()
+        self._log.copies.delete(copy)
+        log.warning(
+            "another engine has overwritten version %d of the table, and %s: make it write conditionally",
+            copy.version,
+            commit.outcome,
+        )
+        self._report(gaps)
+
+    def _examine(self, version: int) -> None:
+        file = commit_file(self._root, version)
+        summaries = (entry.get("commitInfo") or {} for entry in read_entries(self._storage, file, b'"RESTORE"'))
+        if not any(summary.get("operation") == "RESTORE" for summary in summaries):
+            return
+        lost = removed_rows(self._destination, read_entries(self._storage, file, b'"path"'))
+        gaps: list[Gap] = []
+        self._log.commit(partial(self._record_restore, version, lost, gaps))
+        self._report(gaps)
+
+    def _record_restore(self, version: int, lost: list[LostRows], gaps: list[Gap], table: DeltaTable) -> Change | None:
+        records = Records(self._storage, self._root, table)
+        gaps[:] = self._add_gaps(records, lost, Cause.TABLE_RESTORED, version)
+        return Change(transactions=[*records.write(), *self.transactions()]) if gaps else None
+
+    def _add_gaps(self, records: Records, lost: Iterable[LostRows], cause: Cause, version: int) -> list[Gap]:
+        """Add the gaps that no run has recorded yet, and return them."""
+        added = []
+        now = datetime.now(UTC).replace(microsecond=0)
+        for rows in lost:
+            record = records[rows.queue]
+            if (store := rows.store_in(record)) is None:  # the table's owner has inserted them
+                continue
+            progress = record[store]
+            if any(
+                (gap.cause, gap.version, gap.incarnation) == (cause, version, rows.incarnation) for gap in progress.gaps
+            ):
+                continue
+            gap = Gap(now, rows.messages, rows.incarnation, rows.positions, cause=cause, version=version)
+            cleared = ClearedGaps(self._storage, QueueLayout(self._root, rows.queue)).last(progress)
+            record[store] = replace(progress, gaps=append_gap(progress.gaps, gap, cleared))
+            added.append(record[store].gaps[-1])
+        return added
+
+    def _report(self, gaps: list[Gap]) -> None:
+        self.found_gaps += gaps
+        self.restores += 1
+        for gap in gaps:
+            log.warning("%s; see `forebay spark gaps`", gap.explanation)

@@ -1,0 +1,222 @@
+"""Commits to a Delta table by compare-and-swap, durably, from any thread.
+
+A commit is a conditional write of the log's next file. If another writer was first, the change is prepared again from
+the new version, so a paused or second run can neither repeat nor undo a batch. deltalake reads the log and writes its
+checkpoints. It makes no commit after the first one, because its commits also clean the log.
+"""
+
+import json
+import logging
+import random
+import threading
+import time
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import NamedTuple, TypeVar
+
+from deltalake import CommitProperties, DeltaTable, Schema, Transaction
+from deltalake.exceptions import CommitFailedError, DeltaError
+from deltalake.transaction import AddAction, create_table_with_add_actions
+
+from forebay.api.table_schema import Column
+from forebay.runtime import ForebayError
+from forebay_spark.archive.columns import PARTITION_COLUMNS, full_schema
+from forebay_spark.archive.delta.actions import Entry, append_entries, commit_entry, metadata_entry
+from forebay_spark.archive.delta.commit_copies import CommitCopies
+from forebay_spark.archive.delta.properties import checkpoint_interval, respelled_retention
+from forebay_spark.archive.delta.protocol import check_removals, check_writable
+from forebay_spark.archive.delta.statistics import STATISTICS_PROPERTY, bounded_columns
+from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.files import sync
+from forebay_spark.archive.table import LOG, check_table, commit_file, delta_errors, open_table, write_checkpoint
+from forebay_spark.errors import BusyError
+from forebay_spark.runtime.locations import Location
+from forebay_spark.storage import delta_location
+from forebay_spark.storage.base import ConflictError
+
+log = logging.getLogger(__name__)
+
+T = TypeVar("T")
+
+COMMIT_ATTEMPTS = 30
+MAX_BACKOFF_SECONDS = 2.0
+SYNCED_VERSIONS = 20
+"""Versions before the loaded one that are made durable, in case their writer was killed before it did so."""
+
+
+class Change(NamedTuple):
+    """A commit that adds new rows or positions."""
+
+    actions: Sequence[AddAction] = ()
+    transactions: Sequence[Transaction] = ()
+
+
+class Revision(NamedTuple):
+    """A commit that changes what a table has."""
+
+    entries: Sequence[Entry]
+    condition: str = ""
+    """That of the rows which it deletes."""
+
+
+def create_table(
+    destination: Destination,
+    files: list[AddAction],
+    transactions: list[Transaction],
+    columns: Sequence[Column] = (),
+    *,
+    optional: Collection[str] = (),
+) -> bool:
+    """Commit the first version of a table, and return False if it has one already. Raises `StorageError`."""
+    uri, options = delta_location(destination.root, destination.spark)
+    schema = full_schema(columns, optional)
+    with delta_errors(f"create the table {destination.root}"):
+        try:
+            create_table_with_add_actions(
+                uri,
+                Schema.from_arrow(schema),
+                files,
+                partition_by=list(PARTITION_COLUMNS),
+                configuration={STATISTICS_PROPERTY: ",".join(bounded_columns(schema).names)},
+                storage_options=options,
+                # A retry would replace the table that another run has created meanwhile.
+                commit_properties=CommitProperties(max_commit_retries=0, app_transactions=transactions),
+            )
+        except DeltaError:
+            if not DeltaTable.is_deltatable(uri, options):
+                raise
+            return False
+    return True
+
+
+class DeltaLog:
+    """An existing table. Methods raise `ForebayError` and `OSError`."""
+
+    def __init__(self, destination: Destination) -> None:
+        self._destination = destination
+        self._lock = threading.Lock()
+        self._table: DeltaTable | None = None
+        self._access: object = None
+        self._synced = -1
+        self._head: str | None = None
+        """The storage's version of the loaded commit's file."""
+        self._needs_checkpoint = False
+        self.copies = CommitCopies(destination.storage, destination.root)
+
+    @contextmanager
+    def latest(self) -> Iterator[DeltaTable]:
+        """Lend the latest version of the table to one thread."""
+        root, spark = self._destination.root, self._destination.spark
+        with self._lock, delta_errors(f"access the table {root}"):
+            table, self._table = self._table, None  # after an error, it is reloaded
+            access = delta_location(root, spark)
+            # Credentials may be temporary, and deltalake does not notice that a version was overwritten.
+            if table is None or access != self._access or self._file_version(table) != self._head:
+                table, self._access = open_table(root, spark), access
+                self._head = self._file_version(table)
+            else:
+                self._advance(table)
+                check_table(table, root)
+            check_writable(table, root)
+            self._sync(table.version())
+            yield table
+            self._table = table
+
+    def reload(self) -> None:
+        """Read the log again at its next use, since another engine may have overwritten an earlier version."""
+        with self._lock:
+            self._table = None
+
+    def commit(self, prepare: Callable[[DeltaTable], Change | Revision | None]) -> None:
+        """Commit a change as the very next version after the one that it was prepared for.
+
+        If another writer takes that version, `prepare` is called again. It returns None if nothing is left to do.
+        """
+
+        def attempt(table: DeltaTable) -> None:
+            if (change := prepare(table)) is None:
+                return
+            entries = _entries(change)
+            check_removals(table, self._destination.root, entries)
+            version = table.version() + 1
+            data = "".join(f"{json.dumps(entry, separators=(',', ':'))}\n" for entry in entries).encode()
+            self._write(version, data)
+            self.copies.add(str(table.metadata().id), version, data)
+            self._needs_checkpoint |= (version + 1) % checkpoint_interval(table) == 0
+
+        self.update(attempt)
+        if self._needs_checkpoint:
+            self._needs_checkpoint = False
+            try:
+                self.checkpoint()
+            except (ForebayError, OSError) as error:  # the commit has succeeded nevertheless
+                log.warning("the table's log gets no checkpoint this time: %s", error)
+
+    def set_properties(self, choose: Callable[[DeltaTable], Mapping[str, str]]) -> None:
+        """Commit the properties that a function returns, if any. deltalake's own call would also clean the log."""
+        self.commit(lambda table: Revision([metadata_entry(table, chosen)]) if (chosen := choose(table)) else None)
+
+    def update(self, operation: Callable[[DeltaTable], T]) -> T:
+        """Apply an operation to the latest version, again and again while it conflicts with other writers."""
+        for attempt in range(COMMIT_ATTEMPTS):
+            with self.latest() as table:
+                version = table.version()
+                try:
+                    return operation(table)
+                except (CommitFailedError, ConflictError):
+                    self._advance(table)
+                    if table.version() == version:  # not a conflict
+                        raise
+            time.sleep(random.uniform(0, min(0.02 * 2**attempt, MAX_BACKOFF_SECONDS)))  # noqa: S311
+        raise BusyError(f"other writers keep committing to {self._destination.root} first: run fewer jobs on it")
+
+    def checkpoint(self) -> Location:
+        """Summarize the latest version, without which no earlier one can ever leave the log. Return the file."""
+        self.reload()
+        self.set_properties(respelled_retention)  # or the checkpoint would forget files that are still retained
+        with self.latest() as table:
+            file = self._destination.root / LOG / f"{table.version():020}.checkpoint.parquet"
+            if not self._destination.storage.exists(file):
+                write_checkpoint(table, self._destination.root, self._destination.spark)
+                self._synced = table.version() - 1
+                self._sync(table.version())
+        return file
+
+    def _write(self, version: int, data: bytes) -> None:
+        """Raise `ConflictError` if another writer has taken the version."""
+        storage, file = self._destination.storage, commit_file(self._destination.root, version)
+        try:
+            storage.replace(file, data, None)
+        except ConflictError:
+            if storage.read(file) != data:  # otherwise the answer was lost, and the request was repeated
+                raise
+
+    def _advance(self, table: DeltaTable) -> None:
+        before = table.version()
+        table.update_incremental()
+        if table.version() != before:
+            self._head = self._file_version(table)
+
+    def _file_version(self, table: DeltaTable) -> str | None:
+        return self._destination.storage.version(commit_file(self._destination.root, table.version()))
+
+    def _sync(self, version: int) -> None:
+        """Make a local log durable up to a version, which deltalake does not do."""
+        if not self._destination.root.is_local or version == self._synced:
+            return
+        directory = Path(self._destination.root.path, LOG)
+        numbers = range(max(self._synced + 1, version - SYNCED_VERSIONS, 0), version + 1)
+        names = [f"{number:020}.{kind}" for number in numbers for kind in ("json", "checkpoint.parquet")]
+        for name in (*names, "_last_checkpoint"):
+            with suppress(FileNotFoundError):
+                sync(directory / name)
+        sync(directory, directory.parent)
+        self._synced = version
+
+
+def _entries(change: Change | Revision) -> list[Entry]:
+    if isinstance(change, Change):
+        return [commit_entry("WRITE", {"mode": "Append"}), *append_entries(change.actions, change.transactions)]
+    summary = commit_entry("DELETE", {"predicate": change.condition}) if change.condition else commit_entry("WRITE", {})
+    return [summary, *change.entries]

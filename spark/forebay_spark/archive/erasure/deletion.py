@@ -1,0 +1,163 @@
+"""Deletes the rows of a table that match a condition, while other jobs add and merge files.
+
+The driver evaluates the condition, and each task rewrites one file without the matching rows.
+
+- The first pass covers the files that the table has at its start. New files do not conflict with its commit, so a
+  running archive cannot starve it.
+- The second pass covers the files that were added meanwhile.
+- If another writer has replaced a matching file, or has widened a column, the rewritten file is outdated. It is
+  dropped, and a further pass examines the present files.
+- The new files of a pass share a name prefix, by which the unused ones are found and deleted. They stay if the commit's
+  outcome is unknown, because it may still arrive.
+"""
+
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from urllib.parse import unquote
+from uuid import uuid4
+
+import pyarrow as pa  # type: ignore[import-untyped]
+from deltalake import DeltaTable
+
+from forebay.util.plurals import Count
+from forebay_spark.archive.conditions.evaluation import check_condition
+from forebay_spark.archive.conditions.text import skipping_predicate
+from forebay_spark.archive.delta.actions import change_data_entry
+from forebay_spark.archive.delta.log import DeltaLog, Revision
+from forebay_spark.archive.delta.properties import has_change_feed
+from forebay_spark.archive.delta.protocol import check_removals
+from forebay_spark.archive.delta.rewrites import Replacement, Rewrite
+from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.erasure.row_filter import FilterTask, StoredFile, kept_rows
+from forebay_spark.archive.files import DataFile, verify_files
+from forebay_spark.archive.progress import DATE_PREFIX, ArchiveError, QueueLayout
+from forebay_spark.archive.table import TableFile, delta_errors, table_files, table_schema
+from forebay_spark.errors import BusyError, StorageError
+from forebay_spark.runtime.locations import Location
+
+MAX_PASSES = 10
+TASKS_PER_CORE = 8
+"""The tasks of one Spark job."""
+NULL_PARTITION = "__HIVE_DEFAULT_PARTITION__"
+"""Names the directory of rows without a queue or date, so that no reader takes their partition from its name."""
+
+
+class TableDeletion:
+    """One deletion. Its methods raise `ForebayError` and `OSError`."""
+
+    def __init__(self, destination: Destination, log: DeltaLog, condition: str) -> None:
+        self._destination = destination
+        self._root = destination.root
+        self._log = log
+        self._condition = condition
+        self._clean: set[Location] = set()
+        self._deleted = 0
+
+    def run(self) -> int:
+        """Delete the rows, and return their number."""
+        with self._log.latest() as table:
+            check_removals(table, self._root, [{"remove": {"dataChange": True}}])
+            schema = table_schema(table)
+        check_condition(schema, self._condition)
+        self._pass()
+        for _ in range(MAX_PASSES):
+            if self._pass():
+                return self._deleted
+        raise BusyError(
+            f"other writers keep replacing the files of {self._root}, or a pass takes longer than half its retention: "
+            f"{Count(self._deleted, 'row is', 'rows are')} deleted, so call delete_rows again for the others"
+        )
+
+    def count(self) -> int:
+        """Return the number of rows that match, and change nothing."""
+        with self._log.latest() as table:
+            schema = table_schema(table)
+            check_condition(schema, self._condition)
+            files = [StoredFile(each.location, *each.partition) for each in self._candidates(table, schema)]
+        return sum(kept.false_count for _, kept in kept_rows(self._destination, schema, files, [self._condition]))
+
+    def _pass(self) -> bool:
+        """Rewrite the files that have matching rows, and return whether all of them were replaced."""
+        with self._log.latest() as table:
+            schema = table_schema(table)
+            has_feed = has_change_feed(table)
+            files = {StoredFile(each.location, *each.partition): each for each in self._candidates(table, schema)}
+        tag = uuid4().hex[:12]
+        tasks = {}
+        for file, kept in kept_rows(self._destination, schema, list(files), [self._condition]):
+            if kept.false_count:
+                name = files[file].queue if files[file].is_replaceable else NULL_PARTITION
+                target = replace(self._destination.table_target(name), tag=tag)
+                feed = replace(target, directory=QueueLayout(self._root / "_change_data", name).table_data)
+                tasks[files[file]] = FilterTask(file, kept, schema, target, feed if has_feed else None)
+            else:
+                self._clean.add(file.location)
+        replaced = self._replace(tasks, schema) if tasks else []
+        self._deleted += sum(tasks[rewrite.old[0]].kept.false_count for rewrite in replaced)
+        self._clean.update(file.location for rewrite in replaced for file in rewrite.new)
+        return len(replaced) == len(tasks)
+
+    def _candidates(self, table: DeltaTable, schema: pa.Schema) -> list[TableFile]:
+        """Return the files that are not examined yet, unless their statistics rule out a match."""
+        files = [each for each in table_files(table, self._root) if each.location not in self._clean]
+        try:
+            condition = skipping_predicate(self._condition, schema.names)
+            with delta_errors("skip files"):
+                names = {uri.rpartition("/")[2] for uri in table.file_uris(file_pruning_predicate=condition)}
+        except (StorageError, ValueError):  # it skips files only by simple conditions
+            return files
+        names |= set(map(unquote, names))
+        return [file for file in files if file.location.name in names]
+
+    def _replace(self, tasks: dict[TableFile, FilterTask], schema: pa.Schema) -> list[Rewrite]:
+        """Run the tasks and commit their files. Return the rewrites that count, and delete the files of the others."""
+        replacement = Replacement(self._root, data_change=True)
+        changes: dict[TableFile, list[DataFile]] = {}
+
+        def revise(table: DeltaTable) -> Revision | None:
+            if not set(schema) <= set(table_schema(table)):  # a column was widened
+                replacement.rewrites.clear()
+            if (revision := replacement.prepare(table)) is None:
+                return None
+            replaced = (rewrite.old[0] for rewrite in replacement.rewrites)
+            feed = [change_data_entry(self._root, old, file) for old in replaced for file in changes[old]]
+            return Revision([*revision.entries, *feed], self._condition)
+
+        try:
+            for old, (copies, changes[old]) in zip(tasks, self._run(list(tasks.values())), strict=True):
+                replacement.rewrites.append(Rewrite([old], copies))
+        except BaseException:
+            self._discard(tasks.values(), ())
+            raise
+        try:
+            self._log.reload()
+            self._log.commit(revise)
+        except (BusyError, ArchiveError):  # after any other error, the commit may still arrive
+            self._discard(tasks.values(), ())
+            raise
+        used = [file for rewrite in replacement.rewrites for file in (*rewrite.new, *changes[rewrite.old[0]])]
+        self._discard(tasks.values(), {file.location for file in used})
+        return replacement.rewrites
+
+    def _run(self, tasks: Sequence[FilterTask]) -> list[tuple[list[DataFile], list[DataFile]]]:
+        destination = self._destination
+        size = destination.cores * TASKS_PER_CORE
+        results = []
+        for start in range(0, len(tasks), size):
+            written = destination.run_tasks(tasks[start : start + size])
+            access = destination.arrow_files()
+            results += [(verify_files(access, copies), verify_files(access, feed)) for copies, feed in written]
+        return results
+
+    def _discard(self, tasks: Collection[FilterTask], used: Collection[Location]) -> None:
+        """Delete the other files of these tasks, also those of their failed attempts."""
+        storage = self._destination.storage
+        targets = (
+            (target, task.file.directory_date) for task in tasks for target in (task.target, task.changes) if target
+        )
+        for directory, tag in {(target.directory / f"{DATE_PREFIX}{day}", target.tag) for target, day in targets}:
+            with suppress(OSError):  # the vacuum deletes what remains
+                for file in storage.files(directory):
+                    if file.location.name.startswith(f"part-{tag}") and file.location not in used:
+                        storage.delete(file.location)

@@ -1,0 +1,95 @@
+"""Deletes rows from the files that hold what a table's constraints did not admit."""
+
+import logging
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from functools import cache, partial
+from typing import Any
+
+import pyarrow as pa  # type: ignore[import-untyped]
+import pyarrow.compute as pc  # type: ignore[import-untyped]
+import pyarrow.parquet as pq  # type: ignore[import-untyped]
+from deltalake import DeltaTable
+
+from forebay_spark.archive.columns import conform, utc_dates, with_columns
+from forebay_spark.archive.conditions.evaluation import ConditionError, Deletion, logged_deletion, remaining_rows
+from forebay_spark.archive.files import UNIQUE_NAME
+from forebay_spark.archive.progress import WORK, QueueLayout
+from forebay_spark.archive.schemas.rows import TableRows
+from forebay_spark.archive.schemas.settings import TableOptions
+from forebay_spark.archive.table import COMMIT_NAME, LOG, read_entries
+from forebay_spark.runtime.locations import Location
+from forebay_spark.storage import Storage
+from forebay_spark.storage.base import ConflictError
+
+log = logging.getLogger(__name__)
+
+
+class RejectedRows:
+    """The rejected rows of all queues of a table. Methods raise `ForebayError` and `OSError`."""
+
+    def __init__(self, storage: Storage, root: Location) -> None:
+        self._storage = storage
+        self._root = root
+        self._followed = -1
+
+    def follow(self, table: DeltaTable) -> None:
+        """Apply the DELETE statements that the table has committed since the last call, or that its log still has."""
+        versions = range(self._followed + 1, table.version() + 1)
+        for version, commit, modified in self._deletions(versions) if next(self._files(), None) else ():
+            try:
+                self.delete(table, logged_deletion(commit, modified))
+            except ConditionError:  # its text is personal data, and stays out of the log
+                log.warning(
+                    "the DELETE of version %d cannot be applied to the rejected rows: repeat it with delete_rows",
+                    version,
+                )
+        self._followed = table.version()
+
+    def delete(self, table: DeltaTable, deletion: Deletion) -> int:
+        """Rewrite the files that have matching rows, and return the number of those rows."""
+        rules = cache(partial(TableOptions().rows, table))
+        return sum(self._delete_from(file, queue, rules(queue), deletion) for queue, file in self._files())
+
+    def _deletions(self, versions: range) -> Iterator[tuple[int, Mapping[str, Any], float]]:
+        """Read the log itself, because deltalake's history is counted back from an end that other writers move."""
+        for file in self._storage.files(self._root / LOG):
+            if COMMIT_NAME.fullmatch(file.location.name) and (version := int(file.location.path.stem)) in versions:
+                for entry in read_entries(self._storage, file.location, b'"DELETE"'):
+                    if (commit := entry.get("commitInfo") or {}).get("operation") == "DELETE":
+                        yield version, commit, file.modified
+
+    def _files(self) -> Iterator[tuple[str, Location]]:
+        for queue in self._storage.directories(self._root / WORK):
+            listed = self._storage.files(QueueLayout(self._root, queue).rejected)
+            yield from ((queue, file.location) for file in listed if UNIQUE_NAME.fullmatch(file.location.name))
+
+    def _delete_from(self, file: Location, queue: str, rules: TableRows, deletion: Deletion) -> int:
+        while True:
+            with suppress(ConflictError):  # another job has deleted other rows, which must not return
+                try:
+                    data, version = self._storage.read_versioned(file)
+                    rows = pq.read_table(pa.BufferReader(data))
+                except (FileNotFoundError, pa.ArrowInvalid):  # a task is still writing it, or was killed
+                    return 0
+                kept = rows.filter(_remaining(rows, queue, rules, deletion)) if len(rows) else rows
+                if not len(kept):
+                    self._storage.delete(file)
+                elif len(kept) < len(rows):
+                    output = pa.BufferOutputStream()
+                    pq.write_table(kept, output, store_schema=False)
+                    self._storage.replace(file, output.getvalue().to_pybytes(), version)
+                return len(rows) - len(kept)
+
+
+def _remaining(rows: pa.Table, queue: str, rules: TableRows, deletion: Deletion) -> pa.Array:
+    """Return whether each row stays."""
+    (batch,) = rows.combine_chunks().to_batches()
+    partition = {"queue": pa.repeat(queue, len(batch)), "date": utc_dates(batch["timestamp"])}
+    complete = conform(with_columns(batch, partition), rules.schema)
+    if rules.event_time:
+        complete = with_columns(complete, {"date": rules.dates(complete)})
+    stays = pa.array(remaining_rows(pa.table(complete), deletion.condition))
+    if deletion.until_ms is not None:
+        stays = pc.or_(stays, pc.greater(batch["timestamp"].cast(pa.int64()), deletion.until_ms * 1000))
+    return stays

@@ -1,0 +1,1 @@
+"""Merges a Delta table's files, repairs their statistics, and deletes expired files and versions."""

@@ -1,0 +1,133 @@
+"""Deletes the files and versions that have left a Delta table, whichever engine wrote them.
+
+- A replaced file is deleted after the retention, when no retained version has it.
+- An uncommitted file is deleted at the same age. The vacuum commits a version between choosing and deleting the files,
+  which makes every writer prepare its commit again, and no writer commits files that are older than half the retention.
+- A file that was never the table's is left alone.
+- Old versions go last, because they name the files to delete, and the conditions to apply to the rejected rows.
+"""
+
+import math
+import re
+import time
+from collections.abc import Callable, Iterator
+from datetime import timedelta
+
+from deltalake import DeltaTable
+
+from forebay_spark.archive.delta.log import Change, DeltaLog
+from forebay_spark.archive.delta.properties import respelled_retention, retention
+from forebay_spark.archive.delta.records import expiring_applications, lasting_transaction, record_number
+from forebay_spark.archive.destination import Count, Destination
+from forebay_spark.archive.erasure.rejected_rows import RejectedRows
+from forebay_spark.archive.maintenance.log_cleanup import clean_log
+from forebay_spark.archive.parts import PART_NAME
+from forebay_spark.archive.progress import DATE_PREFIX, QUEUE_PREFIX, WORK, QueueLayout, read_progress
+from forebay_spark.archive.table import (
+    COMMIT_NAME,
+    LOG,
+    delta_errors,
+    logged_location,
+    open_table,
+    read_entries,
+    table_files,
+)
+from forebay_spark.runtime.locations import Location
+
+_TABLE_FILE = re.compile(rf"{QUEUE_PREFIX}[^/]+/{DATE_PREFIX}[^/]+/part-[^/]+\.parquet|_change_data/.+\.parquet")
+"""Matches the files that are the table's even if the log does not name them, such as those of a failed commit."""
+
+
+class Vacuum:
+    """Cleans a whole table, including the queues that no job archives any more. It is safe beside other writers."""
+
+    def __init__(self, destination: Destination, log: DeltaLog) -> None:
+        self._destination = destination
+        self._storage = destination.storage
+        self._root = destination.root
+        self._log = log
+        self._rejected = RejectedRows(destination.storage, destination.root)
+        self._removals: dict[Location, set[Location]] = {}
+
+    def run(self, count: Count, stopping: Callable[[], bool]) -> None:
+        """Delete what is older than the retention. Raises `ForebayError` or `OSError`."""
+        self._log.set_properties(respelled_retention)
+        table = open_table(self._root, self._destination.spark)  # listing takes long, and must not delay commits
+        kept = retention(table)
+        with delta_errors(f"vacuum the table {self._root}"):
+            files = self._expired_files(table, kept)
+            records = list(self._old_records(table, kept))
+
+        def prepare(latest: DeltaTable) -> Change | None:
+            files.difference_update(file.location for file in table_files(latest, self._root))
+            # The latest version never expires, and that of a DELETE quotes its condition.
+            has_condition = any("predicate" in each.get("operationParameters", {}) for each in latest.history(1))
+            return Change() if files or has_condition else None
+
+        self._log.commit(prepare)
+        for file in (*files, *records):
+            if stopping():
+                return
+            self._storage.delete(file)
+            count({"filesVacuumed": int(file in files)})
+        self._rejected.follow(table)  # before the log forgets a DELETE
+        # The statistics in old versions quote deleted values. They go last, because they name the files to delete.
+        self._renew_positions(self._log.checkpoint())
+        with delta_errors(f"vacuum the table {self._root}"):
+            table.update_incremental()
+        clean_log(self._storage, self._root, table, stopping)
+
+    def _renew_positions(self, checkpoint: Location) -> None:
+        """Commit the positions of earlier releases again, since an idle queue has no batch that would."""
+        names = expiring_applications(self._destination.arrow_files(), checkpoint)
+
+        def prepare(table: DeltaTable) -> Change:
+            numbers = {name: table.transaction_version(name) for name in names}
+            return Change((), [lasting_transaction(name, each) for name, each in numbers.items() if each is not None])
+
+        if names:
+            self._log.commit(prepare)
+
+    def _expired_files(self, table: DeltaTable, kept: timedelta) -> set[Location]:
+        """Return the files that no retained version has. Those that were never the table's are left alone."""
+
+        def unused(*, full: bool) -> list[str]:
+            hours = math.ceil(kept / timedelta(hours=1))
+            return table.vacuum(hours, dry_run=True, enforce_retention_duration=False, full=full)
+
+        paths = {self._root / path: path for path in unused(full=True)}
+        files = {file for file, path in paths.items() if _TABLE_FILE.fullmatch(path) and not self._is_old_part(file)}
+        if others := paths.keys() - files:
+            files |= others & {*(self._root / path for path in unused(full=False)), *self._removed_earlier(kept)}
+        inside = (file for file in files if file.path.is_relative_to(self._root.path) and ".." not in file.path.parts)
+        return {file for file in inside if self._storage.exists(file) and not self._storage.is_directory(file)}
+
+    def _is_old_part(self, file: Location) -> bool:
+        """Return whether an earlier release, which does not know tables, has written a Parquet archive here."""
+        if not PART_NAME.fullmatch(file.name):
+            return False
+        layout = QueueLayout(self._root, file.parent.parent.name.removeprefix(QUEUE_PREFIX))
+        progress = read_progress(self._storage, layout, has_parts=False)
+        return progress is not None and not progress.converted
+
+    def _removed_earlier(self, kept: timedelta) -> set[Location]:
+        """Return the files that expired versions have removed. A checkpoint forgets them, vacuumed or not."""
+        commits = [file for file in self._older_files(self._root / LOG, kept) if COMMIT_NAME.fullmatch(file.name)]
+        known = self._removals
+        self._removals = {file: known[file] if file in known else self._removed_by(file) for file in commits}
+        return set[Location]().union(*self._removals.values())
+
+    def _removed_by(self, commit: Location) -> set[Location]:
+        entries = read_entries(self._storage, commit, b'"remove"')
+        return {logged_location(self._root, entry["remove"]["path"]) for entry in entries if entry.get("remove")}
+
+    def _old_records(self, table: DeltaTable, kept: timedelta) -> Iterator[Location]:
+        for queue in self._storage.directories(self._root / WORK):
+            current = record_number(table, queue)
+            for file in self._older_files(QueueLayout(self._root, queue).positions, kept):
+                if file.path.stem.isdecimal() and int(file.path.stem) < current:
+                    yield file
+
+    def _older_files(self, directory: Location, age: timedelta) -> list[Location]:
+        limit = time.time() - age.total_seconds()
+        return [file.location for file in self._storage.files(directory) if file.modified < limit]

@@ -1,0 +1,262 @@
+"""Evaluates a table's computed columns and constraints as DataFrames, between the two halves of its tasks."""
+
+import math
+import operator
+import pickle
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from functools import partial, reduce
+from typing import Any, TypeVar
+
+import pyarrow as pa  # type: ignore[import-untyped]
+from pyspark import TaskContext
+from pyspark.sql import Column, DataFrame, SparkSession
+from pyspark.sql import functions as sql
+from pyspark.sql.pandas.types import from_arrow_schema
+from pyspark.sql.types import DataType, FractionalType, IntegralType
+
+from forebay.api.table_schema import TIME_TYPES, ColumnType, names_in
+from forebay_spark.archive.columns import conform, optional_fields
+from forebay_spark.archive.delta.protocol import quoted
+from forebay_spark.archive.schemas.rows import KEPT, REJECTED, STORED_PREFIX, UNSET_PREFIX, TableRows
+from forebay_spark.archive.tasks import RowTask, task_errors
+from forebay_spark.bodies.parsing import ERROR_SEPARATOR
+from forebay_spark.bodies.values import INTEGER_BITS
+from forebay_spark.errors import OptionError
+from forebay_spark.runtime.spark_errors import SPARK_FAILURES, root_cause
+
+T = TypeVar("T")
+
+SETTINGS = {
+    "spark.sql.ansi.enabled": "true",  # an overflow must fail, and not give another number
+    "spark.sql.caseSensitive": "false",
+    "spark.sql.session.timeZone": "UTC",
+    "spark.sql.execution.arrow.maxBytesPerBatch": str(8 << 20),
+    # Each of these optimizations would move a part of an expression out of its `try`.
+    "spark.sql.subexpressionElimination.enabled": "false",
+    "spark.sql.alwaysInlineCommonExpr": "true",
+    "spark.sql.codegen.wholeStage": "false",
+}
+CACHED_EVALUATORS = 8
+"""The queues of one job can have different schemas."""
+_RESULT = "#result"
+_CURRENT_TIME = re.compile(r"\b(current_date|current_timestamp|localtimestamp|now)\(")
+_BODY = "#body"
+
+
+class RowEvaluator:
+    """Applies one set of rules. The constructor checks their SQL, and raises `OptionError`."""
+
+    def __init__(self, spark: SparkSession | None, rules: TableRows) -> None:
+        if spark is None:
+            raise OptionError("computed columns and constraints need Spark: run the job with a session")
+        self._rules = rules
+        self._spark = spark.newSession()
+        for name, value in SETTINGS.items():
+            self._spark.conf.set(name, value)
+        self._schema = pa.schema([*rules.schema, *rules.hidden_fields])
+        for field in optional_fields(rules.schema).values():
+            if field.name not in self._schema.names:
+                self._schema = self._schema.append(field)
+        self._spark_schema = from_arrow_schema(self._schema, prefer_timestamp_ntz=True)
+        self._values: dict[str, Column] = {}
+        self._violations: dict[str, Column] = {}
+        self._compile()
+
+    def __call__(self, tasks: Sequence[RowTask[T]]) -> list[T]:
+        """Run the tasks as one Spark job, each in its own partition. Raises as `SparkRunner` does."""
+        with task_errors(self._spark):
+            rows = self._enforce(self._compute(self._source(tasks)))
+            write = partial(_write, tasks, self._schema.append(pa.field(REJECTED, pa.bool_())))
+            results = rows.mapInArrow(write, "result binary").collect()
+        return [pickle.loads(row.result) for row in results]  # noqa: S301 - from this job's own tasks
+
+    def _source(self, tasks: Sequence[RowTask[Any]]) -> DataFrame:
+        read = partial(_read, tasks, self._schema)
+        return self._spark.range(len(tasks), numPartitions=len(tasks) or 1).mapInArrow(read, self._spark_schema)
+
+    def _compile(self) -> None:
+        rows = self._source([])
+        computed = self._rules.computed
+        for index, column in enumerate(computed):
+            with _invalid(f"the expression of column {column.name}", "correct the schema"):
+                inputs = rows.drop("date", *(later.name for later in computed[index:]))
+                source = sql.expr(column.expression)
+                if _CURRENT_TIME.search(_check_per_row(inputs, source.cast(str(column.type)))):
+                    raise ValueError("it must not depend on the current time, so use the column timestamp")
+                value = _cast(source, inputs.select(source).schema[0].dataType, column.type)
+                # The struct tells a null result from a failure.
+                self._values[column.name] = self._attempt(sql.struct(value.alias("value")))
+        for name, condition in self._rules.constraints.items():
+            with _invalid(f"the table's constraint {name}", "write it in Spark SQL, or drop it"):
+                holds = sql.expr(_with_backquotes(condition, self._schema.names)).cast("boolean")
+                _check_per_row(rows, holds)
+                self._violations[name] = ~self._attempt(holds).eqNullSafe(True)  # as in Delta, null violates it
+
+    def _attempt(self, value: Column) -> Column:
+        """Return null where an expression fails. Spark builds its `try_` functions on this, but has no general one."""
+        jvm: Any = self._spark._jvm
+        package = jvm.org.apache.spark.sql
+        expression = self._spark._jsparkSession.expression(value._jc)
+        return Column(package.classic.ExpressionUtils.column(package.catalyst.expressions.TryEval(expression)))
+
+    def _compute(self, rows: DataFrame) -> DataFrame:
+        rules = self._rules
+        has_body = sql.col("body").isNotNull()
+        result = sql.col(_RESULT)
+        for column in rules.computed:
+            fits = result.isNotNull() & _is_readable(result["value"], column.type)
+            value = sql.when(fits, result["value"])
+            stored = sql.col(column.name)
+            # Without the body, a null input may be a field that was never read, so the row keeps what it has.
+            used = names_in(column.expression)
+            inputs = [each.name for each in rules.columns if each.name.lower() in used and each is not column]
+            present = (sql.col(name).isNotNull() for name in inputs)
+            is_known = has_body | reduce(operator.and_, present, sql.lit("body" not in used))
+            changes = {"body_error": _with_error(is_known & ~fits, f"column {column.name}: its expression failed")}
+            value = sql.when(has_body | (is_known & fits), value).otherwise(stored)
+            if column.name in rules.completed:
+                value = sql.coalesce(stored, value)
+            elif rules.keeps_values:
+                is_lost = _is_lost(stored, value, column.type)
+                if column.name in rules.replaced_inputs:
+                    # Maps cannot be compared.
+                    differs = ~stored.cast("string").eqNullSafe(value.cast("string"))
+                    is_lost |= sql.col(UNSET_PREFIX + column.name) & stored.isNotNull() & differs
+                changes[KEPT] = sql.col(KEPT) | is_lost
+                value = sql.when(is_lost, stored).otherwise(value)
+            changes[column.name] = value
+            rows = rows.withColumn(_RESULT, self._values[column.name]).withColumns(changes)
+        if rules.event_time in self._values:
+            day = sql.col(rules.event_time).cast("date")
+            in_range = sql.datediff(day, "timestamp").between(*rules.event_days)
+            rows = rows.withColumn("date", sql.when(in_range, day).otherwise(sql.col("date")))
+        return rows.drop(_RESULT)
+
+    def _enforce(self, rows: DataFrame) -> DataFrame:
+        """Clear the typed columns of each violated constraint, and mark the rows that violate one even so."""
+        if not self._violations:
+            return rows.withColumn(REJECTED, sql.lit(False))
+        rules = self._rules
+        body = sql.col(_BODY)
+        stored_body = sql.when(sql.col("body_error").isNotNull(), body) if rules.drop_bodies else body
+        violated = sql.col(_RESULT)
+        rows = rows.withColumn(_BODY, sql.col("body")).withColumn("body", stored_body)
+        for name, violation in self._violations.items():
+            used = names_in(rules.constraints[name])
+            cleared = [each.name for each in rules.columns if each.name.lower() in used]
+            cleared = [column for column in cleared if column not in rules.preserved]
+            stored = {column: sql.col(STORED_PREFIX + column) for column in rules.restorable}
+            stays = ~violated | body.isNull()
+            changes = {column: sql.when(stays, sql.col(column)).otherwise(stored.get(column)) for column in cleared}
+            subject = f"column {', '.join(cleared)}:" if cleared else "the row"
+            changes["body_error"] = _with_error(violated, f"{subject} violates the constraint {name}")
+            rows = rows.withColumn(_RESULT, violation).withColumns(changes)
+        rejected = reduce(operator.or_, self._violations.values())
+        rows = rows.withColumn("body", stored_body).withColumn(REJECTED, rejected)
+        return rows.withColumn("body", body).drop(_BODY, _RESULT)
+
+
+class EvaluatorCache:
+    """Keeps the evaluators of the latest rules, because checking them takes many calls to the JVM."""
+
+    def __init__(self) -> None:
+        self._latest: tuple[tuple[TableRows, RowEvaluator], ...] = ()
+
+    def get(self, spark: SparkSession | None, rules: TableRows) -> RowEvaluator:
+        """Return the evaluator of some rules, on any thread. Raises `OptionError`."""
+        evaluator = next((each for known, each in self._latest if known == rules), None)
+        if evaluator is None:
+            evaluator = RowEvaluator(spark, rules)
+            self._latest = ((rules, evaluator), *self._latest)[:CACHED_EVALUATORS]
+        return evaluator
+
+
+def _read(tasks: Sequence[RowTask[Any]], schema: pa.Schema, numbers: Iterable[Any]) -> Iterator[pa.RecordBatch]:
+    for _ in numbers:
+        yield from (conform(rows, schema) for rows in _own_task(tasks).read())
+
+
+def _write(tasks: Sequence[RowTask[Any]], schema: pa.Schema, batches: Iterable[Any]) -> Iterator[pa.RecordBatch]:
+    result = _own_task(tasks).write(conform(rows, schema) for rows in batches)
+    yield pa.record_batch({"result": [pickle.dumps(result)]})
+
+
+def _own_task(tasks: Sequence[RowTask[T]]) -> RowTask[T]:
+    context = TaskContext.get()
+    assert context is not None  # noqa: S101 - this runs in a task
+    return tasks[context.partitionId()]
+
+
+def _with_error(failed: Column, problem: str) -> Column:
+    errors = sql.col("body_error")
+    is_new = ~errors.contains(problem).eqNullSafe(True)
+    return sql.when(failed & is_new, sql.concat_ws(ERROR_SEPARATOR, errors, sql.lit(problem))).otherwise(errors)
+
+
+def _cast(source: Column, source_type: DataType, kind: ColumnType) -> Column:
+    """Convert a result to its column's type, and fail where `CAST` would silently give another number."""
+    value = source.cast(str(kind))
+    is_float = kind.name in ("FLOAT", "DOUBLE")
+    if isinstance(source_type, IntegralType) and is_float:
+        has_changed = value.cast(source_type) != source
+    elif isinstance(source_type, FractionalType) and kind.name in INTEGER_BITS:
+        has_changed = value != source
+    elif isinstance(source_type, FractionalType) and is_float:
+        has_changed = sql.abs(value).isin(0.0, math.inf) & (value != source)
+    else:
+        return value
+    return sql.when(has_changed, sql.raise_error("the result does not fit")).otherwise(value)
+
+
+def _is_lost(old: Column, new: Column, kind: ColumnType) -> Column:
+    """Return whether a value, or a field of a struct, would become null."""
+    members = kind.members if kind.name == "STRUCT" else ()
+    inner = (_is_lost(old[member.name], new[member.name], member.type) for member in members)
+    return reduce(operator.or_, inner, old.isNotNull() & new.isNull())
+
+
+def _is_readable(value: Column, kind: ColumnType) -> Column:
+    """Refuse what Spark can compute and other readers cannot load: invalid UTF-8, and years beyond four digits."""
+    readable = sql.lit(True)
+    if kind.name == "STRING":
+        readable = sql.is_valid_utf8(value)
+    elif kind.name in TIME_TYPES:
+        readable = sql.year(value).between(1, 9999)
+    elif kind.name == "STRUCT":
+        for member in kind.members:
+            readable &= _is_readable(value[member.name], member.type)
+    elif kind.members:
+        elements = sql.map_values(value) if kind.name == "MAP" else value
+        readable = sql.forall(elements, lambda element: _is_readable(element, kind.members[0].type))
+        if kind.name == "MAP":
+            readable &= sql.forall(sql.map_keys(value), sql.is_valid_utf8)
+    return value.isNull() | readable
+
+
+def _with_backquotes(condition: str, names: Sequence[str]) -> str:
+    """Convert the standard quotes that deltalake puts around a column's name. Spark would read a string."""
+    return re.sub(
+        r"""'[^']*'|"([^"]*)\"""", lambda found: quoted(found[1]) if found[1] in names else found[0], condition
+    )
+
+
+def _check_per_row(rows: DataFrame, value: Column) -> str:
+    """Return a resolved expression. Raises Spark's error, or `ValueError` unless it depends on one row alone."""
+    execution = rows.select(value.alias(_RESULT))._jdf.queryExecution()
+    plan = execution.analyzed()
+    is_projection = plan.nodeName() == "Project" and plan.child().equals(rows._jdf.queryExecution().analyzed())
+    if not is_projection or plan.subqueries().nonEmpty() or not plan.deterministic():
+        raise ValueError("it must follow from one row, without aggregates, windows, subqueries or random values")
+    execution.optimizedPlan()  # evaluates its constant parts
+    return str(plan.projectList().toString())
+
+
+@contextmanager
+def _invalid(subject: str, remedy: str) -> Iterator[None]:
+    try:
+        yield
+    except (*SPARK_FAILURES, ValueError) as error:
+        problem = root_cause(error).partition(" SQLSTATE")[0].removesuffix(".")
+        raise OptionError(f"cannot evaluate {subject} ({problem}): {remedy}") from None
