@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from forebay.conduit.node import ServiceNode
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,127}")
-LIMITS = {"max_samples": 10_000_000, "max_bytes": 1 << 40}
+LIMITS = {"max_samples": 10_000_000, "max_bytes": 1 << 40, "max_stored_bytes": 1 << 40}
 OVERFLOWS = {pb.OVERFLOW_BLOCK: Overflow.BLOCK, pb.OVERFLOW_DROP_OLDEST: Overflow.DROP_OLDEST}
 OVERFLOW_VALUES = {policy: value for value, policy in OVERFLOWS.items()}
 
@@ -40,7 +40,7 @@ class SubscriptionHandler:
         """Create a subscription or change its limits, and wait until that is stored."""
         _validate(request)
         with translate_errors("uri"):
-            state = _configured(SubscriptionState(), request)
+            state = _configured(_defaults(request), request)
             subscription = self._durable.create(request.name, request.uri, state, self._limit)
         await subscription.ready()
         _configured(subscription.log.state, request)
@@ -101,10 +101,18 @@ def _validate(request: pb.CreateSubscriptionRequest) -> None:
         raise invalid_field("overflow", f"is {request.overflow}: must be an Overflow value")
 
 
+def _defaults(request: pb.CreateSubscriptionRequest) -> SubscriptionState:
+    """Return the state of a new subscription. If a request sets only the limit in Redis, that is the only limit."""
+    if request.max_stored_bytes and not (request.max_samples or request.max_bytes):
+        return SubscriptionState(max_samples=0, max_bytes=0)
+    return SubscriptionState()
+
+
 def _configured(state: SubscriptionState, request: pb.CreateSubscriptionRequest) -> SubscriptionState:
     """Apply the fields that a request sets to a state, and return it."""
     state.max_samples = request.max_samples or state.max_samples
     state.max_bytes = request.max_bytes or state.max_bytes
+    state.max_stored_bytes = request.max_stored_bytes or state.max_stored_bytes
     state.overflow = OVERFLOWS.get(request.overflow, state.overflow)
     return state
 
@@ -116,6 +124,7 @@ def _status(name: str, subscription: DurableSubscription) -> pb.SubscriptionStat
     )
     if log.known:
         status.max_samples, status.max_bytes = state.max_samples, state.max_bytes
+        status.max_stored_bytes, status.stored_bytes = state.max_stored_bytes, log.batches.memory
         status.overflow = OVERFLOW_VALUES[state.overflow]
         status.stored, status.samples, status.payload_bytes = log.stored, log.samples, log.nbytes
         status.acknowledged, status.dropped, status.consumed = state.acknowledged, state.dropped, subscription.consumed

@@ -55,7 +55,11 @@ async def open_subscription(spec: ConduitSource, location: Location, _: str) -> 
     async with ConduitClient.connect(*location) as client:
         if new := spec.create:
             await client.create_subscription(
-                spec.subscription, new.uri, max_samples=new.max_samples or 0, max_bytes=new.max_bytes or 0
+                spec.subscription,
+                new.uri,
+                max_samples=new.max_samples or 0,
+                max_bytes=new.max_bytes or 0,
+                max_stored_bytes=new.max_stored_bytes or 0,
             )
         async with client.consume(spec.subscription, prefetch=PREFETCH, timeout=0) as consumer:
             yield SubscriptionReader(client, consumer, spec.subscription)

@@ -28,6 +28,8 @@ VERSION = 1
 COMPRESSION_LEVEL = 6
 MAX_CONTENT_BYTES = 1 << 30
 """Above the largest entry that Redis takes."""
+MIN_GAIN = 0.1
+"""The part of their memory that packing must free, or entries are left as they are."""
 _PREFIX = struct.Struct("<BI")
 _TIME_BYTES, _LENGTH_BYTES = 8, 4
 
@@ -63,6 +65,17 @@ class Block(NamedTuple):
 def position(entry_id: bytes) -> int:
     """Return the position of a packed entry."""
     return int(entry_id.partition(b"-")[2])
+
+
+def allocated(size: int) -> int:
+    """Return the memory that Redis' allocator uses for `size` bytes. It has four size classes for each doubling."""
+    step = 1 << max(4, (size - 1).bit_length() - 3)
+    return -(-size // step) * step
+
+
+def is_worthwhile(before: int, after: int) -> bool:
+    """Return whether packing frees enough memory."""
+    return after <= before * (1 - MIN_GAIN)
 
 
 def gather(rows: Iterable[tuple[int, bytes]], max_entries: int) -> Iterator[tuple[list[int], list[bytes]]]:

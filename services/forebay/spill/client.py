@@ -11,6 +11,7 @@ from forebay.spill.errors import SpillAnswerError, SpillCheckError, SpillError, 
 from forebay.spill.keys import (
     USERS_KEY,
     OwnerKeys,
+    adopted_key,
     decode_owner,
     hash_slot,
     lineage_key,
@@ -59,6 +60,7 @@ class Spill:
         self._uid = uid
         self._registry = registry_key(service, uid)
         self._lineage = lineage_key(service, name) if name else ""
+        self._adopted = adopted_key(service, uid)
         self._predecessors: dict[str, Spill] = {}
         self._lease_listeners: list[Callable[[], None]] = []
         self._spools: dict[str, Spool] = {}
@@ -102,8 +104,8 @@ class Spill:
 
     @property
     def packable_bytes(self) -> int:
-        """The most that a compaction could pack in one spool. It needs the lease, and never sees predecessors."""
-        return max((spool.packable_bytes for spool in self._spools.values() if spool.held), default=0)
+        """The most that a compaction could pack in one backlog."""
+        return max((each.packable_bytes for each in self._packable()), default=0)
 
     @property
     def problem(self) -> str:
@@ -186,8 +188,11 @@ class Spill:
                 client = self._predecessors[uid] = Spill(settings, self._service, uid)
                 client.label, client._share = self.label, self._share
                 client.losses, client._lease_listeners = self.losses, self._lease_listeners
+                # It lists its UID there while it holds a lease.
+                client._lineage = self._adopted
             else:
                 await self._run(self._lineage, ("SREM", self._lineage, uid))
+                await self._run(self._adopted, ("SREM", self._adopted, uid))
         return list(self._predecessors.values())
 
     async def verify(self) -> None:
@@ -238,6 +243,7 @@ class Spill:
     async def leave(self) -> None:
         """Stop counting as a user of Redis, because the service no longer exists."""
         await self._run(USERS_KEY, ("HDEL", USERS_KEY, user_field(self._service, self._uid)))
+        await self._run(self._adopted, ("UNLINK", self._adopted))
 
     def admit(self, keys: OwnerKeys, size: Callable[[], int], nbytes: int) -> AbstractAsyncContextManager[None]:
         """Let the block add `nbytes` to an owner's memory, which `size` returns. Raises `SpillError`."""
@@ -280,6 +286,11 @@ class Spill:
     def _loaded(self) -> list[Spool | Timetable]:
         clients = (self, *self._predecessors.values())
         return [each for client in clients for each in client._owned() if each.lease_holder.unreleased]
+
+    def _packable(self) -> list[Spool | Timetable]:
+        """Return the owners that a compaction packs. It needs their leases, and skips the spools of predecessors."""
+        adopted = [table for client in self._predecessors.values() for table in client._timetables.values()]
+        return [each for each in (*self._owned(), *adopted) if not each.lease_holder.expired]
 
     def _measure(self) -> dict[OwnerKeys, int]:
         return {each.lease_holder.keys: each.memory for each in self._loaded()}

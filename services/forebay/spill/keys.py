@@ -10,6 +10,8 @@ Reason = Literal["limit-age", "limit-bytes", "duplicate"]
 """The reason an entry is dropped."""
 USERS_KEY = "forebay:{spill}:users"
 """A hash of the services that use this Redis, each with the time until which it counts."""
+SUBSCRIPTION = "subscription"
+"""The second part of the name of an owner that is a ConduitNode's durable subscription."""
 
 
 class Kind(StrEnum):
@@ -66,6 +68,11 @@ def user_field(service: str, uid: str) -> str:
 def lineage_key(service: str, name: str) -> str:
     """Return the key of the set of all UIDs that a resource of this name has had."""
     return f"forebay:{{{service}/{quote(name, safe='')}}}:uids"
+
+
+def adopted_key(service: str, uid: str) -> str:
+    """Return the key of the set of earlier UIDs whose data a service has adopted. A job knows no resource names."""
+    return f"forebay:{{{service}/{uid}}}:adopted"
 
 
 def registry_member(owner: str) -> str:

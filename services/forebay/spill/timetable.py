@@ -1,13 +1,13 @@
 """A persistent schedule in Redis: values by key and due time, stored as a sorted set and a hash."""
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import chain, islice
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple, Protocol, TypeVar
 
 from redis.exceptions import ResponseError
 
-from forebay.spill.errors import SpillFullError, SpillReserveError
+from forebay.spill.errors import SpillAnswerError, SpillFullError, SpillReserveError
 from forebay.spill.lease import LeaseHolder
 from forebay.spill.redis import scripts
 from forebay.spill.redis.replies import Reply, hash_fields
@@ -15,6 +15,7 @@ from forebay.spill.redis.scripts import BATCH_ENTRIES, Argument, Command, Script
 from forebay.spill.redis.session import Channel
 from forebay.spill.redis.slot_router import BatchResult, check_replies, translate_reply
 from forebay.spill.spool.context import SpoolHost
+from forebay.spill.spool.footprint import PackingState
 from forebay.util.aliases import former_attribute, renamed
 
 T = TypeVar("T")
@@ -30,6 +31,39 @@ class Row(NamedTuple):
     at: int
     """Due time in microseconds since the epoch."""
     value: bytes
+
+
+class PackingCounts(NamedTuple):
+    """What jobs have done to a timetable of batches. Each is a field of `meta`, with the prefix `packed:`."""
+
+    replaced: int = 0
+    """Memory of all batches that were ever packed."""
+    added: int = 0
+    """Memory of all blocks that were ever written."""
+    folded: int = 0
+    """Number of rows that the present blocks save, so that a lost block is counted like its batches."""
+    examined: int = 0
+    """The position up to which the remaining batches do not shrink."""
+
+    @classmethod
+    def parse(cls, fields: Mapping[bytes, bytes]) -> "PackingCounts":
+        """Read the fields of `meta`. Raises `SpillAnswerError`."""
+        try:
+            return cls(*(int(fields.get(b"packed:" + name.encode(), 0)) for name in cls._fields))
+        except ValueError as error:
+            raise SpillAnswerError(f"the timetable's meta hash is damaged: {error!r}") from error
+
+
+class PackableRows(Protocol):
+    """The rows of a timetable that jobs may pack, as their owner measures them."""
+
+    @property
+    def memory(self) -> int:
+        """Approximate bytes of Redis' memory that they take."""
+
+    @property
+    def packing_state(self) -> PackingState:
+        """The memory that a job could pack, and that jobs have saved."""
 
 
 class Timetable:
@@ -49,6 +83,12 @@ class Timetable:
         """Rows that the last `load` found deleted from outside."""
         self.value_bytes: Callable[[int], int] = lambda _: 0
         """Returns the approximate size of all values, given the number of rows. Set by the owner, which knows them."""
+        self.contents: PackableRows | None = None
+        """Set instead of `value_bytes` by an owner that allows packing."""
+        self.packing = PackingCounts()
+        """The counts at the last load or verification."""
+        self.on_packed: Callable[[], None] = lambda: None
+        """Called when a verification finds that `packing` has changed."""
         self._rows = 0
         """Number of rows. Between two verifications, a replaced row counts again."""
         self._host = host
@@ -57,28 +97,54 @@ class Timetable:
     @property
     def memory(self) -> int:
         """Approximate bytes of Redis' memory that the timetable takes."""
+        if self.contents:
+            return self.contents.memory
         return self._rows * ROW_OVERHEAD + self.value_bytes(self._rows)
+
+    @property
+    def packing_state(self) -> PackingState:
+        """The memory that a compaction could pack, and that compactions have saved."""
+        return self.contents.packing_state if self.contents else PackingState(0, 0)
+
+    @property
+    def packable_bytes(self) -> int:
+        """The size that a compaction's threshold is compared with."""
+        return self.packing_state.packable
 
     async def load(self) -> None:
         """Acquire the lease, waiting for another holder's lease to expire."""
         async with self._lock:
             await self._host.register(self.owner)
-            await self.lease_holder.acquire()
+            self.packing = PackingCounts.parse(hash_fields(await self.lease_holder.acquire()))
             # Redis may have lost its data during that wait.
             await self._host.register(self.owner)
             commands = [self._call(scripts.TIMETABLE_REPAIR, ()), ("ZCARD", self.lease_holder.keys.times)]
             (_, self.missing), self._rows = check_replies(await self.lease_holder.run(commands))
 
+    async def allow_packing(self, folded: int) -> None:
+        """Let jobs pack the rows until the lease ends; see `batch_rows`. `folded` corrects that count of `packing`."""
+        await self._run(self._call(scripts.TIMETABLE_DECLARE, [self._host.label(self.owner), folded]))
+
     async def verify(self) -> None:
         """Void the lease if Redis has lost any of the timetable. The client calls this periodically."""
         keys = self.lease_holder.keys
         async with self._lock:
-            commands = [("ZCARD", keys.times), ("HLEN", keys.values), ("HGETALL", keys.meta)]
-            times, values, meta = check_replies(await self.lease_holder.run(commands))
+            commands = [
+                ("HGET", keys.meta, "rows"),
+                ("ZCARD", keys.times),
+                ("HLEN", keys.values),
+                ("HGETALL", keys.meta),
+            ]
+            rows, times, values, meta = check_replies(await self.lease_holder.run(commands))
             self.lease_holder.confirm(meta)
             self._rows = times
-            if not times == values == int(hash_fields(meta).get(b"rows", 0)):
+            fields = hash_fields(meta)
+            # The counts cannot be compared if a job has packed rows between the commands.
+            if rows == fields.get(b"rows") and not times == values == int(rows or 0):
                 self.lease_holder.invalidate()
+            if (packing := PackingCounts.parse(fields)) != self.packing:
+                self.packing = packing
+                self.on_packed()
 
     async def rows(self, count: int = BATCH_ENTRIES) -> AsyncIterator[list[Row]]:
         """Yield all rows, earliest first, in lists of at most `count`. Do not modify the timetable meanwhile."""
@@ -124,6 +190,17 @@ class Timetable:
         if commands:
             self._check(await self.lease_holder.run(commands, Channel.APPEND))
             self._rows = max(0, self._rows + len(put) - len(struck))
+
+    async def delete(self, keys: Iterable[bytes]) -> set[bytes]:
+        """Delete rows, and return the keys that had none."""
+        absent: set[bytes] = set()
+        async with self._lock:
+            # One by one, because the later commands of a batch may run twice.
+            for part in _chunks(keys):
+                result = await self.lease_holder.run([self._call(scripts.TIMETABLE_STRIKE, part)], Channel.APPEND)
+                self._check(result)
+                absent.update(result.replies[0][1])
+        return absent
 
     async def release(self) -> None:
         """Release the lease, so that the next holder need not wait."""

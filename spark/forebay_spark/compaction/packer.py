@@ -27,7 +27,7 @@ from forebay_spark.compaction.rewriter import (
     refusal,
     step_bytes,
 )
-from forebay_spark.compaction.stats import CompactionStats
+from forebay_spark.compaction.stats import NOT_PACKED, CompactionStats
 from forebay_spark.compaction.tokens import HEADER, append_times, without_message_ids
 from forebay_spark.errors import AbortedError
 
@@ -36,8 +36,6 @@ READ_BYTES = 500_000
 PIECES_PER_CORE = 2
 MERGED_SEGMENTS = 8
 """Packed segments below this fraction of the target size are merged once there are this many in a row."""
-NOT_PACKED = "no-running-service"
-"""The reason for which entries are skipped if no service has declared that it can read blocks."""
 
 
 class Slice(NamedTuple):

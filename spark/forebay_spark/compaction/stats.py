@@ -13,6 +13,13 @@ MAX_REPORTED_FAILURES = 100
 MAX_NAMED_BACKLOGS = 10
 MAX_NAME_BYTES = 100
 """Maximum size of a name in JSON."""
+MAX_NAMED_SKIPS = 5
+
+# The reasons for which entries are skipped.
+NOT_PACKED = "no-running-service"
+BEING_SENT = "being-sent"
+NO_GAIN = "no-gain"
+NO_PERMISSION = "no-permission"
 
 
 @dataclass(frozen=True)
@@ -37,6 +44,11 @@ class CompactionStats:
     streams_out: int = 0
     skipped: Counter[str] = field(default_factory=Counter)
     """Entries that were not examined, by reason."""
+    denied: Counter[str] = field(default_factory=Counter)
+    """Rows of the subscriptions that the Redis user may not pack, by name."""
+    memory_before: Counter[str] = field(default_factory=Counter)
+    """Approximate bytes in Redis, by the name of the backlog."""
+    memory_after: Counter[str] = field(default_factory=Counter)
 
     def __add__(self, other: "CompactionStats") -> "CompactionStats":
         return CompactionStats(
@@ -52,6 +64,9 @@ class CompactionStats:
             self.streams_in + other.streams_in,
             self.streams_out + other.streams_out,
             self.skipped + other.skipped,
+            self.denied + other.denied,
+            self.memory_before + other.memory_before,
+            self.memory_after + other.memory_after,
         )
 
     def to_result(self) -> JobResult:
@@ -69,6 +84,8 @@ class CompactionStats:
             "dropped": dict(sorted(self.dropped.items())),
             "skipped": dict(sorted(self.skipped.items())),
         }
+        if self.denied:
+            values["skippedBacklogs"] = dict(self.denied.most_common(MAX_NAMED_SKIPS))
         return JobResult(values, self.failures, self.failed - len(self.failures))
 
 
@@ -81,7 +98,7 @@ def plan_stats(plan: Plan) -> CompactionStats:
 
 def skipped_entries(plan: Plan, in_use: int) -> Counter[str]:
     """Return the entries that were left out, by reason. The service has sent or dropped some of the `in_use` ones."""
-    return +Counter({"being-sent": plan.resending + in_use, "dead-letter": plan.dead_letters})
+    return +Counter({BEING_SENT: plan.resending + in_use, "dead-letter": plan.dead_letters})
 
 
 def stored_bytes_values(before: Counter[str], after: Counter[str]) -> dict[str, StatValue]:

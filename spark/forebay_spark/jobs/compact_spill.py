@@ -1,7 +1,8 @@
 """Compact spilled backlogs: pack their entries into compressed blocks, which frees most of their memory in Redis.
 
 An Outfeed's backlogs are first sorted, and lose their duplicates and the entries over the age or size limit. The
-entries of other services keep their order, and none is dropped. Only the backlogs of running services are packed.
+entries of other services and of durable subscriptions keep their order, and none is dropped.
+Only the backlogs of running services are packed.
 
 Segments are replaced in atomic steps that fit into Redis' free memory, so the job works on a full Redis and can be
 killed at any time.
@@ -9,12 +10,14 @@ killed at any time.
 
 import argparse
 import heapq
+import logging
 import time
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import timedelta
-from typing import TYPE_CHECKING
+from functools import partial
+from typing import TYPE_CHECKING, TypeVar
 
 from forebay.spill import SpillError
 from forebay_spark.compaction.compaction import CompactionLimits
@@ -23,6 +26,7 @@ from forebay_spark.compaction.rewriter import CompactionTask
 from forebay_spark.compaction.spill_location import add_location_arguments, parse_locations
 from forebay_spark.compaction.split import compact_split
 from forebay_spark.compaction.stats import CompactionStats, failure_stats, stored_bytes_values
+from forebay_spark.compaction.subscriptions import find_subscriptions, pack_subscriptions
 from forebay_spark.runtime.arguments import size
 from forebay_spark.runtime.progress import progress
 from forebay_spark.runtime.result import JobResult
@@ -33,6 +37,9 @@ if TYPE_CHECKING:
 ROTATE_BYTES = 10_000_000
 TASKS_PER_CORE = 4
 """Enough tasks for all cores to finish at about the same time."""
+
+T = TypeVar("T")
+log = logging.getLogger(__name__)
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -59,22 +66,24 @@ def run(options: argparse.Namespace, spark: "SparkSession") -> JobResult:
     limits = CompactionLimits(_oldest(options.max_age), options.max_bytes)
     cores = spark.sparkContext.defaultParallelism
     stats = CompactionStats()
-    before = Counter[str]()
-    after = Counter[str]()
     for location in parse_locations(options):
         task = CompactionTask(
             location, limits, options.rotate_bytes, options.task_bytes, cores, options.keep_message_ids
         )
         backlogs = seal_owners(task)
+        subscriptions = find_subscriptions(location)
         stats += _compact(spark, {owner: backlog.work_bytes for owner, backlog in backlogs.items()}, task)
-        before.update(_stored_bytes(backlogs.values()))
+        stats += CompactionStats(memory_before=_stored_bytes(backlogs.values()))
         try:
             backlogs = measure_owners(task)
         except SpillError as error:
             stats += failure_stats(f"measuring the backlogs of {location.service} {location.uid}", error)
-        after.update(_stored_bytes(backlogs.values()))
+        stats += CompactionStats(memory_after=_stored_bytes(backlogs.values()))
+        stats += _distribute(spark, "subscriptions", subscriptions, partial(pack_subscriptions, location))
+    for name in stats.denied:
+        log.warning("%s was not packed: grant the job's Redis user +zrange +zadd +zrem", name)
     result = stats.to_result()
-    return replace(result, values={**result.values, **stored_bytes_values(before, after)})
+    return replace(result, values={**result.values, **stored_bytes_values(stats.memory_before, stats.memory_after)})
 
 
 def _stored_bytes(backlogs: Iterable[Backlog]) -> Counter[str]:
@@ -88,28 +97,31 @@ def _stored_bytes(backlogs: Iterable[Backlog]) -> Counter[str]:
 def _compact(spark: "SparkSession", sizes: Mapping[str, int], task: CompactionTask) -> CompactionStats:
     small = {owner: total for owner, total in sizes.items() if total <= task.task_bytes}
     large = sorted(sizes.keys() - small.keys())
-    return _compact_small(spark, small, task) + _compact_large(spark, large, task)
+    return _distribute(spark, "owners", small, partial(compact_owners, task)) + _compact_large(spark, large, task)
 
 
 def _oldest(age: timedelta | None) -> int | None:
     return None if age is None else round((time.time() - age.total_seconds()) * 1000)
 
 
-def _compact_small(spark: "SparkSession", sizes: Mapping[str, int], task: CompactionTask) -> CompactionStats:
+def _distribute(
+    spark: "SparkSession", unit: str, sizes: Mapping[T, int], compact: Callable[[list[T]], Iterable[CompactionStats]]
+) -> CompactionStats:
+    """Divide backlogs among tasks, each of which calls `compact` with its share."""
     context = spark.sparkContext
     groups = balance_groups(sizes, context.defaultParallelism * TASKS_PER_CORE)
     if not groups:
         return CompactionStats()
     done = context.accumulator(0)
 
-    def compact_group(owners: list[str]) -> CompactionStats:
+    def compact_group(backlogs: list[T]) -> CompactionStats:
         stats = CompactionStats()
-        for part in compact_owners(task, owners):
+        for part in compact(backlogs):
             stats += part
             done.add(1)
         return stats
 
-    with progress("owners", len(sizes), lambda: done.value):
+    with progress(unit, len(sizes), lambda: done.value):
         return sum(context.parallelize(groups, len(groups)).map(compact_group).collect(), CompactionStats())
 
 
@@ -123,9 +135,9 @@ def _compact_large(spark: "SparkSession", owners: Sequence[str], task: Compactio
     return stats
 
 
-def balance_groups(sizes: Mapping[str, int], number: int) -> list[list[str]]:
+def balance_groups(sizes: Mapping[T, int], number: int) -> list[list[T]]:
     """Divide names into at most `number` groups of about equal total size."""
-    groups: list[tuple[int, int, list[str]]] = [(0, index, []) for index in range(min(number, len(sizes)))]
+    groups: list[tuple[int, int, list[T]]] = [(0, index, []) for index in range(min(number, len(sizes)))]
     for name in sorted(sizes, key=sizes.__getitem__, reverse=True):
         total, index, names = groups[0]
         names.append(name)

@@ -7,6 +7,7 @@ from forebay_spark.compaction.owners import compact_owners, seal_owners
 from forebay_spark.compaction.rewriter import CompactionTask
 from forebay_spark.compaction.spill_location import SpillLocation
 from forebay_spark.compaction.stats import CompactionStats
+from forebay_spark.compaction.subscriptions import find_subscriptions, pack_subscriptions
 
 NO_LIMITS = CompactionLimits()
 
@@ -20,6 +21,7 @@ async def run_compaction(task, owners=()) -> CompactionStats:
 
     def run():
         sealed = seal_owners(task)
-        return sum(compact_owners(task, owners or sealed), CompactionStats())
+        subscriptions = pack_subscriptions(task.location, find_subscriptions(task.location))
+        return sum([*compact_owners(task, owners or sealed), *subscriptions], CompactionStats())
 
     return await asyncio.to_thread(run)

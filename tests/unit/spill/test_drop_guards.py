@@ -8,11 +8,13 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from forebay.conduit.durable.formats import SubscriptionState
 from forebay.conduit.durable.subscription_log import SubscriptionLog
 from forebay.conduit.spilling.publisher_spill_queue import PublisherSpillQueue
 from forebay.outfeed.peer_manager import PeerManager
 from forebay.router.overflow.backlog_worker import BacklogWorker, Fate
 from forebay.router.overflow.overflow_pump import OverflowPump
+from forebay.spill.batch_rows import BatchKey
 from forebay.spill.spool.limits import LimitEnforcer
 
 
@@ -64,12 +66,12 @@ async def test_conduit_node_that_stops_purges_no_spool_with_unacknowledged_sampl
 async def test_durable_subscription_drops_only_its_excess_and_never_its_newest_batch(max_samples, max_bytes, dropped):
     async def keys(_):
         for last in (10, 20, 30):
-            yield SimpleNamespace(last=last, nbytes=100, after=lambda _: 10)
+            yield BatchKey(last, 10, 100)
 
-    state = SimpleNamespace(acknowledged=0, dropped=0, max_samples=max_samples, max_bytes=max_bytes)
-    log = AsyncMock(state=state, samples=30, nbytes=300, _keys=keys)
-    assert await SubscriptionLog.trim(log) == state.dropped == dropped
-    assert log._remove.called == bool(dropped)
+    log = SubscriptionLog(Mock(), SubscriptionState(max_samples, max_bytes))
+    log.samples, log.nbytes, log.batches = 30, 300, AsyncMock(keys=keys)
+    assert await log.trim() == log.state.dropped == dropped
+    assert log.batches.delete.called == bool(dropped)
 
 
 class Totals(SimpleNamespace):

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:1e7be68fc60409c314d3e8923150683ce4c862d9e2a5fd5156229f7fdb0a39d8
+    forebay.dev/checksum: sha256:8532c35b40c248cf16929b26ed8e7b1840c0fe9e15f1e4e21af42937923da020
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1363,6 +1363,19 @@ spec:
                           maxBytes:
                             description: Maximum size of the unacknowledged samples. If omitted, a new subscription gets 32
                               MiB, and an existing one keeps its limit.
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            x-kubernetes-int-or-string: true
+                            maxLength: 40
+                            pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
+                            x-kubernetes-validations:
+                            - rule: 'type(self) == int ? self >= 1000 && self <= 1099511627776 : [quantity(self.replace(''KB'',
+                                ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''1000'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
+                              message: expected 1KB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
+                          maxStoredBytes:
+                            description: Maximum size in Redis, where a Compaction makes room for more samples. If a new subscription
+                              is given only this limit, the other two do not apply. If omitted, an existing one keeps it.
                             anyOf:
                             - type: integer
                             - type: string

@@ -71,6 +71,11 @@ class NewSubscription(Model):
 
     If omitted, a new subscription gets 32 MiB, and an existing one keeps its limit.
     """
+    max_stored_bytes: Annotated[int, Size("1KB", "1TiB")] | None = None
+    """Maximum size in Redis, where a Compaction makes room for more samples.
+
+    If a new subscription is given only this limit, the other two do not apply. If omitted, an existing one keeps it.
+    """
 
 
 class ConduitSource(Model):

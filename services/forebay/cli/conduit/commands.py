@@ -386,7 +386,9 @@ def close(
     _run(close_session(peer, reason, address, tls))
 
 
-@subscriptions.command("create", epilog="Example: `forebay conduit subscriptions create archive '/plant/**'`")
+@subscriptions.command(
+    "create", epilog="Example: `forebay conduit subscriptions create archive '/plant/**' --max-stored-bytes 32MiB`"
+)
 def create_subscription(
     name: NameArgument,
     pattern: PatternArgument,
@@ -408,6 +410,15 @@ def create_subscription(
             help="Maximum size of the unacknowledged payloads. Default for a new subscription: 32MiB.",
         ),
     ] = "",
+    max_stored_bytes: Annotated[
+        str,
+        typer.Option(
+            "--max-stored-bytes",
+            metavar="SIZE",
+            help="Maximum size in Redis, where a compaction makes room for more samples. If a new subscription is "
+            "given only this limit, the other two do not apply.",
+        ),
+    ] = "",
     overflow: Annotated[
         OverflowChoice | None,
         typer.Option(
@@ -423,7 +434,11 @@ def create_subscription(
     """Create a durable subscription, or change its limits. Read it with `forebay conduit sub --durable`."""
     from forebay.cli.conduit import subscriptions as commands
 
-    _run(commands.create_subscription(name, pattern, max_samples or 0, max_bytes, overflow, address, tls, output))
+    _run(
+        commands.create_subscription(
+            name, pattern, max_samples or 0, max_bytes, overflow, address, tls, output, max_stored_bytes
+        )
+    )
 
 
 @subscriptions.command("list", epilog="Example: `forebay conduit subscriptions list`")

@@ -26,13 +26,15 @@ async def create_subscription(
     address: str,
     tls: Path | None,
     output: Output,
+    max_stored_bytes: str = "",
 ) -> None:
     """Create or change a subscription, and print it. Raises `InputError`, `ServiceError`."""
-    size = _parse_max_bytes(max_bytes) if max_bytes else 0
+    size = _parse_limit("--max-bytes", max_bytes)
+    stored_size = _parse_limit("--max-stored-bytes", max_stored_bytes)
     async with ConduitClient.connect(address, tls) as client:
         policy = OVERFLOWS[overflow] if overflow else None
         status = await client.create_subscription(
-            name, pattern, max_samples=max_samples, max_bytes=size, overflow=policy
+            name, pattern, max_samples=max_samples, max_bytes=size, overflow=policy, max_stored_bytes=stored_size
         )
     _print(status, output)
 
@@ -64,13 +66,15 @@ async def delete_subscription(name: str, address: str, tls: Path | None) -> None
     echo(f"Deleted subscription {name} and its {Count(samples, 'sample')}.", err=True)
 
 
-def _parse_max_bytes(text: str) -> int:
+def _parse_limit(option: str, text: str) -> int:
+    if not text:
+        return 0
     try:
         size = parse_size(text)
     except ValueError as error:
-        raise InputError(f"invalid --max-bytes: {error}") from None
+        raise InputError(f"invalid {option}: {error}") from None
     if not 0 < size <= MAX_BYTES:
-        raise InputError(f"--max-bytes is {text}: must be between 1B and 1TiB")
+        raise InputError(f"{option} is {text}: must be between 1B and 1TiB")
     return size
 
 
@@ -78,11 +82,14 @@ def _print(status: pb.SubscriptionStatus, output: Output) -> None:
     if output is Output.JSON:
         print_json(message_to_dict(status))
         return
+    has_stored_bytes = status.stored_bytes or status.max_stored_bytes
     rows = [
         ("uri", status.uri),
         ("incarnation", status.incarnation),
-        ("samples", f"{status.samples} of {status.max_samples}"),
-        ("bytes", f"{status.payload_bytes} of {status.max_bytes}"),
+        ("samples", _usage(status.samples, status.max_samples)),
+        ("bytes", _usage(status.payload_bytes, status.max_bytes)),
+        # An older node does not report it.
+        ("bytes in Redis", _usage(status.stored_bytes, status.max_stored_bytes) if has_stored_bytes else ""),
         ("overflow", next((choice.value for choice, value in OVERFLOWS.items() if value == status.overflow), "")),
         ("acknowledged up to", str(status.acknowledged)),
         ("dropped", str(status.dropped)),
@@ -90,6 +97,10 @@ def _print(status: pb.SubscriptionStatus, output: Output) -> None:
         ("problem", status.problem),
     ]
     print_table(f"Subscription {status.name}", ("", ""), [row for row in rows if row[1]])
+
+
+def _usage(used: int, limit: int) -> str:
+    return f"{used} of {limit}" if limit else str(used)
 
 
 def _consumer(status: pb.SubscriptionStatus) -> str:

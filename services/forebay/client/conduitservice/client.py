@@ -14,6 +14,7 @@ from forebay.client.service_client import ServiceClient
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime.arguments import Seconds, as_integer, as_seconds
+from forebay.runtime.errors import UnimplementedError
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
 from forebay.util.misuse import FROM_HEX, refuse_text
 
@@ -167,7 +168,14 @@ class ConduitClient(ServiceClient):
             return (await self._stub().CloseSession(request, timeout=TIMEOUT)).peer_id
 
     async def create_subscription(
-        self, name: str, uri: str, *, max_samples: int = 0, max_bytes: int = 0, overflow: "pb.Overflow | None" = None
+        self,
+        name: str,
+        uri: str,
+        *,
+        max_samples: int = 0,
+        max_bytes: int = 0,
+        overflow: "pb.Overflow | None" = None,
+        max_stored_bytes: int = 0,
     ) -> pb.SubscriptionStatus:
         """Create a durable subscription, or change the limits of an existing one.
 
@@ -179,18 +187,32 @@ class ConduitClient(ServiceClient):
             max_samples: Maximum unacknowledged samples. Default: 100,000, or unchanged.
             max_bytes: Maximum payload bytes of those samples. Default: 32 MiB, or unchanged.
             overflow: Policy when a limit is reached. Default: backpressure to the senders, or unchanged.
+            max_stored_bytes: Maximum bytes in Redis, where a compaction makes room for more samples. If a new
+                subscription is given only this limit, the other two do not apply. Default: none, or unchanged.
 
         Returns:
             The subscription's status.
 
         Raises:
+            UnimplementedError: The node is older than 0.8.0. It has applied all arguments but `max_stored_bytes`.
             ServiceError: An argument is invalid, the name is in use for another URI, or the node has no usable Spill.
         """
         request = pb.CreateSubscriptionRequest(
-            name=name, uri=uri, max_samples=max_samples, max_bytes=max_bytes, overflow=overflow
+            name=name,
+            uri=uri,
+            max_samples=max_samples,
+            max_bytes=max_bytes,
+            overflow=overflow,
+            max_stored_bytes=max_stored_bytes,
         )
         with service_errors(self._channel):
-            return (await self._stub().CreateSubscription(request, timeout=TIMEOUT)).subscription
+            status = (await self._stub().CreateSubscription(request, timeout=TIMEOUT)).subscription
+        if max_stored_bytes and not status.max_stored_bytes:
+            raise UnimplementedError(
+                f"the node ignored max_stored_bytes, and limits subscription {name} to {status.max_samples} samples "
+                f"and {status.max_bytes} payload bytes: upgrade it to 0.8.0, or use only those two limits"
+            )
+        return status
 
     async def subscription(self, name: str) -> pb.SubscriptionStatus:
         """Get a durable subscription.

@@ -8,13 +8,16 @@ Each subscription is one timetable, and the retained samples of a node are anoth
 |                                           | `LAST:SAMPLES:BYTES`   | LAST  | a version byte and a `Delivery` proto  |
 | `NODE:retained`                           | the resource's URI     | 1     | the same                               |
 
-LAST is the position of a batch's last sample. The positions within a batch are consecutive.
+LAST is the position of a batch's last sample. The positions within a batch are consecutive. A job may pack batches
+into blocks; see `forebay.spill.batch_rows`.
+
+The state has version "1.1" while the subscription has blocks or `max_stored_bytes`, so that earlier releases refuse it.
 """
 
 from __future__ import annotations
 
 import json
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -22,12 +25,12 @@ from google.protobuf.message import DecodeError
 
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.spill import SpillAnswerError
+from forebay.spill.batch_rows import REMEDY
+from forebay.spill.keys import SUBSCRIPTION
 
 VERSION = 1
+EXTENDED_VERSION = "1.1"
 STATE_KEY = b"state"
-UNORDERED = 1
-"""The time of rows that have no position."""
-REMEDY = "run the release that wrote it, or delete it"
 
 
 class Overflow(StrEnum):
@@ -46,13 +49,13 @@ class SubscriptionId(NamedTuple):
 
     def owner(self, node: str) -> str:
         """Return the name of the subscription's timetable."""
-        return ":".join((node, "subscription", *self))
+        return ":".join((node, SUBSCRIPTION, *self))
 
     @classmethod
     def parse(cls, node: str, owner: str) -> SubscriptionId | None:
         """Return the subscription that an owner stands for, or None if it is not a subscription of this node."""
         parts = owner.split(":")
-        return cls(*parts[2:]) if len(parts) == 5 and parts[:2] == [node, "subscription"] else None
+        return cls(*parts[2:]) if len(parts) == 5 and parts[:2] == [node, SUBSCRIPTION] else None
 
 
 def retained_owner(node: str) -> str:
@@ -62,7 +65,7 @@ def retained_owner(node: str) -> str:
 
 @dataclass
 class SubscriptionState:
-    """The mutable part of a subscription."""
+    """The mutable part of a subscription. A limit of 0 does not apply."""
 
     max_samples: int = 100_000
     max_bytes: int = 32 << 20
@@ -72,46 +75,29 @@ class SubscriptionState:
     reserved: int = 0
     """No position above this has been assigned."""
     dropped: int = 0
+    max_stored_bytes: int = 0
 
-    def encode(self) -> bytes:
+    def encode(self, *, has_blocks: bool = False) -> bytes:
         """Return the row's value."""
-        return json.dumps({"version": VERSION, **asdict(self)}).encode()
+        fields = {"version": EXTENDED_VERSION, **vars(self)}
+        if not (has_blocks or self.max_stored_bytes):
+            fields["version"] = VERSION
+            del fields["max_stored_bytes"]
+        return json.dumps(fields).encode()
 
     @classmethod
     def decode(cls, value: bytes) -> SubscriptionState:
         """Parse the row's value. Raises `SpillAnswerError`."""
         try:
             fields = json.loads(value)
-            _check_version(fields["version"])
-            numbers = ("max_samples", "max_bytes", "acknowledged", "reserved", "dropped")
+            numbers = ["max_samples", "max_bytes", "acknowledged", "reserved", "dropped"]
+            if fields["version"] == EXTENDED_VERSION:
+                numbers.append("max_stored_bytes")
+            else:
+                _check_version(fields["version"])
             return cls(overflow=Overflow(fields["overflow"]), **{name: int(fields[name]) for name in numbers})
         except (ValueError, TypeError, KeyError) as error:
             raise SpillAnswerError(f"the stored state is damaged ({error!r}): {REMEDY}") from None
-
-
-class BatchKey(NamedTuple):
-    """The key of a stored batch, which gives its position and size without reading it."""
-
-    last: int
-    samples: int
-    nbytes: int
-    """Total size of the payloads."""
-
-    def encode(self) -> bytes:
-        """Return the row's key."""
-        return b"%d:%d:%d" % self
-
-    @classmethod
-    def decode(cls, key: bytes) -> BatchKey:
-        """Parse the row's key. Raises `SpillAnswerError`."""
-        try:
-            return cls(*map(int, key.split(b":")))
-        except (ValueError, TypeError):
-            raise SpillAnswerError(f"the stored key {key[:64]!r} is damaged: {REMEDY}") from None
-
-    def after(self, position: int) -> int:
-        """Return how many of the batch's samples follow a position."""
-        return max(0, min(self.samples, self.last - position))
 
 
 def encode_delivery(delivery: pb.Delivery) -> bytes:

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from forebay.conduit.durable.formats import UNORDERED, encode_delivery
+from forebay.conduit.durable.formats import encode_delivery
 from forebay.conduit.durable.table_writer import TableWriter
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.spill import Row
+from forebay.spill.batch_rows import UNORDERED
 
 if TYPE_CHECKING:
     from forebay.protocols.conduit.declarations.sample_history import RetainedSamples

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from forebay.conduit.durable.formats import Overflow
@@ -22,6 +23,7 @@ from forebay.protocols.conduit.conduits.ack_holds import Hold
 from forebay.protocols.conduit.subscribers import DurableHandler
 from forebay.runtime.errors import NotFoundError, UnavailableError, invalid_field
 from forebay.spill import SpillError
+from forebay.spill.batch_rows import batch_memory
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -58,7 +60,7 @@ class DurableSubscription(TableWriter, DurableHandler):
         super().__init__(spill.timetable(identity.owner(node)), clock)
         self.identity = identity
         self.log = SubscriptionLog(self._table, state)
-        self._table.value_bytes = lambda _: self.log.nbytes
+        self._table.on_packed = self.wake
         self.consumed = False
         """Whether a Consume stream is reading it."""
         self.deleted = False
@@ -70,8 +72,8 @@ class DurableSubscription(TableWriter, DurableHandler):
         self._runtime = runtime
         self._losses = losses
         self._buffer: list[Delivery] = []
-        self._buffered = self._buffered_bytes = 0
-        """Samples and payload bytes that are not stored yet, including those being written."""
+        self._buffered = self._buffered_bytes = self._buffered_deliveries = 0
+        """Samples, payload bytes and deliveries that are not stored yet, including those being written."""
         self._holds = [Hold()]
         """Withhold the acknowledgements of the samples that are not stored yet. The last is for those in the buffer."""
         self._acknowledged = 0
@@ -181,17 +183,29 @@ class DurableSubscription(TableWriter, DurableHandler):
             self._release(len(self._holds))
         self.changed.wake()
 
+    async def close(self) -> None:
+        """See `TableWriter`. The state's version must show whether a job has just packed the subscription."""
+        if self.loaded:
+            with suppress(SpillError):
+                await self._table.verify()
+        await super().close()
+
     @property
     def _capacity(self) -> int:
-        log = self.log
-        if log.nbytes + self._buffered_bytes >= log.state.max_bytes:
+        log, state = self.log, self.log.state
+        if 0 < state.max_bytes <= log.nbytes + self._buffered_bytes:
             return 0
-        return log.state.max_samples - log.samples - self._buffered
+        if state.max_stored_bytes:
+            buffered = batch_memory(self._buffered_deliveries, self._buffered, self._buffered_bytes)
+            if log.batches.memory + buffered >= state.max_stored_bytes:
+                return 0
+        return state.max_samples - log.samples - self._buffered if state.max_samples else BUFFER_SAMPLES
 
     def _append(self, delivery: Delivery) -> None:
         nbytes = sum(map(len, delivery.payloads))
         self._buffered += len(delivery.payloads)
         self._buffered_bytes += nbytes
+        self._buffered_deliveries += 1
         self._buffer.append(delivery)
         self.wake()
 
@@ -202,14 +216,17 @@ class DurableSubscription(TableWriter, DurableHandler):
     async def _write(self) -> None:
         log = self.log
         await log.acknowledge(self._acknowledged)
+        await log.batches.count_incompressible()
         if self._buffer:
             self._holds.append(Hold())
         log.add(batches(self._buffer))
         self._buffer, added, added_bytes = [], self._buffered, self._buffered_bytes
+        added_deliveries = self._buffered_deliveries
         await log.write()
         self._release(len(self._holds) - 1)
         self._buffered -= added
         self._buffered_bytes -= added_bytes
+        self._buffered_deliveries -= added_deliveries
         if log.state.overflow is Overflow.DROP_OLDEST and (dropped := await log.trim()):
             self._report(dropped, "it is full")
             await log.write()

@@ -58,7 +58,11 @@ def subscription_item(node: Ref, status: pb.SubscriptionStatus) -> Item:
     health, state = (Health.OK, "consumed") if status.consumed else (Health.IDLE, "no consumer")
     if status.problem:
         # While it is loading, its counters are unset.
-        health, state, values = Health.WARNING, "blocked", values if status.max_samples else {}
+        health, state, values = (
+            Health.WARNING,
+            "blocked",
+            values if status.max_samples or status.max_stored_bytes else {},
+        )
     return Item(node.part(SUBSCRIPTION.name, status.name), health, state, values, status, label=status.name)
 
 
@@ -84,8 +88,10 @@ def subscription_facts(item: Item) -> dict[str, Cell]:
     return {
         "URI": Code(status.uri),
         "Blocked because": status.problem,
-        "Maximum samples": status.max_samples,
-        "Maximum size": Number(status.max_bytes, "bytes"),
+        "Maximum samples": status.max_samples or "",
+        "Maximum size": Number(status.max_bytes, "bytes") if status.max_bytes else "",
+        "Size in Redis": Number(status.stored_bytes, "bytes") if status.stored_bytes else "",
+        "Maximum size in Redis": Number(status.max_stored_bytes, "bytes") if status.max_stored_bytes else "",
         "Overflow": enum_label(pb.Overflow, status.overflow),
         "Total dropped": status.dropped,
     }

@@ -32,7 +32,8 @@ from forebay.spill.compaction.staging import (
     memory_info,
     refresh,
 )
-from forebay.spill.keys import Kind, OwnerKeys, Reason, decode_owner, registry_key, start_after
+from forebay.spill.compaction.table_compactor import TableCompactor
+from forebay.spill.keys import Kind, OwnerKeys, Reason, adopted_key, decode_owner, registry_key, start_after
 from forebay.spill.redis import scripts
 from forebay.spill.redis.blocking import BlockingClient, PendingReply
 from forebay.spill.redis.replies import Entry, parse_entries
@@ -83,6 +84,18 @@ class Compactor:
     def owners(self) -> list[str]:
         """Return all owners that may have data in Redis."""
         return sorted(map(decode_owner, self._client.run("SMEMBERS", registry_key(self._service, self._uid))))
+
+    def adopted_uids(self) -> list[str]:
+        """Return the earlier UIDs of the service's resource whose data it has adopted."""
+        return sorted(uid.decode() for uid in self._client.run("SMEMBERS", adopted_key(self._service, self._uid)))
+
+    def with_uid(self, uid: str) -> "Compactor":
+        """Return a compactor for the owners of another UID, which shares this one's connection."""
+        return Compactor(self._client, self._service, uid)
+
+    def table(self, owner: str) -> TableCompactor:
+        """Return the access to an owner that is a timetable of batches."""
+        return TableCompactor(self._client, self._keys(owner))
 
     def seal(self, owner: str) -> None:
         """Close the owner's open segments, so that a plan includes them, and delete abandoned staging streams."""

@@ -46,6 +46,7 @@ CHECKPOINT = Script("checkpoint", _COMMON)
 COMPACT = Script("compact", _COMMON)
 DECLARE = Script("declare", _COMMON)
 DISCARD = Script("discard", _COMMON)
+EXAMINED = Script("examined", _COMMON)
 FENCE = Script("fence", "")
 FORGET = Script("forget", _COMMON)
 LIMIT = Script("limit", _COMMON)
@@ -70,9 +71,12 @@ STAGE = Script("stage", _STAGING)
 STAGE_DROPPED = Script("stage_dropped", _STAGING)
 STAGE_DROPPED_FORCED = Script("stage_dropped", _STAGING, allow_oom=True)
 STAGE_FORCED = Script("stage", _STAGING, allow_oom=True)
+TIMETABLE_DECLARE = Script("timetable_declare", _COMMON)
+TIMETABLE_PACK = Script("timetable_pack", _COMMON)
 TIMETABLE_PUT = Script("timetable_put", _COMMON)
 TIMETABLE_PUT_FORCED = Script("timetable_put", _COMMON, allow_oom=True)
 TIMETABLE_REPAIR = Script("timetable_repair", _COMMON)
+TIMETABLE_RIGHTS = Script("timetable_rights", "")
 TIMETABLE_STRIKE = Script("timetable_strike", _COMMON)
 
 _ALL = (
@@ -83,6 +87,7 @@ _ALL = (
     COMPACT,
     DECLARE,
     DISCARD,
+    EXAMINED,
     FENCE,
     FORGET,
     LIMIT,
@@ -107,9 +112,12 @@ _ALL = (
     STAGE_DROPPED,
     STAGE_DROPPED_FORCED,
     STAGE_FORCED,
+    TIMETABLE_DECLARE,
+    TIMETABLE_PACK,
     TIMETABLE_PUT,
     TIMETABLE_PUT_FORCED,
     TIMETABLE_REPAIR,
+    TIMETABLE_RIGHTS,
     TIMETABLE_STRIKE,
 )
 _TEXTS: dict[Argument, str] = {script.digest: script.text for script in _ALL}

@@ -208,10 +208,15 @@ class SpoolMetadata:
         return resend if resend.entries > BATCH_ENTRIES or resend.bytes > BATCH_BYTES else None
 
     @property
-    def packable_bytes(self) -> int:
-        """Size of the entries that a compaction could still pack."""
+    def packable(self) -> list[Segment]:
+        """The segments that a compaction could still pack."""
         segments = [self.splittable, *self.queues[Kind.BACKLOG], *self.queues[Kind.DEFERRED]]
-        return sum(each.bytes for each in segments if each and not each.packing)
+        return [each for each in segments if each and not each.packing]
+
+    @property
+    def packable_bytes(self) -> int:
+        """Size of their entries."""
+        return sum(each.bytes for each in self.packable)
 
     def open_segment(self, kind: Kind) -> Segment | None:
         """Return the segment of a kind that is open for appends, if any."""

@@ -30,7 +30,7 @@ from forebay.spill.spool.block_reader import EntryLayout
 from forebay.spill.spool.context import MAX_RELOADS, SpoolContext, too_many_reloads
 from forebay.spill.spool.dead_letters import DeadLetter
 from forebay.spill.spool.dropped_entries import DroppedEntryReader
-from forebay.spill.spool.footprint import spool_memory
+from forebay.spill.spool.footprint import PackingState, spool_memory, spool_packing_state
 from forebay.spill.spool.integrity import SpoolIntegrity
 from forebay.spill.spool.limits import Dropped, LimitEnforcer
 from forebay.spill.spool.metadata import ResendWindow, SpoolMetadata, SpoolState
@@ -91,6 +91,11 @@ class Spool:
     def memory(self) -> int:
         """Approximate bytes of Redis' memory that the spool takes."""
         return spool_memory(self._context.metadata)
+
+    @property
+    def packing_state(self) -> PackingState:
+        """The memory that a compaction could pack, and that compactions have saved."""
+        return spool_packing_state(self._context.metadata)
 
     @property
     def unread(self) -> int:

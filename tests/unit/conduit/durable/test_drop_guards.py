@@ -20,6 +20,7 @@ from forebay.protocols.conduit.subscribers import Delivery
 from forebay.runtime.errors import InvalidArgumentError
 from forebay.runtime.host import cancel_and_wait
 from forebay.spill import SpillUnavailableError
+from forebay.spill.timetable import PackingCounts
 from support.common.fake_clock import FakeClock, settle
 
 SAMPLES = [b"1", b"2", b"3"]
@@ -27,6 +28,7 @@ SAMPLES = [b"1", b"2", b"3"]
 
 class FakeTimetable:
     owner, missing = "owner", 0
+    packing = PackingCounts()
 
     def __init__(self):
         self.rows = {}
@@ -35,6 +37,13 @@ class FakeTimetable:
 
     async def load(self):
         pass
+
+    async def allow_packing(self, folded):
+        pass
+
+    async def delete(self, keys):
+        await self.change((), keys)
+        return set()
 
     async def keys(self, first, last, count):
         rows = sorted(self.rows.values(), key=lambda row: row.at)

@@ -642,7 +642,7 @@ class PeerStatus(_message.Message):
     def __init__(self, peer_id: _Optional[bytes] = ..., address: _Optional[str] = ..., lease: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., extras: _Optional[_Iterable[str]] = ..., unacknowledged: _Optional[int] = ..., round_trip: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class SubscriptionStatus(_message.Message):
-    __slots__ = ("name", "uri", "incarnation", "max_samples", "max_bytes", "overflow", "samples", "payload_bytes", "acknowledged", "dropped", "consumed", "problem", "stored")
+    __slots__ = ("name", "uri", "incarnation", "max_samples", "max_bytes", "overflow", "samples", "payload_bytes", "acknowledged", "dropped", "consumed", "problem", "stored", "max_stored_bytes", "stored_bytes")
     NAME_FIELD_NUMBER: _ClassVar[int]
     URI_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
@@ -656,6 +656,8 @@ class SubscriptionStatus(_message.Message):
     CONSUMED_FIELD_NUMBER: _ClassVar[int]
     PROBLEM_FIELD_NUMBER: _ClassVar[int]
     STORED_FIELD_NUMBER: _ClassVar[int]
+    MAX_STORED_BYTES_FIELD_NUMBER: _ClassVar[int]
+    STORED_BYTES_FIELD_NUMBER: _ClassVar[int]
     name: str
     uri: str
     incarnation: str
@@ -669,21 +671,25 @@ class SubscriptionStatus(_message.Message):
     consumed: bool
     problem: str
     stored: int
-    def __init__(self, name: _Optional[str] = ..., uri: _Optional[str] = ..., incarnation: _Optional[str] = ..., max_samples: _Optional[int] = ..., max_bytes: _Optional[int] = ..., overflow: _Optional[_Union[Overflow, str]] = ..., samples: _Optional[int] = ..., payload_bytes: _Optional[int] = ..., acknowledged: _Optional[int] = ..., dropped: _Optional[int] = ..., consumed: _Optional[bool] = ..., problem: _Optional[str] = ..., stored: _Optional[int] = ...) -> None: ...
+    max_stored_bytes: int
+    stored_bytes: int
+    def __init__(self, name: _Optional[str] = ..., uri: _Optional[str] = ..., incarnation: _Optional[str] = ..., max_samples: _Optional[int] = ..., max_bytes: _Optional[int] = ..., overflow: _Optional[_Union[Overflow, str]] = ..., samples: _Optional[int] = ..., payload_bytes: _Optional[int] = ..., acknowledged: _Optional[int] = ..., dropped: _Optional[int] = ..., consumed: _Optional[bool] = ..., problem: _Optional[str] = ..., stored: _Optional[int] = ..., max_stored_bytes: _Optional[int] = ..., stored_bytes: _Optional[int] = ...) -> None: ...
 
 class CreateSubscriptionRequest(_message.Message):
-    __slots__ = ("name", "uri", "max_samples", "max_bytes", "overflow")
+    __slots__ = ("name", "uri", "max_samples", "max_bytes", "overflow", "max_stored_bytes")
     NAME_FIELD_NUMBER: _ClassVar[int]
     URI_FIELD_NUMBER: _ClassVar[int]
     MAX_SAMPLES_FIELD_NUMBER: _ClassVar[int]
     MAX_BYTES_FIELD_NUMBER: _ClassVar[int]
     OVERFLOW_FIELD_NUMBER: _ClassVar[int]
+    MAX_STORED_BYTES_FIELD_NUMBER: _ClassVar[int]
     name: str
     uri: str
     max_samples: int
     max_bytes: int
     overflow: Overflow
-    def __init__(self, name: _Optional[str] = ..., uri: _Optional[str] = ..., max_samples: _Optional[int] = ..., max_bytes: _Optional[int] = ..., overflow: _Optional[_Union[Overflow, str]] = ...) -> None: ...
+    max_stored_bytes: int
+    def __init__(self, name: _Optional[str] = ..., uri: _Optional[str] = ..., max_samples: _Optional[int] = ..., max_bytes: _Optional[int] = ..., overflow: _Optional[_Union[Overflow, str]] = ..., max_stored_bytes: _Optional[int] = ...) -> None: ...
 
 class CreateSubscriptionResponse(_message.Message):
     __slots__ = ("subscription",)
