@@ -29,8 +29,10 @@ from compat.deployment import (
     CompatDeployment,
 )
 from compat.fixtures import pack
+from compat.imported_directory import record_import
 from compat.record_backlogs import record_backlogs
 from compat.record_broker import record_broker
+from compat.record_packed_backlogs import record_packed_backlogs
 from compat.record_recovery import record_erasure, record_handover
 from compat.record_store_state import record_store_state
 from compat.router_backlog import record_router_backlog
@@ -117,7 +119,7 @@ def main(release: Path, target: Path) -> None:
     record_behavior(release, target)
     recorders = [partial(record_data, ending) for ending in ENDINGS]
     recorders += record_broker, record_store_state, record_handover, record_erasure
-    recorders += record_router_backlog, record_backlogs
+    recorders += record_router_backlog, record_backlogs, record_packed_backlogs, record_import
     for record in recorders:
         with tempfile.TemporaryDirectory() as directory:
             asyncio.run(record(Path(directory), target))

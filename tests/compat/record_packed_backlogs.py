@@ -1,13 +1,8 @@
-"""Records `packed-backlogs-v1.tar.xz`: the backlogs of release 0.6.0's fixture, packed by this code.
+"""Records `packed-backlogs.tar.xz`: the fixture `backlogs.tar.xz`, after a run of the job `compact-spill`."""
 
-In tests/: `python -m compat.record_packed_backlogs FILE`.
-"""
-
-import asyncio
-import sys
 from pathlib import Path
 
-from compat.fixtures import extract, pack
+from compat.fixtures import pack, unpack
 from forebay.outfeed.token import HEADER_BYTES
 from forebay.spill import EntryLayout, Spill, SpillSettings
 from forebay.spill.compaction import Compactor
@@ -34,12 +29,12 @@ async def pack_service(url: str, service: str, uid: str) -> None:
     await spill.close()
 
 
-async def record(file: Path) -> None:
+async def record_packed_backlogs(_directory: Path, target: Path) -> None:
     async def is_rewritten() -> bool:
         return not (await valkey.command("INFO", "persistence"))["aof_rewrite_in_progress"]
 
     async with new_valkey() as valkey:
-        facts = extract("7d82d7c8", "backlogs", valkey.directory)
+        facts = unpack(target / "backlogs.tar.xz", valkey.directory)
         await valkey.start()
         for kind, uids in facts["uids"].items():
             (uid,) = (uid for name, uid in uids.items() if name.startswith(f"{kind}/"))
@@ -48,8 +43,4 @@ async def record(file: Path) -> None:
         await eventually(is_rewritten)
         await valkey.stop()
         names = [name for name in DIRECTORIES if (valkey.directory / name).exists()]
-        pack(file, {name: valkey.directory / name for name in names}, **facts)
-
-
-if __name__ == "__main__":
-    asyncio.run(record(Path(sys.argv[1])))
+        pack(target / "packed-backlogs.tar.xz", {name: valkey.directory / name for name in names}, **facts)

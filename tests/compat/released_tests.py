@@ -2,7 +2,7 @@
 
 import re
 
-COMMITS = {"0.4.0": "913130e8", "0.5.0": "fe767f64", "0.6.0": "7d82d7c8"}
+COMMITS = {"0.4.0": "913130e8", "0.5.0": "fe767f64", "0.6.0": "7d82d7c8", "0.7.0": "22df7d3c"}
 
 PUBLIC = {
     "clients": [
@@ -40,8 +40,9 @@ QUICK = {
     "0.4.0": _QUICK,
     "0.5.0": ["client/test_outcomes.py", "client/test_requests.py", *_QUICK],
     "0.6.0": ["client/test_outcomes.py", "client/test_secret.py"],
+    "0.7.0": ["client/test_call_limits.py"],
 }
-"""The part of `PUBLIC` that CI runs. For 0.6.0, it omits the files that have the same tests as in 0.5.0."""
+"""The part of `PUBLIC` that CI runs. From 0.6.0 on, it omits the files that have the same tests as before."""
 
 CORRECTED = {
     "0.4.0": {
@@ -66,6 +67,7 @@ CORRECTED = {
         ],
     },
     "0.6.0": {},
+    "0.7.0": {},
 }
 """Wrong results of each release, with the tests that expect them."""
 
@@ -90,6 +92,11 @@ INTERNAL = {
         ],
         "It reads an older client from the git history, which the extracted release lacks.": [
             "client/test_reverse_proxies.py::test_client_of_the_last_release_ignores_heartbeats_and_is_kept_open_by_them",
+        ],
+    },
+    "0.7.0": {
+        "It reads an older client from the git history, which the extracted release lacks.": [
+            "client/test_reverse_proxies.py::test_client_of_0_5_0_ignores_heartbeats_and_is_kept_open_by_them",
         ],
     },
 }

@@ -1,12 +1,13 @@
 """Each service drains the backlog that its release left in Redis, also once it is packed: whole, once, and in order."""
 
 import asyncio
+from itertools import product
 
 import pytest
 
 from compat import backlogs
 from compat.backlogs import BACKLOG_RELEASES, BacklogServices
-from compat.fixtures import by_tier, extract, unpack
+from compat.fixtures import by_tier, extract, releases_since, unpack
 from compat.router_backlog import join_viewers
 from forebay.client import OutfeedClient
 from integration.conduit.service.waiting import collect, wait_for_recovery
@@ -18,14 +19,19 @@ from support.peers.valkey import new_valkey
 from support.router.threads import Inbox
 
 PACKED = DATA / "packed-backlogs-v1.tar.xz"
-"""See `compat.record_packed_backlogs`."""
+"""The backlogs of release 0.6.0, in the first blocks that were written."""
+FIXTURES = [
+    *product(BACKLOG_RELEASES, ["backlogs"]),
+    *product(releases_since("22df7d3c"), ["packed-backlogs"]),
+]
 
 
-@pytest.fixture(params=[*by_tier(BACKLOG_RELEASES), "packed"])
+@pytest.fixture(
+    params=[*by_tier(FIXTURES), pytest.param(None, id="first-blocks", marks=pytest.mark.slow)], ids="-".join
+)
 async def services(request):
     async with new_valkey() as valkey:
-        is_packed = request.param == "packed"
-        facts = unpack(PACKED, valkey.directory) if is_packed else extract(request.param, "backlogs", valkey.directory)
+        facts = extract(*request.param, valkey.directory) if request.param else unpack(PACKED, valkey.directory)
         await valkey.start()
         services = BacklogServices(valkey.directory, valkey.url)
         services.resume(facts)

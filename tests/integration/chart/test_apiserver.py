@@ -21,7 +21,7 @@ from support.kube.client import KubeClient
 from support.kube.helm_chart import (
     CHART,
     FIRST_RELEASE,
-    LAST_RELEASE,
+    SIXTH_RELEASE,
     THIRD_RELEASE,
     HelmError,
     chart_of,
@@ -210,7 +210,7 @@ def test_crds_applied_with_kubectl_are_used_while_they_match_the_chart(apiserver
 async def test_rollback_erases_newer_fields_until_the_manifests_are_applied_again(
     apiserver, namespace, release, tmp_path
 ):
-    old, new = chart_of(LAST_RELEASE, tmp_path), shutil.copytree(CHART, tmp_path / "new")
+    old, new = chart_of(SIXTH_RELEASE, tmp_path), shutil.copytree(CHART, tmp_path / "new")
     for path in tmp_path.glob("**/files/crds/*.yaml"):
         if path.stem != "compactions.forebay.dev":  # Each CRD takes time.
             path.unlink()
