@@ -71,6 +71,19 @@ groups:
             Backlogs stay in the feed log, up to spec.storage.logLimit, an Announcer's jobs in memory, and messages and
             samples with their senders. A full queue drops jobs and broadcasts. Restore Redis; the data then moves there
             automatically. If Redis responds but is unusable, the Degraded condition says why.
+      - alert: ForebaySpillFilling
+        expr: forebay_spill_fill_ratio >= 0.75
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The Spill of {{ $labels.namespace }}/{{ $labels.pod }} is {{ $value | humanizePercentage }} full
+            {{- range printf "topk(3, forebay_spill_backlog_bytes{namespace=%q,pod=%q})" $labels.namespace $labels.pod | query -}}
+            ; {{ .Labels.backlog }} takes {{ .Value | humanize1024 }}B{{ end }}.
+          runbook: >-
+            Restore the receivers, pack the backlogs with a Compaction that has a threshold, or raise the Spill's
+            spec.managed.memory (or maxmemory on your own Redis). `kubectl describe spill` covers all of its services.
       - alert: ForebaySpillFull
         expr: forebay_spill_full == 1
         for: 5m
@@ -80,7 +93,7 @@ groups:
           summary: "The Redis server of {{ $labels.namespace }}/{{ $labels.pod }} is full."
           runbook: >-
             Raise the Spill's spec.managed.memory (or maxmemory on your own Redis), restore the slow peer, or set
-            spec.backlog.maxBytes on the Peerfeed that fills it.
+            spec.backlog.maxBytes on the Peerfeed that fills it. A Compaction that has a threshold frees most of the memory.
       - alert: ForebayFeedLogNearlyFull
         expr: forebay_outfeed_log_backlog_bytes / forebay_outfeed_log_limit_bytes > 0.8
         for: 5m

@@ -11,6 +11,7 @@ from forebay_operator.compactions.report import MAX_CAUSE_LENGTH, Report, applic
 from forebay_operator.compactions.run import (
     DUE,
     GENERATION,
+    PACK_ONLY,
     TRIGGER,
     Run,
     State,
@@ -106,6 +107,7 @@ def _base(body: Body, state: State, message: str, attempts: int) -> Run:
         created=created,
         attempts=attempts,
         message=message[:MAX_CAUSE_LENGTH],
+        pack_only=PACK_ONLY in annotations,
     )
 
 

@@ -11,6 +11,8 @@ The first case that applies decides:
   times, only the last one counts.
 - A run that is due while another is active is skipped, or replaces it if `concurrency` says so. A threshold never
   replaces a run, because it usually stays reached until that run has finished.
+- If no run is due and the Spill needs room, the threshold starts a run that only packs. Since that run applies no
+  limits, it causes no other run to be skipped, and its gap delays none that applies them.
 """
 
 from collections.abc import Container, Sequence
@@ -51,6 +53,8 @@ class PlanInput:
     """Ready messages in the deepest archived queue."""
     waiting: Container[str] = ()
     """The names of the active runs that have not started."""
+    needs_room: bool = False
+    """Whether the Spill is filling, and packing is expected to help."""
 
     @property
     def active(self) -> list[Run]:
@@ -68,6 +72,8 @@ class Decision:
     """The trigger and due time of the run to start."""
     ends: tuple[tuple[Run, State, str], ...] = ()
     """The runs to end, each with its final state and a message."""
+    pack_only: bool = False
+    """Whether the run to start leaves out the limits."""
 
     def acts(self, inputs: PlanInput) -> bool:
         """Return whether the decision changes anything."""
@@ -87,12 +93,21 @@ def decide(inputs: PlanInput, now: datetime) -> Decision:
         return Decision(inputs.until, ends=tuple((run, State.CANCELLED, SUPERSEDED) for run in outdated))
     pending = _due_run(inputs, now)
     if pending is None:
-        return Decision(inputs.until)
+        return _decide_packing(inputs, now)
     trigger, due = pending
     until = max(due, inputs.until) if trigger is Trigger.SCHEDULE else inputs.until
     if not inputs.active and not inputs.lingering:
         return Decision(until, start=pending)
     return _resolve_overlap(inputs, trigger, until)
+
+
+def _decide_packing(inputs: PlanInput, now: datetime) -> Decision:
+    """Start a run that only packs if the Spill needs room."""
+    threshold = inputs.spec.threshold
+    may_start = not (inputs.spec.suspend or inputs.active or inputs.lingering)
+    if threshold and inputs.needs_room and may_start and _has_passed(threshold.gap, inputs.runs, now):
+        return Decision(inputs.until, start=(Trigger.THRESHOLD, now), pack_only=True)
+    return Decision(inputs.until)
 
 
 def _decide_continuous(inputs: PlanInput, now: datetime) -> Decision:
@@ -113,7 +128,8 @@ def _resolve_overlap(inputs: PlanInput, trigger: Trigger, until: datetime) -> De
         ends = tuple((run, State.CANCELLED, "replaced by the next run") for run in inputs.active)
         return Decision(inputs.until, ends=ends)
     # If no run is active, a driver is merely shutting down: the time stays due for those few seconds.
-    return Decision(until if inputs.active else inputs.until)
+    is_skipped = any(not run.pack_only for run in inputs.active)
+    return Decision(until if is_skipped else inputs.until)
 
 
 def _due_run(inputs: PlanInput, now: datetime) -> tuple[Trigger, datetime] | None:
@@ -144,7 +160,12 @@ def _threshold_reached(inputs: PlanInput, now: datetime) -> bool:
         return False
     levels = ((inputs.size, threshold.size), (inputs.messages, threshold.messages))
     is_reached = any(limit is not None and level >= limit for level, limit in levels)
-    return is_reached and all(run.created + threshold.gap <= now for run in inputs.runs if run.message != SUPERSEDED)
+    runs = [run for run in inputs.runs if not (run.pack_only and inputs.spec.limits)]
+    return is_reached and _has_passed(threshold.gap, runs, now)
+
+
+def _has_passed(gap: timedelta, runs: Sequence[Run], now: datetime) -> bool:
+    return all(run.created + gap <= now for run in runs if run.message != SUPERSEDED)
 
 
 def is_overdue(spec: CompactionSpec, run: Run, now: datetime) -> bool:

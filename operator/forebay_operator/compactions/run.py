@@ -9,6 +9,8 @@ from typing import Any
 
 DUE, TRIGGER, GENERATION = "forebay.dev/due", "forebay.dev/trigger", "forebay.dev/generation"
 """Annotations from which a run is reconstructed from its Job or SparkApplication."""
+PACK_ONLY = "forebay.dev/pack-only"
+"""The annotation for `Run.pack_only`. It is no trigger of its own, which older operators could not read."""
 
 FORMAT = "%Y-%m-%dT%H:%M:%SZ"
 
@@ -88,6 +90,8 @@ class Run:
     """The items that the job did not process, each with the reason."""
     failures_left: int = 0
     """Number of further failures that are not listed."""
+    pack_only: bool = False
+    """Whether it was started because the Spill was filling, and so applies no limits."""
 
     @classmethod
     def from_status(cls, body: Mapping[str, Any]) -> "Run":
@@ -106,6 +110,7 @@ class Run:
             body.get("figures", {}),
             tuple(body.get("failures", ())),
             body.get("failuresLeft", 0),
+            body.get("packOnly", False),
         )
 
     def status(self) -> dict[str, Any]:
@@ -117,6 +122,7 @@ class Run:
             "figures": dict(self.figures),
             "failures": list(self.failures),
             "failuresLeft": self.failures_left,
+            "packOnly": self.pack_only,
         }
         return {
             "name": self.name,

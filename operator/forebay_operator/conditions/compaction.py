@@ -97,7 +97,8 @@ def compaction_ready(spec: CompactionSpec | None, issue: ResourceIssue | None) -
         return ConditionState(TRUE, "Scheduled", "runs start on schedule")
     if spec.threshold:
         watched = "a queue" if spec.archive else "the unpacked part of a backlog"
-        return ConditionState(TRUE, "Watching", f"a run starts when {watched} reaches spec.threshold")
+        filling = "" if spec.archive else ", or the Spill is filling"
+        return ConditionState(TRUE, "Watching", f"a run starts when {watched} reaches spec.threshold{filling}")
     return ConditionState(TRUE, "RunsOnce", "a run starts once for each change of the spec")
 
 

@@ -15,6 +15,7 @@ _HEALTHY = {
     "Backlogged": FALSE,
     "AuthFailed": FALSE,
     "Disabled": FALSE,
+    "Filling": FALSE,
     "LinkDown": FALSE,
     "UnusedVolume": FALSE,
 }
@@ -109,7 +110,8 @@ def run_changes(old: Body, new: Body) -> list[tuple[str, str]]:
         return []
     changes = []
     if after["name"] != before.get("name"):
-        changes.append(("RunStarted", f"{after['name']} was started by {after['trigger']}"))
+        cause = ", because the Spill is filling" if after.get("packOnly") else ""
+        changes.append(("RunStarted", f"{after['name']} was started by {after['trigger']}{cause}"))
     if after["state"] == "Succeeded" and (before.get("name"), before.get("state")) != (after["name"], "Succeeded"):
         changes.append(("RunSucceeded", f"{after['name']} succeeded: {_run_summary(after)}"))
     return changes

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from forebay.api.v1alpha1.status import MAX_BACKLOG_NAME
 from forebay.runtime.service import LISTED_BACKLOGS
 from forebay.util.sizes import KIBIBYTE
+from forebay.util.spill_usage import FILLING_PERCENT, FILLING_REASON, SpillUsage, combined_usage, describe_filling
 from forebay_operator.body import Body
 from forebay_operator.conditions.common import (
     FALSE,
@@ -39,22 +40,34 @@ def spill_status(
     views: Sequence["PodView"],
     now: datetime,
     issue: ResourceIssue | None = None,
+    largest: Sequence[Body] = (),
 ) -> Body:
     """Return the complete new status of a Spill.
 
     `services` are the entries of `status.services`. `workload` is empty unless the Spill is managed. `views` are the
-    pods of all services that use it.
+    pods of all services that use it, and `largest` their largest backlogs.
     """
     in_use = any("detachedAt" not in service for service in services)
     states = {"Ready": spill_ready(spill, in_use, workload, views, issue)}
     if "managed" in spill["spec"]:
         states["Degraded"] = ConditionState(FALSE, "AsExpected", "no volume problems detected")
     summary = {"services": list(services), "serviceCount": len(services)}
+    usage = combined_usage(view.spill_usage for view in reachable_pods(views))
+    if usage.percent is not None:
+        summary["fill"] = usage.percent
+        states["Filling"] = _filling(usage, largest)
     if reachable := reachable_pods(views):
         summary["backlog"] = backlog([peer for view in reachable for peer in view.peers])
     elif "backlog" in (status := spill.get("status", {})):
         summary["backlog"] = status["backlog"]
     return build_status(spill, states, now) | summary
+
+
+def _filling(usage: SpillUsage, largest: Sequence[Body]) -> ConditionState:
+    if not usage.is_filling:
+        return ConditionState(FALSE, "AsExpected", f"less than {FILLING_PERCENT}% of the memory is in use")
+    backlogs = [(f"{each['name']} of {each['kind']} {each['service']}", each["memoryBytes"]) for each in largest]
+    return ConditionState(TRUE, FILLING_REASON, describe_filling(usage, backlogs))
 
 
 def largest_backlogs(views: Mapping[tuple[str, str], Sequence["PodView"]]) -> list[Body]:

@@ -13,7 +13,9 @@ from forebay.pb.router.v1 import router_pb2
 from forebay.pb.shovel.v1 import shovel_pb2
 from forebay.pb.store.v1 import store_pb2
 from forebay.runtime import Degradation, FieldViolation, ResourceResult
+from forebay.runtime.config.servicer import reported_spill_usage
 from forebay.util.qualified_names import split
+from forebay.util.spill_usage import SpillUsage
 from forebay_operator.pods.queue_summary import QueueSummary
 
 ResultIndex = dict[tuple[str, str], ResourceResult]
@@ -69,6 +71,7 @@ class PodView:
     """The pod's largest backlogs in its Spill."""
     packable_bytes: int = 0
     """The most that a compaction could pack in one of its backlogs."""
+    spill_usage: SpillUsage | None = None
 
     def result_of(self, kind: str, uid: str) -> ResourceResult | None:
         """Return a resource's apply result, or None if it is not in the applied configuration."""
@@ -174,6 +177,7 @@ def build_view(
         shovel=shovel,
         spill_backlogs=tuple(status.spill_backlogs),
         packable_bytes=status.packable_bytes,
+        spill_usage=reported_spill_usage(status),
     )
 
 

@@ -8,9 +8,11 @@ from datetime import datetime
 
 import structlog
 
+from forebay.api.spill_threshold import SpillWatch
 from forebay.api.store_names import foreign_namespace
 from forebay.api.v1alpha1 import Compaction, CompactionSpec, Engine, Outfeed, Spill, Store, TargetKind
 from forebay.api.v1alpha1.status import ArchiveProgress
+from forebay.util.spill_usage import combined_usage
 from forebay_operator.body import Body, identity_of, is_terminating, referenced_namespace
 from forebay_operator.compactions import (
     Decision,
@@ -19,8 +21,10 @@ from forebay_operator.compactions import (
     RunCounts,
     Schedule,
     ScheduleError,
+    State,
     Trigger,
     decide,
+    newest_first,
     observe_run,
     parse_schedule,
     prunable_runs,
@@ -84,6 +88,7 @@ class ObservedCompaction:
     """None unless it is a continuous archive."""
     is_granted: bool = False
     """Whether a Store of another namespace was found to grant the queues."""
+    watch: SpillWatch = field(default_factory=SpillWatch)
 
     @property
     def visible_namespace(self) -> str:
@@ -132,6 +137,9 @@ class CompactionReconciler:
         observed = ObservedCompaction(body, runs=recorded_runs(body))
         if (previous := self.states.get(key)) and previous.compaction["metadata"]["uid"] == body["metadata"]["uid"]:
             observed.archive, observed.no_executors_since = previous.archive, previous.no_executors_since
+            # Another spec, such as a newer image, may pack what the last run has left.
+            if previous.compaction["metadata"]["generation"] == body["metadata"]["generation"]:
+                observed.watch = previous.watch
         return await self._present(key, observed, depth)
 
     async def _absent(self, key: Key, body: Body | None) -> Outcome:
@@ -214,9 +222,16 @@ class CompactionReconciler:
                 await self._context.objects.ensure(body, depth)
             if decision.start:
                 new_run = SparkRun(
-                    compaction, target.resource, target.services, *decision.start, target.additional_stores, authorities
+                    compaction,
+                    target.resource,
+                    target.services,
+                    *decision.start,
+                    target.additional_stores,
+                    authorities,
+                    decision.pack_only,
                 )
                 observed.runs.append(await self._start(new_run))
+                observed.watch.run_started()
         except ReconcileError as error:
             observed.issue = to_issue(error)
             if compaction.spec.is_continuous and any(not run.state.is_final for run in observed.runs):
@@ -269,21 +284,39 @@ class CompactionReconciler:
     def _plan_input(self, observed: ObservedCompaction) -> PlanInput:
         spec, metadata = observed.spec, observed.compaction["metadata"]
         assert spec is not None  # noqa: S101 callers have checked
-        levels = self._levels(observed.visible_namespace, spec) if spec.threshold else (0, 0)
+        levels = self._levels(observed, spec) if spec.threshold else (0, 0)
         until = observed.until or self._context.now()
         generation = metadata["generation"]
         return PlanInput(
-            spec, generation, observed.runs, observed.lingering, observed.schedule, until, *levels, observed.waiting
+            spec,
+            generation,
+            observed.runs,
+            observed.lingering,
+            observed.schedule,
+            until,
+            *levels,
+            observed.waiting,
+            observed.watch.needs_room,
         )
 
-    def _levels(self, namespace: str, spec: CompactionSpec) -> tuple[int, int]:
+    def _spill_level(self, observed: ObservedCompaction, spec: CompactionSpec) -> int:
+        """Update the watch of the Spill, and return the bytes to compare with the threshold."""
+        views = self._views(observed.visible_namespace, spec.target_ref.name)
+        observed.watch.observe(combined_usage(view.spill_usage for view in views))
+        last = next(iter(newest_first(observed.runs)), None)
+        if last and last.state.is_final and last.state is not State.SUCCEEDED:
+            observed.watch.run_failed()
+        size = spec.threshold.size if spec.threshold else None
+        return reducible_bytes(views, spec.limits, has_new_entries=observed.watch.has_new_entries(size or 0))
+
+    def _levels(self, observed: ObservedCompaction, spec: CompactionSpec) -> tuple[int, int]:
         """Return the bytes and the number of messages to compare with the threshold."""
         if spec.archive is None:
-            return reducible_bytes(self._views(namespace, spec.target_ref.name), spec.limits), 0
+            return self._spill_level(observed, spec), 0
         queues = [
             queue
             for store, names in spec.archived_queues.items()
-            for queue in self._queues(namespace, store)
+            for queue in self._queues(observed.visible_namespace, store)
             if queue.name in names
         ]
         return max((queue.ready_bytes for queue in queues), default=0), max((each.ready for each in queues), default=0)

@@ -138,10 +138,9 @@ class SpillReconciler:
     async def _write_status(self, key: Key, observed: ObservedSpill) -> None:
         by_service, now = self._views(key.namespace, key.name), self._context.now()
         views = [view for each in by_service.values() for view in each]
-        status = spill_status(observed.spill, observed.services, observed.workload, views, now, observed.issue)
-        status["largestBacklogs"] = largest_backlogs(
-            {(user.kind, user.name): pods for user, pods in by_service.items()}
-        )
+        largest = largest_backlogs({(user.kind, user.name): pods for user, pods in by_service.items()})
+        status = spill_status(observed.spill, observed.services, observed.workload, views, now, observed.issue, largest)
+        status["largestBacklogs"] = largest
         await self._context.statuses.write(
             observed.spill, with_warnings(observed.spill, status, observed.warnings, now)
         )

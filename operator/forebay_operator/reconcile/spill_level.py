@@ -1,6 +1,6 @@
 """The size that the threshold of `compact-spill` is compared with. It counts only what a run can still reduce.
 
-- Entries that are not packed count, in every service.
+- Entries that are not packed count, in every service, unless they are only those that the last run has left.
 - An Outfeed's backlog counts in full while it exceeds one of the Compaction's limits. Otherwise, packing would keep
   the threshold from ever being reached again, and the limits would not be enforced.
 - A service that cannot read blocks reports nothing to pack, so only the limits start a run for it.
@@ -19,13 +19,15 @@ _LIMITED_PLACES = (pb.WAITING_PLACE_BACKLOG, pb.WAITING_PLACE_DEFERRED)
 """A run skips the entries that are being sent."""
 
 
-def reducible_bytes(views: Sequence["PodView"], limits: SpillLimits | None) -> int:
+def reducible_bytes(views: Sequence["PodView"], limits: SpillLimits | None, *, has_new_entries: bool = True) -> int:
     """Return the size of the largest backlog that a run can reduce, given the pods that use a Spill."""
-    return max((size for view in views for size in _sizes(view, limits)), default=0)
+    return max((size for view in views for size in _sizes(view, limits, has_new_entries)), default=0)
 
 
-def _sizes(view: "PodView", limits: SpillLimits | None) -> Iterator[int]:
-    yield view.packable_bytes
+def _sizes(view: "PodView", limits: SpillLimits | None, has_new_entries: bool) -> Iterator[int]:
+    # The entries of an older service, which reports no usage, may always be new.
+    if has_new_entries or view.spill_usage is None:
+        yield view.packable_bytes
     if limits:
         yield from (
             peer.backlog.bytes for peer in view.peers if _is_too_large(peer, limits) or _is_too_old(peer, limits)

@@ -15,7 +15,7 @@ from forebay_operator.body import Body
 from forebay_operator.compactions import Trigger
 from forebay_operator.compactions.continuous import STATUS_PORT
 from forebay_operator.compactions.needs import mounts_outfeed
-from forebay_operator.compactions.run import DUE, GENERATION, TRIGGER, format_time
+from forebay_operator.compactions.run import DUE, GENERATION, PACK_ONLY, TRIGGER, format_time
 from forebay_operator.principals import server_name
 from forebay_operator.resources.names import CompactionNames, ServiceNames
 from forebay_operator.resources.ownership import owned
@@ -46,12 +46,14 @@ class SparkRun:
     additional_stores: Sequence[Store] = ()
     authorities: Sequence[CaSource] = ()
     """The private CA of its object storage, if there is one."""
+    pack_only: bool = False
 
     @property
     def name(self) -> str:
         """The object's name. Two finite runs of one generation in the same minute have the same name."""
         names, generation = CompactionNames.of(self.compaction), self.compaction.metadata.generation
-        name = names.continuous_run if self.compaction.spec.is_continuous else names.run
+        # A run that only packs must not take the name of one that is due in the same minute.
+        name = names.continuous_run if self.compaction.spec.is_continuous or self.pack_only else names.run
         return name(generation, self.due)
 
     @property
@@ -73,6 +75,8 @@ def run_object(run: SparkRun, api_version: str, kind: str, spec: Body) -> Body:
         TRIGGER: run.trigger.value,
         GENERATION: str(run.compaction.metadata.generation),
     }
+    if run.pack_only:
+        annotations[PACK_ONLY] = "true"
     body["metadata"] |= {"annotations": annotations}
     return body
 
@@ -92,7 +96,7 @@ def _spill_arguments(run: SparkRun) -> Iterator[str]:
     yield from server(run.target)[0]
     for service in run.services:
         yield from ("--service", service["kind"].lower(), "--uid", service["uid"])
-    limits = run.compaction.spec.limits
+    limits = None if run.pack_only else run.compaction.spec.limits
     if limits and limits.max_age is not None:
         yield from ("--max-age", format_duration(limits.max_age))
     if limits and limits.max_size is not None:

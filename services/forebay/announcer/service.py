@@ -12,11 +12,12 @@ from forebay.announcer.servicer import SERVICE, AnnouncerServicer
 from forebay.announcer.tracker import Tracker
 from forebay.api.v1alpha1 import Announcer
 from forebay.pb.announcer.v1.announcer_pb2_grpc import add_AnnouncerServiceServicer_to_server
-from forebay.runtime.base_service import NOT_CONFIGURED, BaseService
+from forebay.runtime.base_service import NOT_CONFIGURED
 from forebay.runtime.errors import FieldViolation
-from forebay.runtime.service import Degradation, SpillBacklog
+from forebay.runtime.service import Degradation
 from forebay.spill.binding import SpillBinding
 from forebay.spill.resource import planned_url
+from forebay.spill.service import SpillingService
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -31,7 +32,7 @@ if TYPE_CHECKING:
     from forebay.runtime.config.revisions import ResourceResult
 
 
-class AnnouncerService(BaseService[Announcer, Selection]):
+class AnnouncerService(SpillingService[Announcer, Selection]):
     """Runs one Announcer resource."""
 
     name = "announcer"
@@ -101,14 +102,6 @@ class AnnouncerService(BaseService[Announcer, Selection]):
     def collect(self) -> Iterable[Metric]:
         """Return the current metrics."""
         return service_metrics(self._tracker) if self._tracker else ()
-
-    def spill_backlogs(self) -> Sequence[SpillBacklog]:
-        """Return the backlogs that take the most memory in Redis."""
-        return self._spill.backlogs()
-
-    def packable_bytes(self) -> int:
-        """Return the most that a compaction could pack in one backlog."""
-        return self._spill.packable_bytes
 
     def degradations(self) -> Sequence[Degradation]:
         """Return the current degradations."""

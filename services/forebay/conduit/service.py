@@ -23,12 +23,13 @@ from forebay.conduit.specs import client_settings, restart_only_fields
 from forebay.conduit.spilling.owners import parse_owner
 from forebay.pb.conduit.v1.conduit_pb2_grpc import add_ConduitServiceServicer_to_server
 from forebay.protocols.conduit.errors import ConduitError
-from forebay.runtime.base_service import NOT_CONFIGURED, BaseService
+from forebay.runtime.base_service import NOT_CONFIGURED
 from forebay.runtime.degradation_log import log_degradations
 from forebay.runtime.errors import FieldViolation
 from forebay.spill import Spill, SpillError
 from forebay.spill.binding import SpillBinding
 from forebay.spill.resource import planned_url
+from forebay.spill.service import SpillingService
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -42,7 +43,7 @@ if TYPE_CHECKING:
     from forebay.runtime.clock import Clock
     from forebay.runtime.config.document import ConfigDocument
     from forebay.runtime.config.revisions import ResourceResult
-    from forebay.runtime.service import Degradation, SpillBacklog
+    from forebay.runtime.service import Degradation
     from forebay.runtime.tasks import Supervisor
 
 RECOVERY_TIMEOUT = 3.0
@@ -51,7 +52,7 @@ RECOVERY_TIMEOUT = 3.0
 log = structlog.stdlib.get_logger(__name__)
 
 
-class ConduitNodeService(BaseService[ConduitNode, Selection]):
+class ConduitNodeService(SpillingService[ConduitNode, Selection]):
     """Runs one node of a ConduitNode."""
 
     name = "conduitnode"
@@ -163,14 +164,6 @@ class ConduitNodeService(BaseService[ConduitNode, Selection]):
     def collect(self) -> Iterable[Metric]:
         """Return the current metrics."""
         return service_metrics(self.node) if self.node else ()
-
-    def spill_backlogs(self) -> Sequence[SpillBacklog]:
-        """Return the backlogs that take the most memory in Redis."""
-        return self._spill.backlogs()
-
-    def packable_bytes(self) -> int:
-        """Return the most that a compaction could pack in one backlog."""
-        return self._spill.packable_bytes
 
     def degradations(self) -> Sequence[Degradation]:
         """Return the service's current degradations."""

@@ -24,6 +24,8 @@ def format_number(value: float | None, unit: str = "") -> str:
         return _format_bytes(value)
     if unit == "seconds":
         return _format_seconds(value)
+    if unit == "percent":
+        return f"{value:.0f}%"
     if unit == "rate":
         return f"{value:,.1f}/s" if 0 < value < 100 else f"{value:,.0f}/s"
     return f"{value:,}" if isinstance(value, int) else f"{value:,.0f}"

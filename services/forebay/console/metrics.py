@@ -16,7 +16,7 @@ class Metric(NamedTuple):
     chart: str = ""
     """Title of the chart that draws it; empty for none. The metrics of one chart must have the same unit."""
     unit: str = ""
-    """Empty for a count, `bytes`, `seconds`, or `rate` for a counter, which is shown per second."""
+    """Empty for a count, `bytes`, `seconds`, `percent`, or `rate` for a counter, which is shown per second."""
     listed: bool = True
     """Whether it is a column of lists."""
 

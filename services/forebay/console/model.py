@@ -8,6 +8,7 @@ from forebay.console.metrics import History, Metric
 from forebay.console.source import Problem, Ref, Resource
 from forebay.runtime.monitoring.status_page import Health
 from forebay.runtime.service import SpillBacklog
+from forebay.util.spill_usage import SpillUsage
 
 WORST_FIRST = (Health.FAILED, Health.WARNING, Health.UNKNOWN, Health.OK, Health.IDLE)
 
@@ -39,6 +40,7 @@ class Item:
     resource: Resource | None = None
     spill_backlogs: Sequence[SpillBacklog] = ()
     """A service's largest backlogs in its Spill."""
+    spill_usage: SpillUsage | None = None
 
     def __post_init__(self) -> None:
         self.label = self.label or self.ref.name

@@ -14,6 +14,7 @@ from forebay.console.model import Item
 from forebay.console.session import DENIED, Session
 from forebay.console.source import ConsoleError, Endpoint, Problem, Ref, Source
 from forebay.pb.config.v1 import config_pb2
+from forebay.runtime.config.servicer import reported_spill_usage
 from forebay.runtime.errors import ForebayError
 from forebay.runtime.monitoring.status_page import Health
 from forebay.runtime.service import SpillBacklog
@@ -132,6 +133,7 @@ class Watcher:
         own.problems += failures
         if status:
             own.spill_backlogs = [SpillBacklog(each.name, each.memory_bytes) for each in status.spill_backlogs]
+            own.spill_usage = reported_spill_usage(status)
         if own.data is None:
             denied = any(each.reason == DENIED for each in failures)
             own.health, own.state = Health.UNKNOWN, "access denied" if denied else "unknown"

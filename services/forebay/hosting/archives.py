@@ -1,11 +1,8 @@
 """Runs the continuous archives of `forebay up` as child processes, and restarts them as the operator would."""
 
 import asyncio
-import json
 import posixpath
-import sys
-from collections import deque
-from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from datetime import UTC, datetime
 from pathlib import Path, PurePosixPath
@@ -13,12 +10,13 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import structlog
 
-from forebay.api import ApiError, read_files
+from forebay.api import ApiError, Manifests, read_files
 from forebay.api.archive_job import STEADY_UPTIME, archive_arguments, restart_delay, store_arguments
 from forebay.api.table_schema import HIGH_MISFIT_PERCENT
 from forebay.api.v1alpha1 import Compaction, CompactionSpec
 from forebay.hosting.host_options import HostOptions
-from forebay.hosting.spark_program import PROGRAM, check_installed, format_options, last_error_line
+from forebay.hosting.job_runner import COMMAND, run_job, spark_options
+from forebay.hosting.spark_program import check_installed, format_options
 from forebay.util.bucket_uris import is_in_bucket
 from forebay.util.command_errors import InputError
 
@@ -27,12 +25,8 @@ if TYPE_CHECKING:
     from forebay.hosting.service_group import ServiceGroup, ServiceGroupConfig
     from forebay.runtime.config.changes import Identity
 
-COMMAND = (sys.executable, "-m", f"{PROGRAM}.supervised")
-STOP_SECONDS = 5.0
-"""Time for a job to finish its batch. Killing it afterwards loses nothing."""
 POLL_SECONDS = 1.0
 """Interval at which to look for a new configuration."""
-MAX_LINE_BYTES = 1024**2
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -67,12 +61,10 @@ def job_command(
         if (store := services.get(("Store", compaction.metadata.namespace, name))) is None:
             return JobCommand(problem=f"Store {name} is not run by this process; add it to the manifests, and restart")
         addresses[name] = hosting.client_address(store)
-    conf = {"spark.driver.memory": f"{spec.driver.memory // 1024**2}m", **spec.spark_conf}
     options = {
         "--output": local_output(spec, hosting.data),
         "--tls": hosting.tls,
-        "--cores": spec.driver.cores,
-        "--conf": [f"{key}={value}" for key, value in conf.items()],
+        **spark_options(spec),
         "--status": "-",
     }
     return JobCommand(
@@ -124,30 +116,8 @@ class LocalArchive:
 
     async def _run(self) -> str:
         """Run the job until it exits, and return the reason."""
-        pipe = asyncio.subprocess.PIPE
-        # In its own session, so that Ctrl-C does not reach its JVM. It exits when its standard input closes.
-        process = await asyncio.create_subprocess_exec(
-            *COMMAND,
-            *self.command.arguments,
-            stdin=pipe,
-            stdout=pipe,
-            stderr=asyncio.subprocess.STDOUT,
-            limit=MAX_LINE_BYTES,
-            start_new_session=True,
-        )
-        assert process.stdout is not None  # noqa: S101 it is a pipe
-        recent = deque[str](maxlen=20)
-        try:
-            async for data in process.stdout:
-                line = data.decode(errors="replace")
-                if line.startswith('{"status":'):
-                    self._report(json.loads(line)["status"])
-                elif not line.startswith('{"job":'):
-                    recent.append(line)
-            code = await process.wait()
-        finally:
-            await _terminate(process)
-        return f"exit code {code}: {last_error_line(''.join(recent))}" if code > 0 else "it was stopped by a signal"
+        ended = await run_job([*COMMAND, *self.command.arguments], self._report)
+        return ended.cause
 
     def _report(self, progress: dict[str, Any]) -> None:
         if self.status["lastRun"]["state"] != "Running":
@@ -178,19 +148,6 @@ def _errors(progress: Mapping[str, Any]) -> Iterator[str]:
         yield progress["error"]
 
 
-async def _terminate(process: asyncio.subprocess.Process) -> None:
-    try:
-        with suppress(ProcessLookupError, TimeoutError):
-            process.terminate()
-            async with asyncio.timeout(STOP_SECONDS):
-                await process.wait()
-    finally:
-        if process.returncode is None:
-            with suppress(ProcessLookupError):
-                process.kill()
-            await process.wait()
-
-
 class LocalArchives:
     """The continuous archives in the manifests."""
 
@@ -210,7 +167,9 @@ class LocalArchives:
         for identity in wanted.keys() - self.jobs.keys():
             self.jobs[identity] = LocalArchive(identity[-1], wanted[identity])
 
-    async def follow(self, group: "ServiceGroup", files: Sequence[Path]) -> None:
+    async def follow(
+        self, group: "ServiceGroup", files: Sequence[Path], on_read: Callable[[Manifests], None] = lambda _: None
+    ) -> None:
         """Run the jobs until cancelled, and read the files again whenever the services get a new configuration.
 
         That configuration is not used itself: any client may have sent it, and `sparkConf` can run any program.
@@ -229,7 +188,9 @@ class LocalArchives:
                     continue
                 applied = current
                 try:
-                    await self.apply((await asyncio.to_thread(read_files, files)).of(Compaction))
+                    manifests = await asyncio.to_thread(read_files, files)
+                    on_read(manifests)
+                    await self.apply(manifests.of(Compaction))
                 except (ApiError, OSError) as error:
                     if self.jobs:
                         log.warning("keeping the current archives", problems=str(error).splitlines())
@@ -241,10 +202,12 @@ class LocalArchives:
 
 
 @asynccontextmanager
-async def run_archives(group: "ServiceGroup", config: "ServiceGroupConfig") -> AsyncIterator[LocalArchives]:
-    """Run the continuous archives of a group's manifests for the block."""
+async def run_archives(
+    group: "ServiceGroup", config: "ServiceGroupConfig", on_read: Callable[[Manifests], None]
+) -> AsyncIterator[LocalArchives]:
+    """Run the continuous archives of a group's manifests for the block. `on_read` gets reloaded manifests."""
     archives = LocalArchives(group.resources, config.hosting)
-    task = asyncio.ensure_future(archives.follow(group, config.files))
+    task = asyncio.ensure_future(archives.follow(group, config.files, on_read))
     try:
         yield archives
     finally:

@@ -8,11 +8,24 @@ from typing import NamedTuple
 from forebay.api import Manifests, Violation
 from forebay.api.conditions import Unchosen
 from forebay.api.inheritance import apply_defaults
-from forebay.api.v1alpha1 import Outfeed, Peerfeed, PolicyTarget, Resource, Store, StorePolicy, StoreQueue
+from forebay.api.quantities import format_size
+from forebay.api.v1alpha1 import (
+    Compaction,
+    Outfeed,
+    Peerfeed,
+    PolicyTarget,
+    Resource,
+    Spill,
+    Store,
+    StorePolicy,
+    StoreQueue,
+    TargetKind,
+)
 from forebay.api.warning_rules import DEFAULTS, EXPOSURES, WarningRule, warnings_of
 from forebay.runtime.errors import FieldError
 from forebay.store.policies.matching import Policy, PolicyMatcher
 from forebay.util.qualified_names import split
+from forebay.util.spill_usage import FILLING_PERCENT
 
 MAX_SHOWN = 10
 
@@ -52,6 +65,7 @@ class _Checker:
 
     def __init__(self, manifests: Manifests) -> None:
         self._stores = {store.identity[1:]: store for store in manifests.of(Store)}
+        self._spills = {spill.identity[1:]: spill for spill in manifests.of(Spill)}
         self._peers: defaultdict[tuple[str, str], list[Peerfeed]] = defaultdict(list)
         for peer in manifests.of(Peerfeed):
             self._peers[peer.metadata.namespace, peer.spec.outfeed_ref.name].append(peer)
@@ -70,6 +84,9 @@ class _Checker:
     def check(self, resource: Resource) -> Iterator[Violation]:
         if isinstance(resource, Outfeed):
             yield from warnings_of(resource, _unlimited_backlog(resource, self._peers[resource.identity[1:]]))
+        if isinstance(resource, Compaction) and resource.spec.target_ref.kind is TargetKind.SPILL:
+            spill = self._spills.get((resource.metadata.namespace, resource.spec.target_ref.name))
+            yield from _unreachable_threshold(resource, spill)
         for violation in warnings_of(resource, DEFAULTS):
             if not (isinstance(resource, StoreQueue) and self._is_safe(resource, violation.field)):
                 yield violation
@@ -87,6 +104,18 @@ class _Checker:
 def _store_of(resource: StoreQueue | StorePolicy) -> tuple[str, str]:
     reference = resource.spec.store_ref
     return reference.namespace or resource.metadata.namespace, reference.name
+
+
+def _unreachable_threshold(compaction: Compaction, spill: Spill | None) -> Iterator[Violation]:
+    """Warn of a size that unpacked entries never have, because a Spill that is filling gets packed first."""
+    size = compaction.spec.threshold.size if compaction.spec.threshold else None
+    if not (size and spill and spill.spec.managed):
+        return
+    memory = spill.spec.managed.memory
+    if 100 * size >= FILLING_PERCENT * memory:
+        problem = f"{format_size(size)} cannot be reached in the {format_size(memory)} of Spill {spill.metadata.name}"
+        effect = f"so packing starts only when it is {FILLING_PERCENT}% full"
+        yield Violation("spec.threshold.size", f"{problem}, {effect}: set it to about a tenth of that memory")
 
 
 def _unlimited_backlog(outfeed: Outfeed, peers: Sequence[Peerfeed]) -> Iterator[WarningRule]:

@@ -5,10 +5,18 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from forebay.api.v1alpha1 import Spill
+from forebay.api.v1alpha1 import Service as ServiceResource
+from forebay.api.v1alpha1 import Shovel, Spill, Store
 
 if TYPE_CHECKING:  # A process without managed Spills needs neither Valkey nor the Redis client.
     from forebay.hosting.embedded_valkey import EmbeddedValkey
+
+
+def spill_of(service: ServiceResource) -> tuple[str, str, str] | None:
+    """Return the identity of the Spill that a service refers to, if any."""
+    if isinstance(service, Store | Shovel) or not service.spec.spill_ref:
+        return None
+    return "Spill", service.metadata.namespace, service.spec.spill_ref.name
 
 
 class EmbeddedValkeys:

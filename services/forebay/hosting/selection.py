@@ -9,6 +9,7 @@ from forebay.api.v1alpha1 import Compaction, Outfeed, Peerfeed, Store, StoreUser
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.api.v1alpha1.scheduledbackup import ScheduledBackup
 from forebay.hosting.service_kind import KINDS, service_resources
+from forebay.hosting.spill_compactions import packs_by_threshold
 from forebay.util.command_errors import InputError
 
 R = TypeVar("R", bound=ServiceResource)
@@ -44,7 +45,12 @@ def cluster_only(manifests: Manifests) -> Iterator[str]:
 
 def _cluster_only_parts(compaction: Compaction) -> Iterator[str]:
     name = compaction.metadata.name
-    if not compaction.spec.is_continuous:
+    if packs_by_threshold(compaction.spec):
+        if compaction.spec.limits:
+            yield f"Compaction {name} only packs: spec.limits needs Kubernetes, or `forebay spark compact`"
+        if compaction.spec.schedule:
+            yield f"Compaction {name}: spec.schedule needs Kubernetes: only spec.threshold starts runs"
+    elif not compaction.spec.is_continuous:
         yield f"Compaction {name} needs Kubernetes: run its job with `forebay spark`"
     elif compaction.spec.object_storage:
         yield f"Compaction {name}: spec.objectStorage needs Kubernetes: the credentials come from the environment"

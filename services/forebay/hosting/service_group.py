@@ -11,7 +11,7 @@ import structlog
 
 from forebay.api import ApiError, Manifests, read_files, with_uids
 from forebay.api.v1alpha1 import Service as ServiceResource
-from forebay.api.v1alpha1 import Shovel, Spill, Store
+from forebay.api.v1alpha1 import Spill
 from forebay.hosting.addresses import grpc_address, names_by_address, nntp_host, service_aliases
 from forebay.hosting.data_directories import warn_of_unused
 from forebay.hosting.default_broker import DefaultBroker
@@ -19,7 +19,7 @@ from forebay.hosting.defaults import Risk, summarize, unchosen_defaults
 from forebay.hosting.documents import build_document, next_revision
 from forebay.hosting.host_options import HostOptions
 from forebay.hosting.local_services import recorded
-from forebay.hosting.managed_spills import EmbeddedValkeys
+from forebay.hosting.managed_spills import EmbeddedValkeys, spill_of
 from forebay.hosting.revocations import read_stated
 from forebay.hosting.service_kind import service_kind, service_resources
 from forebay.hosting.shutdown_limit import limit_shutdown
@@ -180,11 +180,12 @@ class ServiceGroup:
         aliases = {} if hosting.tls else service_aliases(self.resources.values(), resource.metadata.namespace)
         for each in filter(hosting.trusted_socket, self.resources.values()):
             aliases[grpc_address(each)] = hosting.local_address(each)
-        environment = OutfeedEnvironment(self._managed_url, nntp_host, aliases=aliases)
+        environment = OutfeedEnvironment(self.managed_url, nntp_host, aliases=aliases)
         service = service_kind(resource).make(identity, hosting.directory(resource), environment, hosting.tls)
         return DelayedHost(service, hosting.settings(resource), document)
 
-    def _managed_url(self, spill: Spill) -> str:
+    def managed_url(self, spill: Spill) -> str:
+        """Return the URL of a managed Spill's server."""
         return self._config.redis or self._valkeys.url(spill)
 
 
@@ -237,11 +238,7 @@ def read_manifests(config: ServiceGroupConfig) -> Manifests:
 
 def referenced_spills(manifests: Manifests, services: Iterable[ServiceResource]) -> list[Spill]:
     """Return the Spills that the services refer to."""
-    used = {
-        ("Spill", service.metadata.namespace, service.spec.spill_ref.name)
-        for service in services
-        if not isinstance(service, Store | Shovel) and service.spec.spill_ref
-    }
+    used = set(map(spill_of, services))
     return [spill for spill in manifests.of(Spill) if spill.identity in used]
 
 

@@ -39,17 +39,18 @@ from forebay.outfeed.service_metrics import service_metrics
 from forebay.outfeed.servicer import OutfeedServicer
 from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import add_OutfeedServiceServicer_to_server
-from forebay.runtime.base_service import NOT_CONFIGURED, BaseService, NamespacedName, Violations
+from forebay.runtime.base_service import NOT_CONFIGURED, NamespacedName, Violations
 from forebay.runtime.clock import Clock
 from forebay.runtime.config.changes import Plan
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult
 from forebay.runtime.degradation_log import log_degradations
 from forebay.runtime.errors import FieldViolation
-from forebay.runtime.service import Degradation, SpillBacklog
+from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor
 from forebay.spill.binding import SpillBinding
 from forebay.spill.resource import planned_url
+from forebay.spill.service import SpillingService
 from forebay.util.aliases import renamed
 from forebay.util.plurals import Count
 
@@ -65,7 +66,7 @@ SHUTDOWN_GRACE = 5.0
 """Seconds to wait at shutdown for replies to articles in flight."""
 
 
-class OutfeedService(BaseService[Outfeed, Selection]):
+class OutfeedService(SpillingService[Outfeed, Selection]):
     """Runs one Outfeed resource."""
 
     name = "outfeed"
@@ -285,14 +286,6 @@ class OutfeedService(BaseService[Outfeed, Selection]):
         )
         return {PATH: page.answer}
 
-    def spill_backlogs(self) -> Sequence[SpillBacklog]:
-        """Return the backlogs that take the most memory in Redis."""
-        return self._spill.backlogs()
-
-    def packable_bytes(self) -> int:
-        """Return the most that a compaction could pack in one backlog."""
-        return self._spill.packable_bytes
-
     def _describe_owner(self, data_id: str) -> str:
         return f"peer {self._components.peers.name_of(data_id) if self._components else data_id}"
 
@@ -316,9 +309,10 @@ class OutfeedService(BaseService[Outfeed, Selection]):
         ]
 
     def warnings(self) -> Sequence[Degradation]:
-        """Report the peers that are behind."""
+        """Report the peers that are behind, and a Spill that is filling."""
         peers = self._components.peers if self._components else ()
-        return [each for peer in peers for each in peer_warnings(peer, self._clock.wall())]
+        behind = [each for peer in peers for each in peer_warnings(peer, self._clock.wall())]
+        return [*behind, *super().warnings()]
 
 
 def _listener_problem(results: Iterable[ResourceResult], outfeed: tuple[str, str, str]) -> str:

@@ -16,13 +16,14 @@ from forebay.router.service_metrics import service_metrics
 from forebay.router.servicer import SERVICE, RouterServicer, add_to_server
 from forebay.router.socket_listeners import SocketListeners
 from forebay.router.specs import domain_rules, retry_settings, router_settings
-from forebay.runtime.base_service import NOT_CONFIGURED, BaseService
+from forebay.runtime.base_service import NOT_CONFIGURED
 from forebay.runtime.degradation_log import log_degradations
 from forebay.runtime.errors import CertificateError, FieldViolation
 from forebay.runtime.network.address import Address, with_alias
-from forebay.runtime.service import Degradation, SpillBacklog
+from forebay.runtime.service import Degradation
 from forebay.spill.binding import SpillBinding
 from forebay.spill.resource import planned_url
+from forebay.spill.service import SpillingService
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -44,7 +45,7 @@ MAX_NAMED_PAUSES = 3
 """Alarms about pauses whose comments the status repeats."""
 
 
-class RouterService(BaseService[Router, Selection]):
+class RouterService(SpillingService[Router, Selection]):
     """One replica of a Router resource."""
 
     name = "router"
@@ -179,14 +180,6 @@ class RouterService(BaseService[Router, Selection]):
         """Return the current metrics."""
         return service_metrics(self.node) if self.node else ()
 
-    def spill_backlogs(self) -> Sequence[SpillBacklog]:
-        """Return the backlogs that take the most memory in Redis."""
-        return self._spill.backlogs()
-
-    def packable_bytes(self) -> int:
-        """Return the most that a compaction could pack in one backlog."""
-        return self._spill.packable_bytes
-
     def degradations(self) -> Sequence[Degradation]:
         """Return the current degradations."""
         if self.node is None or self._applied is None:
@@ -194,6 +187,10 @@ class RouterService(BaseService[Router, Selection]):
         return degradations(self.node, self._applied)
 
     def warnings(self) -> Sequence[Degradation]:
+        """Report the alarms, and a Spill that is filling."""
+        return [*self._alarm_warnings(), *super().warnings()]
+
+    def _alarm_warnings(self) -> Sequence[Degradation]:
         """Report the router alarms. Applications raise them for their own purposes, and some stay until cleared."""
         alarms = self.node.switch.alarms.raised() if self.node else []
         if not alarms:

@@ -18,6 +18,7 @@ if TYPE_CHECKING:  # Spark workers reach this module through `Degradation`, and 
     from forebay.runtime.config.revisions import ResourceResult
     from forebay.runtime.grpc.handlers import Handler as RpcHandler
     from forebay.runtime.tasks import Supervisor
+    from forebay.util.spill_usage import SpillUsage
 
 GRACE_SECONDS = 10.0
 """Time for which a peer or an endpoint may fail before that is a degradation. A restart or failover is quicker."""
@@ -110,6 +111,10 @@ class Service(Protocol):
     def packable_bytes(self) -> int:
         """Return the size of the entries that a compaction could still pack, in the backlog that has the most."""
         return 0
+
+    def spill_usage(self) -> SpillUsage | None:
+        """Return the memory of the service's Spill; None without one."""
+        return None
 
     def access(self) -> Sequence[AccessRule]:
         """Return the access rules. An empty list allows every certificate from our CA."""

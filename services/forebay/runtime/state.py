@@ -7,6 +7,7 @@ from forebay.runtime.errors import UnavailableError
 from forebay.runtime.security.certificates import CertificateDirectory
 from forebay.runtime.service import Degradation, ResourceService, Service, SpillBacklog
 from forebay.util.aliases import former_attribute
+from forebay.util.spill_usage import SpillUsage
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -61,6 +62,10 @@ class ServiceState:
     def packable_bytes(self) -> int:
         """Return the most that a compaction could pack in one backlog of the service."""
         return self._service.packable_bytes()
+
+    def spill_usage(self) -> SpillUsage | None:
+        """Return the memory of the service's Spill; None without one."""
+        return self._service.spill_usage()
 
     def admit(self) -> None:
         """Raise `UnavailableError` while the service is starting. A draining service still accepts calls."""

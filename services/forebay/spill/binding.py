@@ -4,11 +4,16 @@ from collections import Counter
 from collections.abc import Callable
 from pathlib import Path
 
+import structlog
+
 from forebay.api.v1alpha1 import Durability
 from forebay.runtime.service import LISTED_BACKLOGS, SpillBacklog
 from forebay.spill.client import Spill
 from forebay.spill.errors import SpillSettingsError
 from forebay.spill.resource import client_settings
+from forebay.util.spill_usage import SpillUsage, describe_filling
+
+log = structlog.stdlib.get_logger(__name__)
 
 
 class SpillBinding:
@@ -37,6 +42,7 @@ class SpillBinding:
         """Create the client. `uid` is the UID of the service's resource. The caller closes the client."""
         self.spill = Spill(client_settings(url, durability, self._directory), self._service, uid, self._name)
         self.spill.label = lambda owner: f"{self._resource}/{self._label(owner)}"
+        self.spill.on_filling(self._log_filling)
         self._url = url
         return self.spill
 
@@ -66,6 +72,19 @@ class SpillBinding:
     def packable_bytes(self) -> int:
         """The most that a compaction could pack in one backlog."""
         return self.spill.packable_bytes if self.spill else 0
+
+    @property
+    def usage(self) -> SpillUsage | None:
+        """The memory of the Spill; None without one."""
+        return self.spill.usage if self.spill else None
+
+    def filling_warning(self) -> str:
+        """Return the warning about a Spill that is nearly full, or ""."""
+        usage = self.usage
+        return describe_filling(usage, self.backlogs()) if usage and usage.is_filling else ""
+
+    def _log_filling(self) -> None:
+        log.warning("the Spill is filling", resource=self._resource, problem=self.filling_warning())
 
     def apply(self, url: str, durability: Durability | None, uid: str, on_open: Callable[[Spill], None]) -> str:
         """Open the client and pass it to `on_open` the first time there is a URL; after that, call `update`."""

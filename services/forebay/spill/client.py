@@ -32,9 +32,11 @@ from forebay.spill.redis.slot_router import SlotRouter, check_replies
 from forebay.spill.redis.topology import Topology, new_topology
 from forebay.spill.settings import RESTART, SpillSettings, SpoolSettings
 from forebay.spill.sharing.fair_share import FairShare
+from forebay.spill.sharing.fill_monitor import FillMonitor
 from forebay.spill.spool.context import SpoolContext
 from forebay.spill.spool.spool import Spool
 from forebay.spill.timetable import Timetable
+from forebay.util.spill_usage import SpillUsage
 
 
 class Spill:
@@ -74,7 +76,9 @@ class Spill:
         self._supervisor = Supervisor()
         self._supervisor.spawn("spill verification", self._verify_periodically, RESTART)
         self._share = FairShare(self._topology, self._router, self._measure, self._health.emit)
+        self._fill = FillMonitor(self._topology)
         if settings.is_service:
+            self._supervisor.spawn("spill fill", self._fill.run, RESTART)
             self._supervisor.spawn("spill sharing", partial(self._share.run, user_field(service, uid)), RESTART)
 
     @property
@@ -108,6 +112,14 @@ class Spill:
         return max((each.packable_bytes for each in self._packable()), default=0)
 
     @property
+    def usage(self) -> SpillUsage:
+        """How full Redis is, and what packing can do for this service's backlogs."""
+        states = [each.packing_state for each in self._packable()]
+        return self._fill.reading._replace(
+            packable_bytes=sum(each.packable for each in states), saved_bytes=sum(each.saved for each in states)
+        )
+
+    @property
     def problem(self) -> str:
         """The reason Redis is unusable, or "" if it is usable."""
         return "" if self.available else self._health.problem
@@ -129,6 +141,10 @@ class Spill:
     def on_lease_lost(self, listener: Callable[[], None]) -> None:
         """Call a listener after each verification that leaves an owner in need of another `load`."""
         self._lease_listeners.append(listener)
+
+    def on_filling(self, listener: Callable[[], None]) -> None:
+        """Call a listener whenever Redis has become nearly full."""
+        self._fill.listen(listener)
 
     def on_state(self, listener: Listener) -> None:
         """Call a listener on every state change. The listener must not block or raise."""

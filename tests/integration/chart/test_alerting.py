@@ -359,3 +359,13 @@ def test_keda_query_counts_each_waiting_or_running_job_of_its_queue_once(tmp_pat
     test = {"interval": "1m", "input_series": inputs, "promql_expr_test": [query]}
     (tmp_path / "case.yaml").write_text(yaml.safe_dump({"tests": [test]}))
     promtool("test", "rules", tmp_path / "case.yaml")
+
+
+@pytest.mark.parametrize(
+    ("fill", "summary"), [(0.74, ""), (0.75, "The Spill of news/hub-0 is 75% full; peer east takes 3MiB.")]
+)
+def test_filling_spill_fires_an_alert_that_names_its_largest_backlogs(tmp_path, fill, summary):
+    inputs = {"forebay_spill_fill_ratio": f"{fill}x9", 'forebay_spill_backlog_bytes{backlog="peer east"}': "3145728x9"}
+    shutil.copy(ALERTS, tmp_path / "rules.yaml")
+    (tmp_path / "case.yaml").write_text(yaml.safe_dump(Case("ForebaySpillFilling", inputs, 6, summary).document()))
+    promtool("test", "rules", tmp_path / "case.yaml")

@@ -45,13 +45,14 @@ from forebay.runtime.grpc.metrics import RpcMetrics
 from forebay.runtime.grpc.refusals import Refusals
 from forebay.runtime.monitoring.host_metrics import host_metrics
 from forebay.runtime.monitoring.metrics import LoopCollector, make_registry
-from forebay.runtime.service import Degradation
+from forebay.runtime.service import Degradation, SpillBacklog
 from forebay.runtime.tasks import Supervisor
 from forebay.shovel.progress import Progress
 from forebay.shovel.reporting import metrics as shovel_metrics
 from forebay.store.mqtt.administration import collect as mqtt_metrics
 from forebay.store.queueing.store_snapshot import StoreSnapshot
 from forebay.store.service_metrics import service_metrics as store_metrics
+from forebay.util.spill_usage import SpillUsage
 from forebay_operator.compactions import RunCounts
 from forebay_operator.compactions.backups import BackupHealth
 from forebay_operator.metrics import (
@@ -81,7 +82,12 @@ async def outfeed_labels(directory: Path, connections: FakeConnectionFactory) ->
     registry = make_registry()
     certificates = SimpleNamespace(current=SimpleNamespace(expires=datetime.now(UTC)))
     state = SimpleNamespace(
-        name="outfeed", ready=True, degradations=lambda: [Degradation("DiskFull", "")], certificates=certificates
+        name="outfeed",
+        ready=True,
+        spill_usage=lambda: SpillUsage(100, 80),
+        spill_backlogs=lambda: [SpillBacklog("peer b", 1)],
+        degradations=lambda: [Degradation("DiskFull", "")],
+        certificates=certificates,
     )
     registry.register(LoopCollector(lambda: host_metrics(state, Revisions(), 1000)))
     registry.register(LoopCollector(Refusals(SystemClock()).collect))
@@ -133,7 +139,9 @@ def conduitnode_labels() -> Labels:
     clients = Attachments()
     node = SimpleNamespace(runtime=runtime, attachments=clients, counters=ConduitTally(), spill_manager=None)
     node.retained = core.declarations.histories.retained
-    node.durable = [("archive", SimpleNamespace(obstacle="", log=SubscriptionLog(None, SubscriptionState())))]
+    node.durable = [
+        ("archive", SimpleNamespace(obstacle="", log=SubscriptionLog(SimpleNamespace(), SubscriptionState())))
+    ]
     registry = make_registry()
     registry.register(LoopCollector(lambda: conduit_metrics(node)))
     return exported_labels(registry)

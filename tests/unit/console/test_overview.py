@@ -16,6 +16,7 @@ from forebay.pb.shovel.v1 import shovel_pb2
 from forebay.pb.store.v1.store_pb2 import GetStoreResponse
 from forebay.runtime.monitoring.status_page import Health
 from forebay.runtime.service import SpillBacklog
+from forebay.util.spill_usage import SpillUsage
 
 STORE, HUB, SPILL = Ref("Store", "n", "main"), Ref("Outfeed", "n", "hub"), Ref("Spill", "n", "main")
 SHOVEL = Ref("Shovel", "n", "mover")
@@ -137,3 +138,9 @@ def test_scheduled_backup_that_no_operator_has_seen_keeps_the_remedy_for_a_clust
     ref = STORE.sibling("ScheduledBackup", "nightly")
     unseen = Problem(ref, Health.WARNING, "NotSeen", "no operator has reconciled this resource yet")
     assert build_snapshot(KINDS, [Resource(ref, {}, problems=[unseen])], [], []).problems == [unseen]
+
+
+def test_spill_shows_the_fill_that_its_services_report():
+    resources = [Resource(SPILL, {}), Resource(HUB, {"spillRef": {"name": "main"}})]
+    snapshot = build_snapshot(KINDS, resources, [running(HUB, spill_usage=SpillUsage(200, 91))], [])
+    assert snapshot.items[SPILL].readings["fill"] == 45

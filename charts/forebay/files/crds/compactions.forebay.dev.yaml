@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:f799ae5228d47b8c154eb42e828494783b757414f48c24f6c2fe3fc9e3689de3
+    forebay.dev/checksum: sha256:a9bc6cb5a73b759e9d18959deadd88bffbe7ed247fe112cd0b541e50c891a69a
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -197,6 +197,8 @@ spec:
                     description: Size at which a run starts. For `compact-spill`, it is the size of one backlog's entries
                       that are not packed yet. An Outfeed's entries have about 70 bytes each, and its packed entries count
                       too while the backlog exceeds `limits`. For `archive`, it is the size of the ready messages in one queue.
+                      Whatever the size, `compact-spill` also runs when the Spill is three quarters full and a tenth of its
+                      memory can be packed. Such a run does not apply `limits`.
                     anyOf:
                     - type: integer
                     - type: string
@@ -214,7 +216,8 @@ spec:
                     maximum: 1000000000
                   gap:
                     description: Minimum time from the start of any run to a run that the threshold triggers. This prevents
-                      continuous runs when a backlog is still above the threshold after its compaction.
+                      continuous runs when a backlog is still above the threshold after its compaction. A run that applies
+                      `limits` does not wait for the gap of a run that did not.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -2299,6 +2302,10 @@ spec:
                     - Threshold
                     - Change
                     - Continuous
+                  packOnly:
+                    description: True if the threshold started the run because the Spill was filling. Such a run does not
+                      apply `limits`.
+                    type: boolean
                   generation:
                     description: Generation of the spec that started the run.
                     type: integer
@@ -2406,6 +2413,10 @@ spec:
                       - Threshold
                       - Change
                       - Continuous
+                    packOnly:
+                      description: True if the threshold started the run because the Spill was filling. Such a run does not
+                        apply `limits`.
+                      type: boolean
                     generation:
                       description: Generation of the spec that started the run.
                       type: integer

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:e8c0c0e0114c11ae01d961f166b3981c4770eeaec46a538ec7c584ded582ec29
+    forebay.dev/checksum: sha256:a6c5e9e98dce32b8886eda7ec1e9dcc87f247dea57ea0027a25ebdfe93c3dad3
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1495,6 +1495,10 @@ spec:
                     - Threshold
                     - Change
                     - Continuous
+                  packOnly:
+                    description: True if the threshold started the run because the Spill was filling. Such a run does not
+                      apply `limits`.
+                    type: boolean
                   generation:
                     description: Generation of the spec that started the run.
                     type: integer
@@ -1602,6 +1606,10 @@ spec:
                       - Threshold
                       - Change
                       - Continuous
+                    packOnly:
+                      description: True if the threshold started the run because the Spill was filling. Such a run does not
+                        apply `limits`.
+                      type: boolean
                     generation:
                       description: Generation of the spec that started the run.
                       type: integer

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:507f1e342453a2305f40629461e8dc21b980baace5e861fa24fcd227e5db7c25
+    forebay.dev/checksum: sha256:8da2e1340cd6c08d6a277d805c6117d29e777de489b27650a48e78fce720145d
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -41,6 +41,10 @@ spec:
       type: integer
       description: Number of articles queued in the Spill
       jsonPath: .status.backlog
+    - name: Fill
+      type: integer
+      description: Used part of the memory in percent
+      jsonPath: .status.fill
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
@@ -2751,6 +2755,12 @@ spec:
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
+              fill:
+                description: Used part of the server's memory, in percent. Absent without `maxmemory`, or if no service is
+                  connected.
+                type: integer
+                minimum: 0
+                maximum: 100
               largestBacklogs:
                 description: The five largest backlogs of the running services, the largest first. Those under 64 KiB are
                   left out.

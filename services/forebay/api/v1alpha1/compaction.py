@@ -202,13 +202,17 @@ class Threshold(Model):
     For `compact-spill`, it is the size of one backlog's entries that are not packed yet. An Outfeed's entries have
     about 70 bytes each, and its packed entries count too while the backlog exceeds `limits`. For `archive`, it is the
     size of the ready messages in one queue.
+
+    Whatever the size, `compact-spill` also runs when the Spill is three quarters full and a tenth of its memory can be
+    packed. Such a run does not apply `limits`.
     """
     messages: Annotated[int, Integer(1, 1_000_000_000, "messages")] | None = None
     """Number of ready messages in one queue at which a run starts. Only for `archive`."""
     gap: Annotated[timedelta, Duration("1m", "30d")] = timedelta(minutes=15)
     """Minimum time from the start of any run to a run that the threshold triggers.
 
-    This prevents continuous runs when a backlog is still above the threshold after its compaction.
+    This prevents continuous runs when a backlog is still above the threshold after its compaction. A run that
+    applies `limits` does not wait for the gap of a run that did not.
     """
 
 

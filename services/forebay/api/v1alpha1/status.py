@@ -99,6 +99,8 @@ class SpillStatus(Status):
     """Number of entries in `services`."""
     backlog: Count | None = None
     """Number of articles queued in the Spill, across all services."""
+    fill: Annotated[int, Integer(0, 100, "%")] | None = None
+    """Used part of the server's memory, in percent. Absent without `maxmemory`, or if no service is connected."""
     largest_backlogs: Items[LargeBacklog] = ()
     """The five largest backlogs of the running services, the largest first. Those under 64 KiB are left out."""
 
@@ -304,6 +306,8 @@ class RunStatus(Model):
     """Name of the run's SparkApplication or Job."""
     trigger: Literal["Schedule", "Threshold", "Change", "Continuous"]
     """Cause of the run: the schedule, the size threshold, a change of the spec, or `archive.interval`."""
+    pack_only: bool | None = None
+    """True if the threshold started the run because the Spill was filling. Such a run does not apply `limits`."""
     generation: Count
     """Generation of the spec that started the run."""
     due: Timestamp

@@ -133,7 +133,8 @@ def up(
     The login is guest with the password guest, unless FOREBAY_USERNAME and FOREBAY_PASSWORD are set.
 
     With -f, send SIGHUP or run `forebay apply` to apply changes to the files. Each managed Spill gets an embedded
-    Valkey. A Compaction with `archive.interval` runs as a child process, which requires the spark extra.
+    Valkey. A Compaction runs as a child process if it has `archive.interval`, or the job `compact-spill` and a
+    `threshold`. That requires the spark extra.
     """
     from forebay.cli.hosting.delays import parse_delays
     from forebay.cli.hosting.run import UpOptions, run_up

@@ -20,6 +20,7 @@ from forebay.runtime.network.address import Address, parse_address
 if TYPE_CHECKING:
     from forebay.hosting.archives import LocalArchives
     from forebay.hosting.service_group import ServiceGroup
+    from forebay.hosting.spill_compactions import LocalCompactions
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -31,11 +32,13 @@ class LocalSource:
 
     interval = 2.0
 
-    def __init__(self, group: "ServiceGroup", hosting: HostOptions, archives: "LocalArchives | None" = None) -> None:
+    def __init__(
+        self, group: "ServiceGroup", hosting: HostOptions, *runners: "LocalArchives | LocalCompactions"
+    ) -> None:
         self.title = f"forebay up · {hosting.data}"
         self._group = group
         self._hosting = hosting
-        self._jobs = archives.jobs if archives else {}
+        self._runners = runners
         self._revisions: list[int] = []
         self._resources: list[Resource] = []
 
@@ -47,8 +50,8 @@ class LocalSource:
             for service, document in documents.items():
                 found.update(_specs_of(service, document.manifests))
             self._revisions, self._resources = revisions, [Resource(ref, spec) for ref, spec in found.items()]
-        jobs = self._jobs
-        return [replace(each, status=jobs[each.ref].status) if each.ref in jobs else each for each in self._resources]
+        statuses = {identity: job.status for runner in self._runners for identity, job in runner.jobs.items()}
+        return [replace(each, status=statuses[each.ref]) if each.ref in statuses else each for each in self._resources]
 
     @asynccontextmanager
     async def connect(self, service: Ref) -> AsyncIterator[Endpoint]:
@@ -83,14 +86,14 @@ def _specs_of(service: Ref, manifests: Sequence[dict[str, Any]]) -> Iterator[tup
 
 @asynccontextmanager
 async def open_console(
-    address: Address | None, group: "ServiceGroup", hosting: HostOptions, archives: "LocalArchives | None" = None
+    address: Address | None, group: "ServiceGroup", hosting: HostOptions, *runners: "LocalArchives | LocalCompactions"
 ) -> AsyncIterator[str]:
     """Serve the console for the block, and yield its URL: empty without an address, or if it cannot be bound."""
     if address is None:
         yield ""
         return
     listeners = (each for service in group.resources.values() for each in listener_addresses(service, hosting).values())
-    async with ConsoleServer(address, lambda: LocalSource(group, hosting, archives)) as server:
+    async with ConsoleServer(address, lambda: LocalSource(group, hosting, *runners)) as server:
         url = ""
         try:
             url = await server.start(reserved={parse_address(each).port for each in listeners})

@@ -35,6 +35,7 @@ from forebay.hosting.selection import (
     outfeed_with_peers,
 )
 from forebay.hosting.service_group import ServiceGroup, ServiceGroupConfig, open_service_group
+from forebay.hosting.spill_compactions import LocalCompactions, run_compactions
 from forebay.runtime import UnavailableError, configure_logs
 from forebay.runtime.network.address import Address
 from forebay.util.password_variable import PASSWORD
@@ -91,8 +92,9 @@ async def up(config: ServiceGroupConfig, options: UpOptions) -> None:
     address = None if options.offer and options.output is Output.JSON else options.console
     async with (
         open_service_group(config, select) as group,
-        run_archives(group, config) as archives,
-        open_console(address, group, config.hosting, archives) as url,
+        run_compactions(group) as compactions,
+        run_archives(group, config, compactions.apply) as archives,
+        open_console(address, group, config.hosting, archives, compactions) as url,
     ):
         is_secret = (address and not address.is_loopback) or (config.broker and config.broker.has_login)
         console = hide_url(url, config.hosting.data) if url and is_secret else url
@@ -107,7 +109,7 @@ async def up(config: ServiceGroupConfig, options: UpOptions) -> None:
             return
         outfeed = outfeed_with_peers(group.manifests)
         feeding = LocalFeed(grpc_address(outfeed), config.hosting.tls, OfferReport(ArticleSource(files)), options.pace)
-        compacting = prepare_compaction(config, group, outfeed) if options.compact else None
+        compacting = prepare_compaction(config, group, outfeed, compactions) if options.compact else None
         stop_reason = await feed(group, outfeed.identity, feeding, compacting, options, on_started)
     if options.until_delivered:
         report_delivery(feeding, compacting, stop_reason, options)
@@ -119,13 +121,20 @@ def report_and_log(report: Callable[[], None]) -> None:
     configure_logs("info")
 
 
-def prepare_compaction(config: ServiceGroupConfig, group: ServiceGroup, outfeed: Outfeed) -> BacklogCompaction:
-    """Prepare the compaction of an Outfeed's Spill, and hold the delayed services until it finishes."""
+def prepare_compaction(
+    config: ServiceGroupConfig, group: ServiceGroup, outfeed: Outfeed, others: LocalCompactions
+) -> BacklogCompaction:
+    """Prepare the compaction of an Outfeed's Spill, and hold the delayed services and other runs until it ends."""
     from forebay.cli.spill.location import location_from_manifests  # imports the Redis client
 
+    def release() -> None:
+        group.release()
+        others.is_held = False
+
     group.hold_delayed(outfeed.identity)
+    others.is_held = True
     location = location_from_manifests(config.files, config.hosting.data, "", config.redis)
-    return BacklogCompaction(location, group.release)
+    return BacklogCompaction(location, release)
 
 
 async def feed(

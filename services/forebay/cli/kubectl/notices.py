@@ -11,6 +11,7 @@ from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import TRUE, Object, parse_time
 from forebay.cli.kubectl.problems import NEXT_REASON, OPERATOR, Problem, problems
 from forebay.cli.kubectl.tree import Branch
+from forebay.util.spill_usage import FILLING_REASON
 
 ROLLOUT_REASONS = frozenset({"MirrorsMissing", "NotFollowing", "PodMissing", "ServiceUnreachable", "Starting"})
 """What a service reports while one of its pods restarts."""
@@ -46,7 +47,7 @@ def _down(operator: Object) -> Notice:
 
 
 def service_notices(branches: Iterable[Branch]) -> Iterator[Notice]:
-    """Yield a notice for each service whose pods are being replaced, or that reports an unused volume."""
+    """Yield a notice for each service with a rollout or an unused volume, and each Spill that is filling."""
     for branch in branches:
         resource = branch.resource
         namespace = resource.namespace
@@ -55,6 +56,8 @@ def service_notices(branches: Iterable[Branch]) -> Iterator[Notice]:
             yield Notice(resource.title, namespace, message, f"kubectl get pods -n {namespace} --watch")
         if unused := resource.conditions.get("UnusedVolume"):
             yield Notice(resource.title, namespace, unused.message, f"kubectl get pvc -n {namespace}")
+        if (filling := resource.conditions.get("Filling")) and filling.reason == FILLING_REASON:
+            yield Notice(resource.title, namespace, filling.message, f"kubectl get compactions -n {namespace}")
 
 
 def unexplained_problems(branches: Sequence[Branch], now: datetime) -> Iterator[Problem]:

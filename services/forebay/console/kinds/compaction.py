@@ -16,7 +16,7 @@ HEALTH = {
     **dict.fromkeys(("Failed", "DeadlineExceeded", "SubmissionFailed"), Health.FAILED),
     "Retrying": Health.WARNING,
 }
-NO_OPERATOR = "Without a cluster, only a continuous archive runs. Run other jobs with `forebay spark`."
+NO_OPERATOR = "Without a cluster, only continuous archives and thresholds of compact-spill run. See `forebay spark`."
 
 
 def derive(resource: Resource, items: Mapping[Ref, Item]) -> Item:
@@ -29,7 +29,8 @@ def derive(resource: Resource, items: Mapping[Ref, Item]) -> Item:
         archive = resource.status.get("archive", {})
         errors = [run.get("message"), archive.get("error"), *(each.get("error") for each in archive.get("queues", ()))]
         if error := next(filter(None, errors), None):
-            item.report(Health.WARNING, "ArchiveFailing", error, "See the log of `forebay up`.")
+            reason = "RunFailed" if run.get("trigger") == "Threshold" else "ArchiveFailing"
+            item.report(Health.WARNING, reason, error, "See the log of `forebay up`.")
         if archive.get("figures", {}).get("gaps"):
             problem = "Messages or changes are missing from the archive."
             item.report(Health.WARNING, "ArchiveGaps", problem, "List and clear them with `forebay spark gaps`.")

@@ -9,6 +9,7 @@ from forebay.console.source import SEPARATOR, Ref, Resource
 from forebay.console.widgets import Cell, Number, Table, badge_of, link_to
 from forebay.runtime.monitoring.status_page import Health
 from forebay.runtime.service import LISTED_BACKLOGS
+from forebay.util.spill_usage import combined_usage
 
 
 def users(spill: Ref, items: Iterable[Item]) -> list[Item]:
@@ -27,7 +28,9 @@ def derive(resource: Resource, items: Mapping[Ref, Item]) -> Item:
     health, state = (Health.UNKNOWN, "unknown") if services else (Health.IDLE, "unused")
     if any(each.data is not None for each in services):
         health, state = Health.OK, "available"
-    return Item(resource.ref, health, state, readings={"services": len(services)})
+    usage = combined_usage(each.spill_usage for each in replicas(resource.ref, items.values()))
+    fill = {} if usage.percent is None else {"fill": usage.percent}
+    return Item(resource.ref, health, state, readings={"services": len(services), **fill})
 
 
 def tables(item: Item, snapshot: Snapshot) -> Iterator[Table]:
@@ -51,4 +54,5 @@ def _largest_backlogs(services: Iterable[Item]) -> Table:
     return Table("Largest backlogs", ["Backlog", "Service", "Kind", ">Memory"], rows, "No service reports a backlog.")
 
 
-SPILL = Kind("Spill", "Spills", (Metric("services", "Services"),), ("services",), derive=derive, tables=tables)
+METRICS = (Metric("services", "Services"), Metric("fill", "Full", unit="percent"))
+SPILL = Kind("Spill", "Spills", METRICS, ("services", "fill"), derive=derive, tables=tables)

@@ -13,6 +13,7 @@ from forebay.runtime.config.document import decode, invalid_document
 from forebay.runtime.config.parts import ReceivedParts
 from forebay.runtime.config.revisions import ResourceResult
 from forebay.runtime.state import ServiceState
+from forebay.util.spill_usage import SpillUsage
 
 ApplyContext: TypeAlias = ServicerContext[pb.ApplyRequest, pb.ApplyResponse]
 PlanContext: TypeAlias = ServicerContext[pb.PlanRequest, pb.PlanResponse]
@@ -74,7 +75,17 @@ class ConfigServicer(ConfigServiceServicer):
             response.warnings.extend(pb.Degradation(**each._asdict()) for each in self._state.warnings())
             response.spill_backlogs.extend(pb.SpillBacklog(**each._asdict()) for each in self._state.spill_backlogs())
             response.packable_bytes = self._state.packable_bytes()
+            if usage := self._state.spill_usage():
+                response.spill_usage.CopyFrom(pb.SpillUsage(**usage._asdict()))
         return response
+
+
+def reported_spill_usage(status: pb.GetStatusResponse) -> SpillUsage | None:
+    """Return the usage in a status; None if the service has no Spill, or is of a release that reports none."""
+    if not status.HasField("spill_usage"):
+        return None
+    usage = status.spill_usage
+    return SpillUsage(usage.limit_bytes, usage.used_bytes, usage.packable_bytes, usage.saved_bytes)
 
 
 def result_message(result: ResourceResult) -> pb.ResourceResult:

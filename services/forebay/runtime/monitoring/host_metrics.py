@@ -10,7 +10,7 @@ from forebay.runtime.state import ServiceState
 
 
 def host_metrics(state: ServiceState, revisions: Revisions, stream_limit: int) -> Iterable[Metric]:
-    """Yield the version, readiness, degradations, applied revision, stream limit and certificate expiry."""
+    """Yield the version, readiness, degradations, revision, stream limit, Spill usage and certificate expiry."""
     yield InfoMetricFamily(
         "forebay", "Service name and version.", {"service": state.name, "version": version("forebay")}
     )
@@ -25,6 +25,7 @@ def host_metrics(state: ServiceState, revisions: Revisions, stream_limit: int) -
     refused = sum(not result.applied for result in revisions.results)
     yield GaugeMetricFamily("forebay_config_refused_resources", "Resources that could not be applied.", value=refused)
     yield GaugeMetricFamily("forebay_grpc_stream_limit", "Maximum number of clients' streams.", value=stream_limit)
+    yield from _spill_metrics(state)
     if state.certificates is not None:
         expires = state.certificates.current.expires.timestamp()
         yield GaugeMetricFamily(
@@ -32,3 +33,19 @@ def host_metrics(state: ServiceState, revisions: Revisions, stream_limit: int) -
             "Expiry of the service's certificate, in Unix time.",
             value=expires,
         )
+
+
+def _spill_metrics(state: ServiceState) -> Iterable[Metric]:
+    usage = state.spill_usage()
+    if usage is None:
+        return
+    fill = GaugeMetricFamily("forebay_spill_fill_ratio", "Used part of the Spill's memory, from 0 to 1.", labels=[])
+    if usage.percent is not None:
+        fill.add_metric([], usage.percent / 100)
+    yield fill
+    largest = GaugeMetricFamily(
+        "forebay_spill_backlog_bytes", "Memory of the service's largest backlogs in Redis.", labels=["backlog"]
+    )
+    for backlog in state.spill_backlogs():
+        largest.add_metric([backlog.name], backlog.memory_bytes)
+    yield largest

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 from redis.exceptions import ClusterDownError, NoPermissionError, OutOfMemoryError, ReadOnlyError, ResponseError
 
 from forebay.spill.errors import SpillAnswerError, SpillCheckError, SpillError, SpillFullError, SpillUnavailableError
+from forebay.util.spill_usage import REMEDY
 
 Reply = Any
 """The reply to one command. If that command failed, the reply is a `ResponseError`."""
@@ -20,7 +21,9 @@ def hash_fields(flat: Sequence[bytes]) -> dict[bytes, bytes]:
 def translate_error(error: ResponseError, server: object) -> SpillError:
     """Return the `SpillError` that corresponds to an error reply."""
     text = f"{server}: {error}"
-    if isinstance(error, OutOfMemoryError) or _starts(error, "MISCONF"):
+    if isinstance(error, OutOfMemoryError):
+        return SpillFullError(f"{text.removesuffix('.')}; {REMEDY}")
+    if _starts(error, "MISCONF"):
         return SpillFullError(text)
     if isinstance(error, (ReadOnlyError, ClusterDownError)) or _starts(error, "BUSY", "NOREPLICAS", "LOADING"):
         return SpillUnavailableError(text)

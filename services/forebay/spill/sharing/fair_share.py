@@ -1,6 +1,6 @@
 """Refuses the writes of a service's large backlogs when they would use the reserve of a shared Redis.
 
-- A service that is alone is never refused here, and never reads the server's memory.
+- A service that is alone is never refused here, and its writes wait for no reading of the server's memory.
 - Services find each other in one hash, because the documented ACL allows no search for keys. An entry outlasts a
   restart, since the reserve is needed most when a service returns.
 - A refusal is a `SpillFullError`, so that a service handles it like a full Redis. It affects only that backlog.
@@ -21,6 +21,7 @@ from forebay.spill.redis.slot_router import SlotRouter, check_replies
 from forebay.spill.redis.topology import Topology
 from forebay.spill.sharing.memory_gauge import MAX_AGE, MemoryGauge
 from forebay.util.sizes import MEBIBYTE
+from forebay.util.spill_usage import REMEDY
 
 if TYPE_CHECKING:
     from forebay.spill.redis.server import RedisServer
@@ -121,7 +122,7 @@ class FairShare:
         server = str(self._topology.server(keys.slot))
         reason = (
             f"{server}: Redis is nearly full, and keeps its last {gauge.reading.reserve / MEBIBYTE:.0f} MiB for small "
-            "backlogs because services share it: drain or limit this backlog, or give Redis more memory"
+            f"backlogs because services share it: {REMEDY}"
         )
         if not self._refusals:
             self._notify(StateEvent(Change.FULL, server, reason))

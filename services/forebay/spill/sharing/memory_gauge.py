@@ -17,6 +17,14 @@ UNREAD_SHARE = 1 / 16
 """Part of the free memory that may be written without another reading. Other services write meanwhile too."""
 
 
+async def read_memory(server: RedisServer) -> ServerMemory:
+    """Ask a server for its memory. Raises `SpillError`."""
+    (reply,) = await server.session().run(Channel.WORK, [("INFO", "memory", "keyspace")])
+    if isinstance(reply, ResponseError):
+        raise translate_error(reply, server)
+    return ServerMemory.parse(parse_info(reply))
+
+
 class MemoryGauge:
     """Subtracts this service's writes from the last reading, so that concurrent ones cannot all take the same room."""
 
@@ -41,10 +49,7 @@ class MemoryGauge:
         if now - self._read_at < MAX_AGE and (not self.reading.limit or unread <= self.reading.free * UNREAD_SHARE):
             return
         covered = self._ended
-        (reply,) = await self._server.session().run(Channel.WORK, [("INFO", "memory", "keyspace")])
-        if isinstance(reply, ResponseError):
-            raise translate_error(reply, self._server)
-        self.reading = ServerMemory.parse(parse_info(reply))
+        self.reading = await read_memory(self._server)
         self._read_at = now
         self._covered = covered
 

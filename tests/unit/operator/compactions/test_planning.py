@@ -155,3 +155,21 @@ def test_pruning_removes_canceled_runs_but_not_active_runs():
 def test_pruning_of_backups_spares_the_newest_runs_and_an_active_one():
     finished = [run(State.SUCCEEDED, ago=60 * number) for number in range(KEPT_JOBS + 1)]
     assert old_runs([run(ago=86400), *reversed(finished)]) == finished[-1:]
+
+
+def test_spill_that_needs_room_starts_a_run_that_only_packs():
+    def decision(*runs, **spec):
+        return decide(replace(plan_input(*runs, until=NOW, **spec), needs_room=True), NOW)
+
+    assert decision(**BY_SIZE) == Decision(NOW, (Trigger.THRESHOLD, NOW), pack_only=True)
+    assert decision(size=10**9, **BY_SIZE) == Decision(NOW, (Trigger.THRESHOLD, NOW))
+    assert decision(**NIGHTLY).start is None
+    assert decision(suspend=True, **BY_SIZE).start is None
+    assert decision(run(ago=3000), **BY_SIZE).start is None
+    assert decision(run(State.SUCCEEDED, ago=600), **BY_SIZE).start is None
+
+
+def test_run_that_only_packs_delays_a_threshold_only_without_limits():
+    packed = replace(run(State.SUCCEEDED, ago=60), pack_only=True)
+    assert started(plan_input(packed, size=10**9, limits={"maxAge": "1d"}, **BY_SIZE))
+    assert not started(plan_input(packed, size=10**9, **BY_SIZE))

@@ -3,6 +3,7 @@ from datetime import datetime, timedelta
 import pytest
 
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
+from forebay.util.spill_usage import SpillUsage
 from forebay_operator.compactions import State
 from forebay_operator.errors import ConflictError, InvalidError, UnavailableError
 from forebay_operator.kube.kinds import COMPACTION, EVENT, JOB, POD, SPARK_APPLICATION, SPILL
@@ -22,11 +23,14 @@ class CompactionHarness(OperatorHarness):
 
     def __init__(self, **changes) -> None:
         self.backlog_bytes = 0
+        self.usage = None
         super().__init__(**{"spark": {"image": {"name": "spark:1"}}, **changes})
 
     def restart(self) -> None:
         super().restart()
-        self.reconciler.compactions._views = lambda *_: [PodView("hub-outfeed-0", packable_bytes=self.backlog_bytes)]
+        self.reconciler.compactions._views = lambda *_: [
+            PodView("hub-outfeed-0", packable_bytes=self.backlog_bytes, spill_usage=self.usage)
+        ]
 
     async def begin(self) -> None:
         self.kube.served.add("SparkApplication")
@@ -619,3 +623,30 @@ async def test_compaction_status_write_is_retried_after_a_conflict(env):
     assert len(env.runs()) == 1
     assert timedelta(0) <= env.now() - datetime.fromisoformat(env.status["lastRun"]["created"])
     assert EVENT.kind in {kind for kind, _, _ in env.kube.objects}
+
+
+async def test_filling_spill_is_packed_without_limits_and_the_scheduled_run_follows(env):
+    def arguments():
+        return env.kube.get(SPARK_APPLICATION, env.status["lastRun"]["name"])["spec"]["arguments"]
+
+    env.usage = SpillUsage(100, 80, 70)
+    env.compact(schedule="1 * * * *", threshold={"size": "100MB"}, limits={"maxAge": "1d"})
+    await env.wait(70)
+    assert (env.status["lastRun"]["trigger"], env.status["lastRun"]["packOnly"]) == ("Threshold", True)
+    assert "--max-age" not in arguments()
+    await env.finish()
+    assert env.status["lastRun"]["trigger"] == "Schedule"
+    assert "--max-age" in arguments()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("size", ["1MB", "1GB"])
+@pytest.mark.parametrize(("result", "runs"), [((), 1), (("FAILED", "no route", 1), 2)])
+async def test_entries_that_a_run_leaves_start_another_only_if_it_failed(env, size, result, runs):
+    env.backlog_bytes = 70_000_000
+    env.usage = SpillUsage(100_000_000, 80_000_000, env.backlog_bytes)
+    env.compact(threshold={"size": size, "gap": "1m"})
+    await env.settle()
+    await env.finish(*result)
+    await env.wait(130)
+    assert len(env.runs()) == runs

@@ -4,6 +4,7 @@ import pytest
 
 from forebay.api.v1alpha1.status import SpillStatus
 from forebay.pb.config.v1.config_pb2 import SpillBacklog
+from forebay.util.spill_usage import SpillUsage
 from forebay_operator.errors import ForbiddenError
 from forebay_operator.kube.kinds import ANNOUNCER, JOB, OUTFEED, POD, SECRET, SPILL, STATEFUL_SET
 from forebay_operator.queue import Depth
@@ -245,3 +246,18 @@ async def test_changed_spill_is_reconciling_until_its_pod_is_replaced(managed):
     await managed.settle()
     assert managed.condition(SPILL, "main", "Reconciling") == await report("a", "b") == ("True", "Rolling")
     assert await report("b", "b") == ("", "")
+
+
+async def test_filling_spill_gets_one_event_and_stays_healthy(managed):
+    observed = managed.reconciler.outfeeds.states[HUB]
+    backlogs = (SpillBacklog(name="peer east", memory_bytes=9_000_000),)
+    for used in (74, 75, 91):
+        managed.clock.advance(60)
+        usage = SpillUsage(100, used)
+        observed.views = [replace(view, spill_backlogs=backlogs, spill_usage=usage) for view in observed.views]
+        await managed.reconciler.spills.reconcile(MAIN, Depth.OBSERVE)
+        status = SpillStatus.model_validate(managed.kube.get(SPILL, "main")["status"])
+        states = {each.type: each.status for each in status.conditions}
+        assert (status.fill, states) == (used, {"Ready": "True", "Degraded": "False", "Filling": str(used >= 75)})
+    assert "peer east of Outfeed hub (8.6 MiB)" in status.conditions[-1].message
+    assert managed.kube.events().count(("main", "SpillFilling")) == 1

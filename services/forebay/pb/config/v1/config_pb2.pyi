@@ -125,7 +125,7 @@ class GetStatusRequest(_message.Message):
     def __init__(self, brief: _Optional[bool] = ..., results_since: _Optional[str] = ...) -> None: ...
 
 class GetStatusResponse(_message.Message):
-    __slots__ = ("revision", "service", "version", "resources", "degradations", "ready", "accepts_parts", "parts", "results_token", "results_are_changes", "outdated_resources", "warnings", "spill_backlogs", "packable_bytes")
+    __slots__ = ("revision", "service", "version", "resources", "degradations", "ready", "accepts_parts", "parts", "results_token", "results_are_changes", "outdated_resources", "warnings", "spill_backlogs", "packable_bytes", "spill_usage")
     REVISION_FIELD_NUMBER: _ClassVar[int]
     SERVICE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
@@ -140,6 +140,7 @@ class GetStatusResponse(_message.Message):
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
     SPILL_BACKLOGS_FIELD_NUMBER: _ClassVar[int]
     PACKABLE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    SPILL_USAGE_FIELD_NUMBER: _ClassVar[int]
     revision: int
     service: str
     version: str
@@ -154,7 +155,20 @@ class GetStatusResponse(_message.Message):
     warnings: _containers.RepeatedCompositeFieldContainer[Degradation]
     spill_backlogs: _containers.RepeatedCompositeFieldContainer[SpillBacklog]
     packable_bytes: int
-    def __init__(self, revision: _Optional[int] = ..., service: _Optional[str] = ..., version: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[ResourceResult, _Mapping]]] = ..., degradations: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., ready: _Optional[bool] = ..., accepts_parts: _Optional[bool] = ..., parts: _Optional[_Iterable[str]] = ..., results_token: _Optional[str] = ..., results_are_changes: _Optional[bool] = ..., outdated_resources: _Optional[_Iterable[_Union[ResourceResult, _Mapping]]] = ..., warnings: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., spill_backlogs: _Optional[_Iterable[_Union[SpillBacklog, _Mapping]]] = ..., packable_bytes: _Optional[int] = ...) -> None: ...
+    spill_usage: SpillUsage
+    def __init__(self, revision: _Optional[int] = ..., service: _Optional[str] = ..., version: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[ResourceResult, _Mapping]]] = ..., degradations: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., ready: _Optional[bool] = ..., accepts_parts: _Optional[bool] = ..., parts: _Optional[_Iterable[str]] = ..., results_token: _Optional[str] = ..., results_are_changes: _Optional[bool] = ..., outdated_resources: _Optional[_Iterable[_Union[ResourceResult, _Mapping]]] = ..., warnings: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., spill_backlogs: _Optional[_Iterable[_Union[SpillBacklog, _Mapping]]] = ..., packable_bytes: _Optional[int] = ..., spill_usage: _Optional[_Union[SpillUsage, _Mapping]] = ...) -> None: ...
+
+class SpillUsage(_message.Message):
+    __slots__ = ("limit_bytes", "used_bytes", "packable_bytes", "saved_bytes")
+    LIMIT_BYTES_FIELD_NUMBER: _ClassVar[int]
+    USED_BYTES_FIELD_NUMBER: _ClassVar[int]
+    PACKABLE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    SAVED_BYTES_FIELD_NUMBER: _ClassVar[int]
+    limit_bytes: int
+    used_bytes: int
+    packable_bytes: int
+    saved_bytes: int
+    def __init__(self, limit_bytes: _Optional[int] = ..., used_bytes: _Optional[int] = ..., packable_bytes: _Optional[int] = ..., saved_bytes: _Optional[int] = ...) -> None: ...
 
 class SpillBacklog(_message.Message):
     __slots__ = ("name", "memory_bytes")

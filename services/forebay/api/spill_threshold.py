@@ -1,0 +1,55 @@
+"""Decides when the threshold of `compact-spill` asks for a run, for the operator and for `forebay up`.
+
+- A run is wanted when one backlog has `threshold.size` to pack, or when the Spill is filling and a worthwhile part of
+  its memory can be packed.
+- A run may leave entries as they are, because they do not shrink or the job may not pack them. After a run that has
+  succeeded, the same data therefore starts no other: there must be as much new data as a run is worth.
+- What that run has saved counts as new data, since waiting senders can use the room before anyone sees it free.
+"""
+
+from forebay.util.spill_usage import SpillUsage
+
+WORTHWHILE_SHARE = 1 / 10
+
+
+class SpillWatch:
+    """Follows a Spill from the start of one run of a Compaction to the next."""
+
+    def __init__(self) -> None:
+        self._usage = SpillUsage()
+        self._lowest: SpillUsage | None = None
+        """The lowest value of each figure since the last run started; None if there was none, or it failed."""
+
+    def observe(self, usage: SpillUsage) -> None:
+        """Record the present usage."""
+        self._usage = usage
+        # Services that cannot be reached report nothing, which does not mean that the Spill is empty.
+        if self._lowest and any(usage):
+            self._lowest = SpillUsage(*map(min, self._lowest, usage))
+
+    def run_started(self) -> None:
+        """Record that a run deals with the present data."""
+        self._lowest = self._usage
+
+    def run_failed(self) -> None:
+        """Let the same data start another run."""
+        self._lowest = None
+
+    def has_new_entries(self, size: int) -> bool:
+        """Return whether `size` bytes that a run could pack may have arrived since the last run."""
+        growth = self._growth()
+        return growth is None or growth.packable_bytes + growth.saved_bytes >= size
+
+    @property
+    def needs_room(self) -> bool:
+        """Whether the Spill is filling, and a run is expected to free a worthwhile part of it."""
+        worthwhile = self._usage.limit_bytes * WORTHWHILE_SHARE
+        if not self._usage.is_filling or self._usage.packable_bytes < worthwhile:
+            return False
+        growth = self._growth()
+        return growth is None or min(growth.used_bytes, growth.packable_bytes) + growth.saved_bytes >= worthwhile
+
+    def _growth(self) -> SpillUsage | None:
+        if self._lowest is None:
+            return None
+        return SpillUsage(*(now - lowest for now, lowest in zip(self._usage, self._lowest, strict=True)))

@@ -1,0 +1,199 @@
+"""Runs the `compact-spill` Compactions of `forebay up` when their thresholds ask for it.
+
+- A run only packs. Earlier releases ignored a Compaction here, so applying its limits would begin to drop articles.
+- One job runs at a time, since each starts a JVM on the machine of the services.
+- A failed run is repeated after the gap. Only the first of a series of failures is logged.
+"""
+
+import asyncio
+import tempfile
+import time
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NoReturn
+
+import structlog
+
+from forebay.api import ApiError, Manifests
+from forebay.api.spill_threshold import SpillWatch
+from forebay.api.v1alpha1 import Compaction, CompactionSpec, Job, Spill
+from forebay.api.v1alpha1 import Service as ServiceResource
+from forebay.hosting.job_runner import COMMAND, JobExit, run_job, spark_options
+from forebay.hosting.managed_spills import spill_of
+from forebay.hosting.spark_program import check_installed, format_options
+from forebay.runtime.errors import FieldError
+from forebay.util.command_errors import InputError
+from forebay.util.spill_usage import combined_usage
+from forebay.util.stored_bytes import AFTER, BEFORE
+
+if TYPE_CHECKING:
+    from forebay.hosting.service_group import ServiceGroup
+    from forebay.runtime.config.changes import Identity
+    from forebay.runtime.state import ServiceState
+
+POLL_SECONDS = 1.0
+
+log = structlog.stdlib.get_logger(__name__)
+
+
+def packs_by_threshold(spec: CompactionSpec) -> bool:
+    """Return whether a Compaction is of the kind that this module runs."""
+    return spec.job is Job.COMPACT_SPILL and spec.threshold is not None
+
+
+class LocalCompaction:
+    """The runs of one Compaction."""
+
+    def __init__(self, resource: Compaction, now: Callable[[], float]) -> None:
+        self.resource = resource
+        self.status: dict[str, Any] = {}
+        """The part of a Compaction's status that the console shows."""
+        self._now = now
+        self._watch = SpillWatch()
+        self._started = float("-inf")
+        self._warning = ""
+        self._log = log.bind(compaction=resource.metadata.name)
+
+    def is_due(self, services: Sequence["ServiceState"]) -> bool:
+        """Look at the services of the Spill, and return whether a run should start."""
+        threshold = self.resource.spec.threshold
+        assert threshold is not None  # noqa: S101 others are not run
+        self._watch.observe(combined_usage(each.spill_usage() for each in services))
+        if self._now() < self._started + threshold.gap.total_seconds():
+            return False
+        size = threshold.size or 0
+        is_reached = any(each.packable_bytes() >= size for each in services)
+        return self._watch.needs_room or (is_reached and self._watch.has_new_entries(size))
+
+    async def run(self, url: Callable[[], str], services: Mapping[str, str]) -> None:
+        """Run the job once, and record its result. `services` has the kind of each service by its UID."""
+        self._started = self._now()
+        self._watch.run_started()
+        run = {"name": self.resource.metadata.name, "trigger": "Threshold", "attempts": 1, "started": _timestamp()}
+        self.status = {"lastRun": {**run, "state": "Running"}}
+        problem, figures = await self._attempt(url, services)
+        state = "Failed" if problem else "Succeeded"
+        self.status = {
+            "lastRun": {**run, "state": state, "ended": _timestamp(), "message": problem, "figures": figures}
+        }
+        if problem:
+            self._watch.run_failed()
+            self._warn_once("the Compaction cannot pack the backlogs", problem)
+            return
+        self._log.info("the backlogs were packed", bytes_before=figures.get(BEFORE), bytes_after=figures.get(AFTER))
+        if figures.get("skipped", {}).get("no-permission"):
+            problem = "the Redis user lacks the rights for durable subscriptions: grant it +zrange +zadd +zrem"
+            self._warn_once("the Compaction has skipped backlogs", problem)
+        else:
+            self._warning = ""
+
+    def _warn_once(self, warning: str, problem: str) -> None:
+        if warning != self._warning:
+            self._log.warning(warning, problem=problem)
+        self._warning = warning
+
+    async def _attempt(self, url: Callable[[], str], services: Mapping[str, str]) -> tuple[str, dict[str, Any]]:
+        """Return the job's error or "", and its statistics."""
+        deadline = self.resource.spec.deadline
+        try:
+            check_installed()
+            async with asyncio.timeout(deadline.total_seconds()):
+                ended = await self._run_job(url(), services)
+        except InputError as error:
+            return f"{error.message}. {error.remedy}", {}
+        except TimeoutError:
+            return f"it did not finish within {deadline}; raise spec.deadline", {}
+        except (ApiError, FieldError, OSError, ValueError) as error:
+            return str(error), {}
+        return ended.cause if ended.code else "", ended.figures
+
+    async def _run_job(self, url: str, services: Mapping[str, str]) -> JobExit:
+        spec = self.resource.spec
+        # The URL may contain a password, and process arguments are visible to other users.
+        with tempfile.TemporaryDirectory(prefix="forebay-") as directory:
+            url_file = Path(directory) / "url"
+            url_file.write_text(url)
+            options = {
+                "--service": [kind.lower() for kind in services.values()],
+                "--uid": list(services),
+                "--url-file": url_file,
+                "--keep-message-ids": spec.keep_message_ids,
+                **spark_options(spec),
+            }
+            return await run_job([*COMMAND, spec.job.value, *format_options(options)])
+
+
+def _timestamp() -> str:
+    return f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}"
+
+
+class LocalCompactions:
+    """The Compactions in the manifests that pack a Spill by a threshold."""
+
+    def __init__(self, group: "ServiceGroup", now: Callable[[], float] = time.monotonic) -> None:
+        self.jobs: dict[Identity, LocalCompaction] = {}
+        self.is_held = False
+        """Set to start no run, because another compaction is pending."""
+        self._group = group
+        self._now = now
+        self.apply(group.manifests)
+
+    def apply(self, manifests: Manifests) -> None:
+        """Use these manifests from the next run on."""
+        self._manifests = manifests
+        self._resources = {each.identity: each for each in manifests.resources}
+        known = dict(self.jobs)
+        self.jobs.clear()
+        for each in manifests.of(Compaction):
+            if packs_by_threshold(each.spec) and not each.spec.suspend:
+                job = known.get(each.identity)
+                self.jobs[each.identity] = (
+                    job if job and job.resource.spec == each.spec else LocalCompaction(each, self._now)
+                )
+
+    async def follow(self) -> NoReturn:
+        """Run the jobs whenever they are due, until cancelled."""
+        await self._group.started.wait()
+        while True:
+            await asyncio.sleep(POLL_SECONDS)
+            await self.run_due()
+
+    async def run_due(self) -> None:
+        """Run each job that is due now."""
+        for identity in list(self.jobs):
+            if (job := self.jobs.get(identity)) and not self.is_held:
+                await self._run_if_due(job)
+
+    async def _run_if_due(self, job: LocalCompaction) -> None:
+        spill = self._resources.get(("Spill", job.resource.metadata.namespace, job.resource.spec.target_ref.name))
+        if not isinstance(spill, Spill):
+            return
+        users = [each for each in self._group.resources.values() if self._uses(each, spill)]
+        if job.is_due([self._group.hosts[each.identity].state for each in users]):
+            await job.run(lambda: self._url(spill), {each.metadata.uid: each.kind for each in users})
+
+    def _uses(self, running: ServiceResource, spill: Spill) -> bool:
+        """Return whether a service uses a Spill. A reload may have given it one."""
+        reloaded = self._resources.get(running.identity)
+        return spill.identity == spill_of(reloaded if isinstance(reloaded, type(running)) else running)
+
+    def _url(self, spill: Spill) -> str:
+        from forebay.spill.resource import resolve_url  # imports the Redis client
+
+        namespace = spill.metadata.namespace
+        return resolve_url(spill, lambda secret, _: self._manifests.secret(namespace, secret), self._group.managed_url)
+
+
+@asynccontextmanager
+async def run_compactions(group: "ServiceGroup") -> AsyncIterator[LocalCompactions]:
+    """Watch the thresholds in a group's manifests for the block."""
+    compactions = LocalCompactions(group)
+    task = asyncio.ensure_future(compactions.follow())
+    try:
+        yield compactions
+    finally:
+        task.cancel()
+        with suppress(asyncio.CancelledError):
+            await task

@@ -1,0 +1,51 @@
+"""How full a Spill is, and the warning about one that is filling."""
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from forebay.util.sizes import MEBIBYTE
+
+FILLING_PERCENT = 75
+FILLING_REASON = "SpillFilling"
+REMEDY = "restore the receivers, pack the backlogs with a Compaction that has a threshold, or give Redis more memory"
+NAMED_BACKLOGS = 3
+
+
+class SpillUsage(NamedTuple):
+    """The memory of a Spill. Of a Redis Cluster, the fullest server counts, since it is the first to refuse writes."""
+
+    limit_bytes: int = 0
+    """0 if it is unknown, or if the server has no limit or is a cache."""
+    used_bytes: int = 0
+    """Includes the data of other services and programs."""
+    packable_bytes: int = 0
+    """Memory of the entries that a compaction could pack."""
+    saved_bytes: int = 0
+    """Additional memory that the packed entries would take unpacked."""
+
+    @property
+    def percent(self) -> int | None:
+        """The used part of the memory; None without a limit."""
+        return min(100, 100 * self.used_bytes // self.limit_bytes) if self.limit_bytes else None
+
+    @property
+    def is_filling(self) -> bool:
+        """Whether so much memory is in use that something should be done."""
+        return (self.percent or 0) >= FILLING_PERCENT
+
+
+def combined_usage(reports: Iterable[SpillUsage | None]) -> SpillUsage:
+    """Return the usage of a Spill, given what each of its services or servers reports."""
+    known = [each for each in reports if each]
+    limited = [each for each in known if each.limit_bytes]
+    fullest = max(limited, key=lambda each: each.used_bytes / each.limit_bytes, default=SpillUsage())
+    return fullest._replace(
+        packable_bytes=sum(each.packable_bytes for each in known), saved_bytes=sum(each.saved_bytes for each in known)
+    )
+
+
+def describe_filling(usage: SpillUsage, backlogs: Iterable[tuple[str, int]]) -> str:
+    """Return the warning, given the name and memory of the largest backlogs in descending order."""
+    named = [f"{name} ({nbytes / MEBIBYTE:.1f} MiB)" for name, nbytes in backlogs][:NAMED_BACKLOGS]
+    largest = f"; largest backlogs: {', '.join(named)}" if named else ""
+    return f"Redis is {usage.percent}% full: {REMEDY}{largest}"
