@@ -11,7 +11,7 @@ REMOVE_MESSAGES = 8192
 
 
 class Level(Protocol):
-    """One priority level of a queue that can be read by position. Nothing here makes a durable change."""
+    """One priority level of a queue that can be read by position. Nothing here removes a message."""
 
     def __len__(self) -> int:
         """See `BackingQueue`."""
@@ -40,6 +40,10 @@ class Level(Protocol):
 
     def requeue(self, spans: Sequence[Span]) -> None:
         """See `BackingQueue`."""
+        ...
+
+    def resume_delivery(self, seq: int, earlier: int) -> None:
+        """Count a held message as being delivered, after this many earlier deliveries."""
         ...
 
     @property

@@ -225,6 +225,13 @@ class VariableQueue:
                 self._index.deliver(run.seqs, times)
             self._pending.add(run if on_disk_only else run.with_deliveries(array("H", (times,)) * len(run)))
 
+    def resume_delivery(self, seq: int, earlier: int) -> None:
+        """See `Level`."""
+        (message,) = self._pending.take(Span(0, seq, 1))
+        message = message.with_deliveries(array("H", (earlier,))).held(counted=True)
+        count_delivery(self._index, message)
+        self._pending.add(message)
+
     @property
     def damage(self) -> QueueDamage:
         """See `protocol.get_damage`."""

@@ -24,7 +24,7 @@ class Queue(Protocol):
         ...
 
     # Consuming
-    def attach(self, consumer: Consumer) -> None:
+    def attach(self, consumer: Consumer, worker: pb.WorkerStart | None = None) -> None:
         """Add a consumer. Raises `FailedPreconditionError` on a conflict over exclusive access."""
         ...
 

@@ -35,8 +35,8 @@ class RequeueDelays:
     def forget(self, spans: Sequence[Span]) -> None:
         """See `StoredDelays`."""
         for message, key in self._keys(spans):
-            self.due.pop(message, None)
-            REQUEUE.delete(self._table, key)
+            if self.due.pop(message, None) is not None:
+                REQUEUE.delete(self._table, key)
 
     def forget_until(self, time_ms: float) -> None:
         """Remove the records of the delays that end by a time."""

@@ -68,6 +68,8 @@ class ConsumeStream:
             if request.HasField("start"):
                 problem = "is allowed only in the first request: open a new stream for another consumer"
                 raise InvalidArgumentError(f"start {problem}", violations=[FieldViolation("start", problem)])
+            if request.stop_deliveries:
+                session.stop_deliveries()
             if request.settlements:
                 session.settle(request.settlements)
             if request.credit or request.credit_bytes:

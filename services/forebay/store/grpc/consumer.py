@@ -30,7 +30,7 @@ NO_CREDIT_SECONDS = 10.0
 
 log = ThrottledLog("consumer has no credit", time.monotonic)
 
-_DISPOSITIONS = {pb.DISPOSITION_ACK, pb.DISPOSITION_REQUEUE, pb.DISPOSITION_REJECT}
+_DISPOSITIONS = {pb.DISPOSITION_ACK, pb.DISPOSITION_REQUEUE, pb.DISPOSITION_REJECT, pb.DISPOSITION_RELEASE}
 
 
 class StreamConsumer:
@@ -71,15 +71,16 @@ class StreamConsumer:
         # This is how the `strict_order` of every release's workers arrives.
         self._consumer.needs_order |= self._backoff_is_chosen and not start.backoff and prefetch == 1
         self._consumer.forwarding = start.forwarding and start.exclusive
-        self._consumer.resuming = start.resuming
+        worker = start.worker if start.HasField("worker") else None
+        self._consumer.resuming = start.resuming and worker is None
         # The workers of every release arrive like this. A buffering consumer has more credit than prefetch.
         self._consumer.knows_its_handlers = not is_automatic and 0 < start.credit <= start.prefetch
         self._reports_bytes = start.HasField("credit_bytes")
         self._reported_active: bool | None = None
         self._reported_spec: object = None
         self._consumer.unreported = [] if start.quiet else None
-        queue.attach(self._consumer)
-        self._notice = "" if self._consumer.credit else NO_CREDIT
+        self._notice = "" if self._consumer.credit or start.worker.jobs else NO_CREDIT
+        queue.attach(self._consumer, worker)
         self._warning: asyncio.TimerHandle | None = None
         if self._notice:
             self._warning = asyncio.get_running_loop().call_later(NO_CREDIT_SECONDS, self._warn_without_credit)
@@ -129,6 +130,11 @@ class StreamConsumer:
         if was_limited:
             consumer.wake()
 
+    def stop_deliveries(self) -> None:
+        """See `ConsumerSession`."""
+        self._credit_is_implied = False
+        self._consumer.prefetch = 0
+
     def settle(self, settlements: Sequence[pb.Settlement]) -> None:
         """See `ConsumerSession`."""
         if self._consumer.failure:
@@ -169,6 +175,8 @@ class StreamConsumer:
         consumer = self._consumer
         if self._must_ask and not (consumer.batch or self._early):
             self._ask()
+        if consumer.job_report is not None:
+            return self._status_response().SerializeToString()
         delivered = b""
         if self._early:
             delivered = self._deliver_early()
@@ -187,6 +195,9 @@ class StreamConsumer:
         """Build the part of a response that is not deliveries."""
         consumer, response = self._consumer, pb.ConsumeResponse()
         response.notice, self._notice = self._notice, ""
+        if consumer.job_report is not None:
+            response.job_report.CopyFrom(consumer.job_report)
+            consumer.job_report = None
         deferred, consumer.deferred = consumer.deferred, []
         for numbers in deferred:
             response.deferred.add(first=numbers.start, count=len(numbers))

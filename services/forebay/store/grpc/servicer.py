@@ -12,6 +12,7 @@ from forebay.lifecycle.losses import Loss
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceServicer as GeneratedServicer
 from forebay.pb.store.v1.store_pb2_grpc import add_StoreServiceServicer_to_server
+from forebay.protocols.jobs import MAX_NAMED_JOBS, WORKER_ID_BYTES
 from forebay.runtime.errors import UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
 from forebay.runtime.grpc.handlers import send_heartbeats
@@ -439,6 +440,17 @@ def check_start(first_request: pb.ConsumeRequest) -> None:
     check_name("start.consumer", first_request.start.consumer)
     if first_request.start.prefetch > MAX_PREFETCH:
         raise invalid_field("start.prefetch", f"{first_request.start.prefetch} exceeds the maximum of {MAX_PREFETCH}")
+    if first_request.start.HasField("worker"):
+        _check_worker(first_request.start)
+
+
+def _check_worker(start: pb.ConsumeStart) -> None:
+    if start.no_ack or start.forwarding:
+        raise invalid_field("start.worker", "cannot be combined with no_ack or forwarding: remove one of them")
+    if (size := len(start.worker.id)) != WORKER_ID_BYTES:
+        raise invalid_field("start.worker.id", f"has a length of {size}: use {WORKER_ID_BYTES} random bytes")
+    if (count := len(start.worker.jobs)) > MAX_NAMED_JOBS:
+        raise invalid_field("start.worker.jobs", f"has {count} entries: name at most {MAX_NAMED_JOBS}")
 
 
 def peer_name(context: Context) -> str:

@@ -59,6 +59,10 @@ class ConsumerSession(Protocol):
         """Grant credit for more deliveries."""
         ...
 
+    def stop_deliveries(self) -> None:
+        """Assign no more messages to the consumer, which may still settle those that it has."""
+        ...
+
     def settle(self, settlements: Sequence[pb.Settlement]) -> None:
         """Apply settlements. Raises `InvalidArgumentError` for a delivery that is not outstanding."""
         ...

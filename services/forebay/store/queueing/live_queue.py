@@ -594,6 +594,8 @@ class LiveQueue:
         size_bytes = self.response_bytes(min(receive_limit, MAX_GET_BYTES)) - count * ENVELOPE_BYTES
         self.use()
         self.dispatcher.redelivery.offer_oversized(receive_limit)
+        reservations = self.dispatcher.reservations
+        reservations.unowned.release()
         core, taken = self.core, list[Run]()
         try:
             while total(taken) < count and size_bytes > 0 and self.dispatcher.deliverable:
@@ -611,7 +613,7 @@ class LiveQueue:
                     raise exceeds_receive_limit(size + ENVELOPE_BYTES, receive_limit)
                 runs = core.backing.fetch(count - total(taken), size_bytes, counted=False)
                 size_bytes -= sum(run.size_bytes for run in runs)
-                taken += self.dispatcher.redelivery.within_limit(runs)
+                taken += self.dispatcher.redelivery.within_limit(reservations.sift(runs, for_worker=False))
         except asyncio.CancelledError:
             core.backing.requeue(spans_of(taken))
             self.dispatcher.serve()
@@ -627,7 +629,7 @@ class LiveQueue:
     async def purge(self) -> int:
         """Remove the messages that no consumer holds; return their number."""
         removed = await self.core.backing.purge()
-        delayed = self.dispatcher.redelivery.take_delayed(inf)
+        delayed = self.dispatcher.redelivery.take_delayed(inf) + self.dispatcher.reservations.unowned.take()
         self.core.ack(delayed)
         removed += sum(span.count for span in delayed) + await self.dead_letters.purge()
         self.core.counters.purged += removed

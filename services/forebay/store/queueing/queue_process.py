@@ -310,11 +310,14 @@ class QueueProcess:
                 self._crash(live, error)
 
     # Consuming
-    def attach(self, consumer: Consumer) -> None:
+    def attach(self, consumer: Consumer, worker: pb.WorkerStart | None = None) -> None:
         """Add a consumer. Raises `FailedPreconditionError` on a conflict over exclusive access."""
         with self.running() as live:
             live.claim.check_unclaimed()
-            live.dispatcher.attach(consumer)
+            if worker is None:
+                live.dispatcher.attach(consumer)
+            else:
+                live.dispatcher.attach_worker(consumer, worker, live.claim.get_incarnation())
             live.use()
             live.core.wake()
 
@@ -450,6 +453,7 @@ class QueueProcess:
                 problem = "an AMQP client holds unacknowledged messages of the queue: let it finish first"
                 raise FailedPreconditionError(problem, reason="EXCLUSIVE")
             token = live.claim.acquire(owner, user)
+            live.dispatcher.reservations.expire(inf)
             live.dispatcher.redelivery.release(inf)
             if earlier_calls:  # a Get or Purge among them may still remove messages
                 await asyncio.wait(earlier_calls)

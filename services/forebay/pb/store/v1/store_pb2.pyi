@@ -34,6 +34,7 @@ class Disposition(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     DISPOSITION_ACK: _ClassVar[Disposition]
     DISPOSITION_REQUEUE: _ClassVar[Disposition]
     DISPOSITION_REJECT: _ClassVar[Disposition]
+    DISPOSITION_RELEASE: _ClassVar[Disposition]
 
 class RequeueMode(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -80,6 +81,7 @@ DISPOSITION_UNSPECIFIED: Disposition
 DISPOSITION_ACK: Disposition
 DISPOSITION_REQUEUE: Disposition
 DISPOSITION_REJECT: Disposition
+DISPOSITION_RELEASE: Disposition
 REQUEUE_MODE_UNSPECIFIED: RequeueMode
 REQUEUE_MODE_IMMEDIATE: RequeueMode
 REQUEUE_MODE_DELAYED: RequeueMode
@@ -350,23 +352,25 @@ class GetPublisherResponse(_message.Message):
     def __init__(self, last_number: _Optional[int] = ...) -> None: ...
 
 class ConsumeRequest(_message.Message):
-    __slots__ = ("start", "credit", "settlements", "last_seen", "credit_bytes", "flush")
+    __slots__ = ("start", "credit", "settlements", "last_seen", "credit_bytes", "flush", "stop_deliveries")
     START_FIELD_NUMBER: _ClassVar[int]
     CREDIT_FIELD_NUMBER: _ClassVar[int]
     SETTLEMENTS_FIELD_NUMBER: _ClassVar[int]
     LAST_SEEN_FIELD_NUMBER: _ClassVar[int]
     CREDIT_BYTES_FIELD_NUMBER: _ClassVar[int]
     FLUSH_FIELD_NUMBER: _ClassVar[int]
+    STOP_DELIVERIES_FIELD_NUMBER: _ClassVar[int]
     start: ConsumeStart
     credit: int
     settlements: _containers.RepeatedCompositeFieldContainer[Settlement]
     last_seen: int
     credit_bytes: int
     flush: bool
-    def __init__(self, start: _Optional[_Union[ConsumeStart, _Mapping]] = ..., credit: _Optional[int] = ..., settlements: _Optional[_Iterable[_Union[Settlement, _Mapping]]] = ..., last_seen: _Optional[int] = ..., credit_bytes: _Optional[int] = ..., flush: _Optional[bool] = ...) -> None: ...
+    stop_deliveries: bool
+    def __init__(self, start: _Optional[_Union[ConsumeStart, _Mapping]] = ..., credit: _Optional[int] = ..., settlements: _Optional[_Iterable[_Union[Settlement, _Mapping]]] = ..., last_seen: _Optional[int] = ..., credit_bytes: _Optional[int] = ..., flush: _Optional[bool] = ..., stop_deliveries: _Optional[bool] = ...) -> None: ...
 
 class ConsumeStart(_message.Message):
-    __slots__ = ("queue", "consumer", "prefetch", "exclusive", "no_ack", "priority", "credit", "max_response_bytes", "credit_bytes", "unlimited_prefetch", "quiet", "auto_credit", "backoff", "reply_key", "forwarding", "resuming")
+    __slots__ = ("queue", "consumer", "prefetch", "exclusive", "no_ack", "priority", "credit", "max_response_bytes", "credit_bytes", "unlimited_prefetch", "quiet", "auto_credit", "backoff", "reply_key", "forwarding", "resuming", "worker")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     CONSUMER_FIELD_NUMBER: _ClassVar[int]
     PREFETCH_FIELD_NUMBER: _ClassVar[int]
@@ -383,6 +387,7 @@ class ConsumeStart(_message.Message):
     REPLY_KEY_FIELD_NUMBER: _ClassVar[int]
     FORWARDING_FIELD_NUMBER: _ClassVar[int]
     RESUMING_FIELD_NUMBER: _ClassVar[int]
+    WORKER_FIELD_NUMBER: _ClassVar[int]
     queue: str
     consumer: str
     prefetch: int
@@ -399,7 +404,46 @@ class ConsumeStart(_message.Message):
     reply_key: bytes
     forwarding: bool
     resuming: bool
-    def __init__(self, queue: _Optional[str] = ..., consumer: _Optional[str] = ..., prefetch: _Optional[int] = ..., exclusive: _Optional[bool] = ..., no_ack: _Optional[bool] = ..., priority: _Optional[int] = ..., credit: _Optional[int] = ..., max_response_bytes: _Optional[int] = ..., credit_bytes: _Optional[int] = ..., unlimited_prefetch: _Optional[bool] = ..., quiet: _Optional[bool] = ..., auto_credit: _Optional[bool] = ..., backoff: _Optional[bool] = ..., reply_key: _Optional[bytes] = ..., forwarding: _Optional[bool] = ..., resuming: _Optional[bool] = ...) -> None: ...
+    worker: WorkerStart
+    def __init__(self, queue: _Optional[str] = ..., consumer: _Optional[str] = ..., prefetch: _Optional[int] = ..., exclusive: _Optional[bool] = ..., no_ack: _Optional[bool] = ..., priority: _Optional[int] = ..., credit: _Optional[int] = ..., max_response_bytes: _Optional[int] = ..., credit_bytes: _Optional[int] = ..., unlimited_prefetch: _Optional[bool] = ..., quiet: _Optional[bool] = ..., auto_credit: _Optional[bool] = ..., backoff: _Optional[bool] = ..., reply_key: _Optional[bytes] = ..., forwarding: _Optional[bool] = ..., resuming: _Optional[bool] = ..., worker: _Optional[_Union[WorkerStart, _Mapping]] = ...) -> None: ...
+
+class WorkerStart(_message.Message):
+    __slots__ = ("id", "stream", "incarnation", "jobs")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    STREAM_FIELD_NUMBER: _ClassVar[int]
+    INCARNATION_FIELD_NUMBER: _ClassVar[int]
+    JOBS_FIELD_NUMBER: _ClassVar[int]
+    id: bytes
+    stream: int
+    incarnation: str
+    jobs: _containers.RepeatedCompositeFieldContainer[JobName]
+    def __init__(self, id: _Optional[bytes] = ..., stream: _Optional[int] = ..., incarnation: _Optional[str] = ..., jobs: _Optional[_Iterable[_Union[JobName, _Mapping]]] = ...) -> None: ...
+
+class JobName(_message.Message):
+    __slots__ = ("position", "taken_ms", "checksum", "deliveries", "running_ms")
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    TAKEN_MS_FIELD_NUMBER: _ClassVar[int]
+    CHECKSUM_FIELD_NUMBER: _ClassVar[int]
+    DELIVERIES_FIELD_NUMBER: _ClassVar[int]
+    RUNNING_MS_FIELD_NUMBER: _ClassVar[int]
+    position: int
+    taken_ms: int
+    checksum: int
+    deliveries: int
+    running_ms: int
+    def __init__(self, position: _Optional[int] = ..., taken_ms: _Optional[int] = ..., checksum: _Optional[int] = ..., deliveries: _Optional[int] = ..., running_ms: _Optional[int] = ...) -> None: ...
+
+class JobReport(_message.Message):
+    __slots__ = ("incarnation", "reservation_ms", "resumed", "lost")
+    INCARNATION_FIELD_NUMBER: _ClassVar[int]
+    RESERVATION_MS_FIELD_NUMBER: _ClassVar[int]
+    RESUMED_FIELD_NUMBER: _ClassVar[int]
+    LOST_FIELD_NUMBER: _ClassVar[int]
+    incarnation: str
+    reservation_ms: int
+    resumed: _containers.RepeatedScalarFieldContainer[int]
+    lost: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, incarnation: _Optional[str] = ..., reservation_ms: _Optional[int] = ..., resumed: _Optional[_Iterable[int]] = ..., lost: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class Settlement(_message.Message):
     __slots__ = ("first", "count", "disposition", "delay_ms", "already_counted")
@@ -416,7 +460,7 @@ class Settlement(_message.Message):
     def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., disposition: _Optional[_Union[Disposition, str]] = ..., delay_ms: _Optional[int] = ..., already_counted: _Optional[bool] = ...) -> None: ...
 
 class ConsumeResponse(_message.Message):
-    __slots__ = ("deliveries", "settled", "active", "deferred", "credit_bytes", "requeue_mode", "notice", "job_rules")
+    __slots__ = ("deliveries", "settled", "active", "deferred", "credit_bytes", "requeue_mode", "notice", "job_rules", "job_report")
     DELIVERIES_FIELD_NUMBER: _ClassVar[int]
     SETTLED_FIELD_NUMBER: _ClassVar[int]
     ACTIVE_FIELD_NUMBER: _ClassVar[int]
@@ -425,6 +469,7 @@ class ConsumeResponse(_message.Message):
     REQUEUE_MODE_FIELD_NUMBER: _ClassVar[int]
     NOTICE_FIELD_NUMBER: _ClassVar[int]
     JOB_RULES_FIELD_NUMBER: _ClassVar[int]
+    JOB_REPORT_FIELD_NUMBER: _ClassVar[int]
     deliveries: _containers.RepeatedCompositeFieldContainer[Delivery]
     settled: _containers.RepeatedCompositeFieldContainer[Settled]
     active: bool
@@ -433,7 +478,8 @@ class ConsumeResponse(_message.Message):
     requeue_mode: RequeueMode
     notice: str
     job_rules: JobRules
-    def __init__(self, deliveries: _Optional[_Iterable[_Union[Delivery, _Mapping]]] = ..., settled: _Optional[_Iterable[_Union[Settled, _Mapping]]] = ..., active: _Optional[bool] = ..., deferred: _Optional[_Iterable[_Union[Settled, _Mapping]]] = ..., credit_bytes: _Optional[int] = ..., requeue_mode: _Optional[_Union[RequeueMode, str]] = ..., notice: _Optional[str] = ..., job_rules: _Optional[_Union[JobRules, _Mapping]] = ...) -> None: ...
+    job_report: JobReport
+    def __init__(self, deliveries: _Optional[_Iterable[_Union[Delivery, _Mapping]]] = ..., settled: _Optional[_Iterable[_Union[Settled, _Mapping]]] = ..., active: _Optional[bool] = ..., deferred: _Optional[_Iterable[_Union[Settled, _Mapping]]] = ..., credit_bytes: _Optional[int] = ..., requeue_mode: _Optional[_Union[RequeueMode, str]] = ..., notice: _Optional[str] = ..., job_rules: _Optional[_Union[JobRules, _Mapping]] = ..., job_report: _Optional[_Union[JobReport, _Mapping]] = ...) -> None: ...
 
 class JobRules(_message.Message):
     __slots__ = ("ordered_by_address", "ordering_header", "ack_timeout_ms")

@@ -311,6 +311,12 @@ class QueueClaim:
             raise invalid_field(field, f"{position} is in no priority level of the queue: see GetPositions")
         return len(self._levels) - 1 - rank, seq
 
+    def get_incarnation(self) -> str:
+        """Return the queue's incarnation, and request the commit that makes a new one durable."""
+        incarnation = self._incarnation.get()
+        self._core.request_commit()
+        return incarnation
+
     def _check_incarnation(self, incarnation: str) -> None:
         if incarnation and incarnation != self._incarnation.get():
             raise self._replaced("restored from a backup, or deleted and created again")

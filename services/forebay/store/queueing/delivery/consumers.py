@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import chain, count
 from math import inf
 
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import FailedPreconditionError, ServiceError
 from forebay.runtime.grpc.response_size import receive_limit
@@ -59,6 +60,7 @@ class Consumer:
         "forwarding",
         "immediate",
         "is_bounded",
+        "job_report",
         "knows_its_handlers",
         "left",
         "name",
@@ -80,6 +82,7 @@ class Consumer:
         "unreported",
         "unsettled",
         "wake",
+        "worker_id",
     )
 
     def __init__(
@@ -112,12 +115,10 @@ class Consumer:
         """Called when there is something to send to the consumer."""
         self.send_now = send_now
         """Tries to send `batch`, given its size. Returns True if it did so, and could send the next one too."""
-        self.immediate = False
-        """Whether `send_now` may be called."""
+        self.immediate = False  # Whether `send_now` may be called.
         self.active = False
         """False while another consumer is the single active consumer."""
-        self.turns = 1
-        """Factor by which its batches may exceed the maximum."""
+        self.turns = 1  # Factor by which its batches may exceed the maximum.
         self.outstanding = OutstandingDeliveries(shared)
         self.batch: list[Run] = []
         self.batch_first = 0  # Delivery number of the first message in `batch`.
@@ -139,6 +140,8 @@ class Consumer:
         """Whether it only passes messages on, so that neither its waiting nor its end is a failed delivery."""
         self.resuming = False
         """Whether it has outlived an earlier stream, so that the end of this one is no failed delivery."""
+        self.worker_id = b""  # Empty unless it has asked for reservations.
+        self.job_report: pb.JobReport | None = None  # What it has yet to learn about the jobs that it has named.
         self.awaits_commits = True
         """Whether its settlements are reported when they are durable, and `no_ack` waits for a durable removal."""
         self.knows_its_handlers = False  # Whether it asks only for what it can run, so that it needs no `share`.
@@ -219,6 +222,13 @@ class Consumer:
         else:
             self.settled.append(numbers)
         self.wake()
+
+    def report_jobs(self) -> pb.JobReport:
+        """Return the report that is sent next, for the caller to add to."""
+        if self.job_report is None:
+            self.job_report = pb.JobReport()
+            self.wake()
+        return self.job_report
 
     def fail(self, error: ServiceError) -> None:
         """End the consumer with an error."""

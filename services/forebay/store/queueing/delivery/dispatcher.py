@@ -11,14 +11,16 @@ one. When a consumer ends, this module decides which of its deliveries have fail
 - None has failed if the consumer only forwards messages, or if the Store itself dismisses all consumers.
 
 A consumer that exceeds the `ackTimeout` is ended in the same way. One that forwards is exempt, because it waits for
-its destination.
+its destination. If a worker's stream breaks, all of this waits until its reservation ends; see `reservations.py`.
 """
 
 import asyncio
 from collections import OrderedDict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from itertools import chain
 from math import ceil, inf
+from operator import itemgetter
 
 import structlog
 
@@ -43,6 +45,7 @@ from forebay.store.queueing.delivery.key_order import KeyOrderedQueue
 from forebay.store.queueing.delivery.key_scheduler import KeyScheduler
 from forebay.store.queueing.delivery.oversized import fits
 from forebay.store.queueing.delivery.redelivery import Redelivery
+from forebay.store.queueing.delivery.reservations import NamedJob, Reservations
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
 from forebay.store.queueing.delivery.stall import Sample, StallDetector
 from forebay.store.queueing.delivery.uncertainty import HANDOVER_MARK, restore_bounds
@@ -135,6 +138,7 @@ class DeliveryDispatcher:
         preempts = core.spec.rules.preempts_active_consumer
         self.consumers = ConsumerSet(single=core.spec.single_active_consumer, preempts=preempts)
         self.redelivery = Redelivery(core, dead_letters, returned, self._is_delivering)
+        self.reservations = Reservations(core, self._take_back, self._note_resumed)
         self.order: KeyOrderedQueue | None = None
         """The backing queue, while there is an ordering key."""
         self._keys: KeyScheduler | None = None
@@ -152,6 +156,7 @@ class DeliveryDispatcher:
     def restore(self, *, crashed: bool, epoch: int) -> None:
         """Determine which messages may have been delivered before the queue started."""
         self._uncertain_below = restore_bounds(self._core.backing, crashed=crashed, epoch=epoch)
+        self.reservations.unowned.restore(self._uncertain_below)
         if self._uncertain_below or epoch:
             self._core.request_lazy_commit()
 
@@ -232,7 +237,7 @@ class DeliveryDispatcher:
         """See `list_blocked_keys`."""
         if self.order is None:
             return []
-        consumers = [*self.consumers.all(), *self.holders]
+        consumers = [*self.consumers.all(), *self.holders, *self.reservations.absent]
         return list_blocked_keys(self.order, consumers, self.redelivery.delayed_spans(), self._core.clock.monotonic())
 
     # Delivery
@@ -249,6 +254,36 @@ class DeliveryDispatcher:
         self.redelivery.offer_oversized(consumer.receive_limit)
         if consumer.needs_order:
             self.redelivery.advance_back(entirely=True)
+
+    def attach_worker(self, consumer: Consumer, start: pb.WorkerStart, incarnation: str) -> None:
+        """Like `attach`, for a consumer that asks for reservations. It takes the place of its earlier stream."""
+        replaced = self.reservations.find_replaced(start)
+        if replaced:
+            self.consumers.remove(replaced)  # The queue does not become unused.
+            self._remove(replaced, None, is_broken=True)
+            replaced.fail(UnavailableError("the worker has opened another stream", reason="STREAM_REPLACED"))
+        self.attach(consumer)
+        self.reservations.resume(consumer, start, incarnation, chain(self.consumers.all(), self.holders))
+        self.serve()
+
+    def _note_resumed(self, job: NamedJob, message: Run) -> None:
+        """Continue the `ackTimeout` of a job that is outstanding again."""
+        core = self._core
+        consumer = job.stream.consumer
+        if consumer.outstanding.count > 1:
+            self._note_prefetched(consumer, core.backing.held([message.span]))
+        core.request_lazy_commit()
+        since = min(job.busy_since, core.clock.monotonic())
+        if consumer.left:
+            job.stream.busy_since = min(job.stream.busy_since, since)
+        elif since < self._oldest.get(consumer, inf):
+            self._oldest[consumer] = since
+            self._oldest = OrderedDict(sorted(self._oldest.items(), key=itemgetter(1)))
+            core.wake()
+
+    def _note_prefetched(self, consumer: Consumer, runs: Sequence[Run]) -> None:
+        # After a start, only the count tells which of two workers has had a key's message last.
+        self.redelivery.prefetched(runs, is_exact=bool(consumer.worker_id and self._keys))
 
     def demand(self, count: int, size_bytes: int, *, bounded: bool = False) -> int:
         """Return how many of `count` messages with this total size consumers are about to take; it may be more.
@@ -357,17 +392,36 @@ class DeliveryDispatcher:
 
         With `has_turn`, one batch does not wait for the budget.
         """
+        if self.reservations.awaited and self.leads:
+            self.reservations.search(self.order)
+        held_up: list[Consumer] = []
+        is_able = self._serve_in_turns(held_up, has_turn=has_turn)
+        for consumer in held_up:
+            self.consumers.want(consumer)
+        if self.capacity.available is not is_able:
+            self.capacity.record(is_able)
+        if self._keys:
+            self._keys.after_serving(is_waiting=not is_able and self.deliverable > 0)
+        return len(self._core.backing)
+
+    def _serve_in_turns(self, held_up: list[Consumer], *, has_turn: bool) -> bool:
+        """Return whether a consumer could take more. Those that wait for a reservation move to `held_up`."""
         core = self._core
         consumers = self.consumers
         backing = core.backing
         order = self.order
         keys = self._keys
+        reservations = self.reservations
         ready = len(backing) if order is None else order.deliverable
         turns = 0  # Left in this round, in which the consumers of one priority get equal parts.
-        while (consumer := (keys or consumers).next()) and ready:
+        while (consumer := (keys or consumers).next()) and (ready or reservations.unowned.held):
             may_wait = self._followers or self.limited or consumer.priority < consumers.top_priority
             if may_wait and self._must_wait(consumer):
                 break
+            if reservations.streams and reservations.holds_up(consumer, ready, is_alone=len(consumers) == 1):
+                consumers.served(consumer)
+                held_up.append(consumer)
+                continue
             count = consumer.capacity if ready > 1 else 1
             if count > 1 and consumer.turns != SOLE_CONSUMER_TURNS:
                 turns = turns or consumers.count_able(consumer.priority)
@@ -385,12 +439,7 @@ class DeliveryDispatcher:
             ready = len(backing) if order is None else order.deliverable
         if ready and (backing.cooling or backing.cold):
             core.wake()
-        if self.capacity.available is (consumer is None):
-            self.capacity.record(consumer is not None)
-        if keys is None:
-            return ready
-        keys.after_serving(is_waiting=consumer is None and self.deliverable > 0)
-        return len(backing)
+        return consumer is not None
 
     def _allowed_while_limited(self, consumer: Consumer, count: int) -> int:
         """Return how many of `count` messages a consumer may get. A key's next one only replaces its previous one."""
@@ -454,7 +503,8 @@ class DeliveryDispatcher:
         self.redelivery.offer_oversized(holder.receive_limit)
         self.serve()
         await self._end_pause()
-        while not (holder.batch or holder.left) and self._exceeds_demand:
+        has_unowned = bool(self.reservations.unowned.held)  # The waiting workers will not take those.
+        while not (holder.batch or holder.left) and self._has_spare(ignores_demand=has_unowned):
             leading = asyncio.Event()
             if self._followers and not self._followers.leads(leading.set):
                 await leading.wait()
@@ -471,14 +521,17 @@ class DeliveryDispatcher:
             await asyncio.sleep(0)
             order.read_on()
 
-    @property
-    def _exceeds_demand(self) -> bool:
+    def _has_spare(self, *, ignores_demand: bool) -> bool:
+        self.reservations.unowned.release()
         ready = self.deliverable
-        return ready > self.demand(ready, self._core.backing.octets, bounded=True)
+        return ready > (0 if ignores_demand else self.demand(ready, self._core.backing.octets, bounded=True))
 
     def _deliver(self, consumer: Consumer, count: int) -> bool:
         """Fetch one batch for a consumer, and return whether the queue had one in memory."""
         core = self._core
+        reservations = self.reservations
+        if reservations.unowned.held and not consumer.worker_id:
+            reservations.unowned.release()
         if core.may_expire:
             self.expire()
         if back := core.back.count:
@@ -487,6 +540,8 @@ class DeliveryDispatcher:
         if not runs:
             return False
         core.request_lazy_commit()
+        if reservations.streams:
+            runs = reservations.sift(runs, for_worker=bool(consumer.worker_id))
         fresh = self.redelivery.within_limit(runs)
         if consumer.backoff and self.redelivery.backoff.suspects and not core.spec.single_active_consumer:
             fresh = self.redelivery.without_suspects(fresh)
@@ -517,11 +572,13 @@ class DeliveryDispatcher:
         counters = core.counters
         if core.spec.delivery_limit and not consumer.no_ack:
             is_blameless = consumer.outstanding.count or consumer.forwarding
-            self.redelivery.prefetched(runs if is_blameless else [runs[0].part(1, len(runs[0])), *runs[1:]])
+            self._note_prefetched(consumer, runs if is_blameless else [runs[0].part(1, len(runs[0])), *runs[1:]])
         if not (consumer.outstanding.count or consumer.no_ack):
             self._oldest[consumer] = core.clock.monotonic()
         if self._keys:
             self._keys.note_delivery(consumer, total(runs))
+            if self._uncertain_below:
+                self.reservations.note_repeated(runs)
         count = size = 0
         for run in runs:
             consumer.assign(run)
@@ -597,9 +654,11 @@ class DeliveryDispatcher:
             core.counters.rejected += len(numbers)
             self._dead_letters.discard(core.backing.held(spans), deaths.REJECTED, waiter)
         elif disposition == pb.DISPOSITION_REQUEUE:
-            if already_counted:
-                self.redelivery.discount(spans)
+            self.redelivery.discount(spans if already_counted else ())
             self._requeue(consumer, spans, delay_ms, waiter)
+        elif disposition == pb.DISPOSITION_RELEASE:
+            self.redelivery.unseen(spans)
+            self._report(waiter)
         elif move := self._moves.all.current:
             core.counters.acked += len(numbers)
             self._moves.remove(move, spans, lambda: self._report(waiter))
@@ -660,7 +719,7 @@ class DeliveryDispatcher:
         """Remove a consumer and take back what it holds. last_seen: as in ConsumeRequest; None if unknown."""
         if not consumer.left:
             self.report_acknowledgements(consumer)
-            self._remove(consumer, last_seen)
+            self._remove(consumer, last_seen, is_broken=last_seen is None)
             self.serve()
 
     def dismiss_all(self, error: ServiceError) -> None:
@@ -668,16 +727,19 @@ class DeliveryDispatcher:
         for consumer in [*self.consumers.all(), *self.holders]:
             self.redelivery.uncertain(consumer.outstanding.take_all())
             self._dismiss(consumer, error)
+        for consumer in self.reservations.absent:
+            self.redelivery.uncertain(consumer.outstanding.take_all())
+        self.reservations.expire(inf)
 
     def _dismiss(self, consumer: Consumer, error: ServiceError) -> None:
         self._remove(consumer, None)
         consumer.fail(error)
 
-    def _remove(self, consumer: Consumer, last_seen: int | None) -> None:
+    def _remove(self, consumer: Consumer, last_seen: int | None, *, is_broken: bool = False) -> None:
         outstanding, redelivery = consumer.outstanding, self.redelivery
         self._unlist(consumer)
         self.holders.pop(consumer, None)
-        self._oldest.pop(consumer, None)
+        busy_since = self._oldest.pop(consumer, inf)
         consumer.left = True
         # The batch of a `no_ack` consumer has left the queue, so it is still sent if the stream lasts.
         if consumer.batch and not consumer.no_ack:
@@ -685,7 +747,11 @@ class DeliveryDispatcher:
             consumer.batch = []
         if last_seen is not None:
             redelivery.unseen(outstanding.take_from(last_seen + 1))
-        if consumer.forwarding:
+        if consumer.worker_id and not is_broken:
+            self.reservations.forget(consumer)
+        if consumer.worker_id and is_broken:
+            self.reservations.reserve(consumer, busy_since, was_alone=not self.consumers)
+        elif consumer.forwarding:
             redelivery.uncertain(outstanding.take_all())
         elif last_seen is not None:
             redelivery.failed(outstanding.take_all(), backoff=consumer.backoff, ended=True)
@@ -740,12 +806,13 @@ class DeliveryDispatcher:
                 f"settle sooner, or raise spec.ackTimeout of queue {core.spec.name}"
             )
             self._dismiss(consumer, UnavailableError(problem, reason="ACK_TIMEOUT"))
+        late |= self.reservations.expire(core.clock.monotonic())
         if self.redelivery.release(core.clock.monotonic()) or late:
             self.serve()
 
     def due_in(self) -> float | None:
         """Return the seconds until `run_timers` should be called, or None if it need not."""
-        reviews = (self._review_at, self._keys.review_at if self._keys else None)
+        reviews = (self._review_at, self._keys.review_at if self._keys else None, self.reservations.due_at)
         now = self._core.clock.monotonic()
         times = (self.redelivery.due_in(), self._timeout_in(), *(at - now for at in reviews if at is not None))
         return min((seconds for seconds in times if seconds is not None), default=None)

@@ -37,6 +37,21 @@ class OutstandingDeliveries:
         if self._shared:
             self._shared.used += count
 
+    def insert(self, number: int, message: Span) -> None:
+        """Give a single message an unused number below `next`. The consumer must have no shared prefetch."""
+        at = bisect_right(self._firsts, number)
+        self._firsts.insert(at, number)
+        self._spans.insert(at, message)
+        self.count += 1
+
+    def each(self) -> list[tuple[int, Span]]:
+        """Return the number and the message of each delivery, oldest first."""
+        return [
+            (number + at, make_span((level, first + at, 1)))
+            for number, (level, first, count) in zip(self._firsts, self._spans, strict=True)
+            for at in range(count)
+        ]
+
     def take(self, first: int, count: int) -> list[Span]:
         """Remove deliveries and return their messages. Raises `UnknownDeliveryError` without changing anything."""
         if self._firsts and self._firsts[0] == first and self._spans[0].count == count:

@@ -15,6 +15,8 @@ The first case that applies decides where a failed message goes:
    retry after a restart does no harm. A single active consumer's `backoff` is ignored, to keep the order.
 4. It has returned to the front too often, and goes behind the ready messages, so that it cannot stop them.
 5. It returns to its place, which keeps the order.
+
+A delay ends with its message's TTL at the latest. The message then expires, and no longer holds up its ordering key.
 """
 
 import heapq
@@ -35,6 +37,8 @@ from forebay.store.queueing.spec import QueueSpec
 
 YIELD_CHECK_SECONDS = 1.0
 """Interval at which retries that wait for the ready messages look for their turn."""
+EXPIRY_MARGIN_MS = 10
+"""A delay outlasts its message's TTL by this much, so that a drift between the clocks causes no early retry."""
 
 
 class StoredDelays(Protocol):
@@ -82,7 +86,7 @@ class Redelivery:
         self._backing_off: list[tuple[float, Span, int]] = []
         """The same for the delays of `backoff`, which do not depend on the queue's settings."""
         self._postponed: list[tuple[float, Span, int]] = []
-        """The same for the stored delays."""
+        """The same for the stored delays, and for those that end with an expiry."""
         self.stored: StoredDelays | None = None
 
     def postpone(self, spans: Sequence[Span], delay_ms: int, done: Callable[[], None]) -> None:
@@ -208,8 +212,10 @@ class Redelivery:
         self.delayed_bytes -= sum(taken.values())
         return list(taken)
 
-    def prefetched(self, runs: Sequence[Run]) -> None:
-        """Make a crash of the store count these new deliveries as `uncertain` does."""
+    def prefetched(self, runs: Sequence[Run], *, is_exact: bool = False) -> None:
+        """Make a crash of the store count these new deliveries as `uncertain` does; if `is_exact`, only last ones."""
+        if is_exact:
+            runs = [run for run, before in _by_count(runs) if before + 1 >= self._core.spec.delivery_limit]
         self._count_uncertain(runs, on_disk_only=True)
 
     def _count_uncertain(self, runs: Sequence[Run], *, on_disk_only: bool) -> None:
@@ -302,7 +308,12 @@ class Redelivery:
         return spans
 
     def _delay(self, run: Run, seconds: float, heap: list[tuple[float, Span, int]]) -> None:
-        heapq.heappush(heap, (self._core.clock.monotonic() + seconds, run.span, run.size_bytes))
+        now, now_ms = self._core.clock.monotonic(), self._core.now_ms
+        lifetimes = ((expiry + EXPIRY_MARGIN_MS - now_ms) / 1000 if expiry else inf for expiry in _expiries(run))
+        at = 0
+        for wait, group in groupby(min(seconds, lifetime) for lifetime in lifetimes):
+            part = run.part(at, at := at + len(list(group)))
+            heapq.heappush(heap if wait == seconds else self._postponed, (now + wait, part.span, part.size_bytes))
         self._count_delayed(run)
 
     def _count_delayed(self, run: Run) -> None:
@@ -326,6 +337,10 @@ class Redelivery:
 def delay_seconds(spec: QueueSpec, earlier_deliveries: int) -> float:
     """Return the delay after a failed delivery."""
     return min(spec.redelivery_delay_ms << min(earlier_deliveries, MAX_DOUBLINGS), spec.max_redelivery_delay_ms) / 1000
+
+
+def _expiries(run: Run) -> Sequence[int]:
+    return run.expiries or bytes(len(run))
 
 
 def _by_count(runs: Sequence[Run]) -> Iterator[tuple[Run, int]]:
