@@ -4,17 +4,20 @@ import asyncio
 import threading
 import time
 from collections import Counter
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, contextmanager
+from math import inf
 from random import Random
 
 import pytest
 
 from forebay.client import ConsumeSettings, Store
+from forebay.client.store import jobs as jobs_module
 from forebay.runtime import BackoffSettings
 from integration.client.test_worker import fill, remaining, until_empty
 from support.common.eventually import eventually
 from support.common.link_model import duplex
 from support.common.lossy_proxy import TcpProxy
+from support.common.ports import free_port
 from support.store.pods import StorePods
 from support.store.server import StoreServer
 
@@ -56,6 +59,11 @@ async def proxied(proxy, stack):
     return await stack.enter_async_context(Store.connect(proxy.address))
 
 
+@pytest.fixture
+def lost_at_once(monkeypatch):
+    monkeypatch.setattr(jobs_module, "LOST_MARGIN_SECONDS", inf)
+
+
 class LongJobs:
     """A handler whose jobs last until `finish` is set."""
 
@@ -81,6 +89,14 @@ async def test_job_outlasts_more_cuts_than_the_delivery_limit_allows(direct, pro
         handler.finish.set()
         await until_empty(direct, "limited")
     assert len(handler.jobs) == 1
+
+
+@contextmanager
+def outage(proxy):
+    target, proxy.target = proxy.target, ("127.0.0.1", free_port())
+    proxy.cut()
+    yield
+    proxy.target = target
 
 
 async def cut_and_reconnect(proxy, worker):
@@ -132,6 +148,7 @@ async def test_job_that_waits_for_an_acknowledged_one_outlasts_cuts(direct, prox
 
 @pytest.mark.quick
 @pytest.mark.parametrize(("then", "runs"), [("returns", 2), ("acknowledges", 1), ("waits for the message", 1)])
+@pytest.mark.usefixtures("lost_at_once")
 async def test_job_is_retried_if_its_handler_gives_up_on_a_lost_message(direct, proxy, proxied, then, runs):
     jobs = []
 
@@ -154,6 +171,7 @@ async def test_job_is_retried_if_its_handler_gives_up_on_a_lost_message(direct, 
 
 
 @pytest.mark.quick
+@pytest.mark.usefixtures("lost_at_once")
 async def test_thread_that_gives_up_on_a_lost_message_does_not_acknowledge_it(direct, proxy, proxied):
     jobs, is_lost = [], threading.Event()
 
@@ -165,10 +183,7 @@ async def test_thread_that_gives_up_on_a_lost_message_does_not_acknowledge_it(di
     await fill(direct, 1)
     async with proxied.worker("jobs", handle, strict_order=True, settings=SETTINGS) as worker:
         await eventually(lambda: jobs)
-        async with direct.consume("jobs", priority=1) as other:
-            await eventually(lambda: other.active)
-            proxy.cut()
-            await other.read()
+        with outage(proxy):
             await eventually(lambda: jobs[0]._original._job.lost)
             is_lost.set()
             await eventually(lambda: not worker._jobs)
@@ -206,6 +221,7 @@ async def test_each_of_1000_jobs_of_mixed_length_runs_once_although_the_stream_k
 
 @pytest.mark.slow
 @pytest.mark.parametrize("end", ["stop", "kill"])
+@pytest.mark.usefixtures("lost_at_once")
 async def test_job_outlasts_a_restart_of_the_store(server, direct, end):
     handler = LongJobs()
     await fill(direct, 3)
@@ -221,6 +237,7 @@ async def test_job_outlasts_a_restart_of_the_store(server, direct, end):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("lost_at_once")
 async def test_job_outlasts_a_failover(tmp_path, stack):
     pods, handler = StorePods(tmp_path), LongJobs()
     pods.queue("jobs")
@@ -275,3 +292,33 @@ async def test_handlers_of_one_key_never_overlap_although_they_acknowledge_early
     async with direct.worker("ordered", handle, concurrency=3, prefetch=10):
         await eventually(lambda: len(events) == 6)
     assert events == [(event, body) for body in bodies for event in ("start", "end")]
+
+
+@pytest.mark.quick
+async def test_stopping_worker_returns_unstarted_jobs_uncounted_and_takes_no_new_ones(direct):
+    handler, received = LongJobs(), []
+    await fill(direct, 3)
+    async with direct.worker("jobs", handler, prefetch=10, shutdown_timeout=60) as worker:
+        await eventually(lambda: handler.jobs and len(worker._consumer._ready) == 2)
+        worker.stop()
+        async with direct.worker("jobs", received.append):
+            await eventually(lambda: len(received) == 2)
+            await fill(direct, 4)
+            await eventually(lambda: len(received) == 6)
+        assert worker._consumer._received == 3
+        handler.finish.set()
+    assert [each.deliveries for each in received] == [0] * 6
+
+
+@pytest.mark.quick
+async def test_stopping_worker_settles_a_job_that_ends_during_an_outage(direct, proxy, proxied):
+    handler = LongJobs()
+    await fill(direct, 1)
+    async with proxied.worker("jobs", handler, settings=SETTINGS) as worker:
+        await eventually(lambda: handler.jobs)
+        worker.stop()
+        with outage(proxy):
+            await eventually(lambda: worker._consumer.connected_seconds is None)
+            handler.finish.set()
+            await eventually(lambda: not worker._jobs)
+    assert not await remaining(direct)

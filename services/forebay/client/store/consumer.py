@@ -45,6 +45,8 @@ CLOSE_SECONDS = 5.0
 """Time that `close` waits for the store to commit the settlements and end the stream."""
 REPORT_SECONDS = 0.25
 """Interval at which a busy consumer asks which acknowledgements are durable. An outage leaves the rest in doubt."""
+RESUME_SECONDS = 0.5
+"""Longest delay between the attempts of a worker that has jobs to take back before their reservation ends."""
 
 log = LibraryLogger(__name__)
 
@@ -109,7 +111,7 @@ class Consumer(Closing):
         self._wanted = asyncio.Event()
         """The application is waiting for a delivery."""
         self._received = 0
-        """Deliveries that the current stream has put into `_ready`."""
+        """The number of the current stream's last delivery."""
         self._granted = 0
         """Number of those whose credit has been restored."""
         self._ungranted_bytes = 0
@@ -210,7 +212,25 @@ class Consumer(Closing):
         self._stopped = True
         self._settlements.restores_credit = False
         if self._running is not None and not self._running.done():
-            self._running.get_loop().call_soon_threadsafe(self._available.set)
+            self._running.get_loop().call_soon_threadsafe(self._on_stopped)
+
+    def _on_stopped(self) -> None:
+        """Leave the jobs that have not started to other workers, if the store can take them back."""
+        self._available.set()
+        if self._jobs and self._jobs.reservation_seconds and not (self._ending or self._settlements.lost):
+            self._settlements.stop_deliveries()
+            self._jobs.release(self._take_buffered())
+
+    async def _settle_jobs(self) -> None:
+        """Wait until a store with reservations has confirmed a worker's results, on whichever stream."""
+        jobs = self._jobs
+        self._wanted.set()
+        while jobs and not jobs.has_ended:
+            if not (jobs.expects_jobs or (jobs.reservation_seconds and self._settlements.unanswered)):
+                return
+            self._ask_for_report()
+            self._durable.clear()
+            await self._durable.wait()
 
     def unread(self, delivery: Delivery) -> None:
         """Put a delivery back into the buffer, so that closing requeues it without using up its delivery limit.
@@ -353,6 +373,8 @@ class Consumer(Closing):
     def _ended(self, running: "asyncio.Task[None]") -> None:
         self._settlements.mark_lost()
         self._connected.clear()
+        if self._jobs:
+            self._jobs.has_ended = True
         self._wake()
         for timer in (self._timer, self._report_timer):
             if timer:
@@ -378,7 +400,9 @@ class Consumer(Closing):
                 repeats_work = not (self._start.no_ack or self._resumes_jobs)
                 self._long_jobs.note_failure(may_be_cut=repeats_work and may_be_cut(error))
                 redirect = await self._route.failed(error, endpoint)
-                await self._retrying.wait_after(error, endpoint.channel, led=redirect is Redirect.PRIMARY)
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(RESUME_SECONDS if self._jobs and self._jobs.expects_jobs else None):
+                        await self._retrying.wait_after(error, endpoint.channel, led=redirect is Redirect.PRIMARY)
                 self._report_gap()
                 if timed_out:
                     # A stuck application must not take the messages away from other consumers again.
@@ -442,7 +466,9 @@ class Consumer(Closing):
         start = pb.ConsumeStart()
         start.CopyFrom(self._start)
         start.quiet = True  # Earlier releases ignore it, and report every settlement.
-        start.resuming = self._jobs is not None and self._jobs.is_resuming
+        if self._jobs:
+            start.resuming = self._jobs.is_resuming
+            start.worker.CopyFrom(self._jobs.name_jobs())
         start.credit = 0 if self._stopped else start.credit or 2 * start.prefetch
         if self._settings.prefetch_bytes:
             start.credit_bytes = self._settings.prefetch_bytes
@@ -484,11 +510,9 @@ class Consumer(Closing):
         self._requeue_mode = response.requeue_mode or self._requeue_mode
         if response.HasField("active"):
             self.active = response.active
-        if self._jobs and response.HasField("job_rules"):
-            self._jobs.follow(response.job_rules)
+        if self._jobs:
+            self._update_jobs(self._jobs, response)
         if response.settled or response.deferred:
-            if self._jobs:
-                self._jobs.confirm(response.settled)
             settlements.answer(response)
             self._durable.set()
         if response.deliveries and (self._start.no_ack or not self._ending):
@@ -501,6 +525,17 @@ class Consumer(Closing):
                 to_settle = None if self._start.no_ack else settlements
                 self._ready += [Delivery(delivery, to_settle) for delivery in response.deliveries]
             self._available.set()
+        if self._stopped:
+            self._on_stopped()
+
+    def _update_jobs(self, jobs: JobTracker, response: pb.ConsumeResponse) -> None:
+        if response.HasField("job_report"):
+            self._received += jobs.apply(response.job_report, self._settlements)
+            self._durable.set()
+        if response.HasField("job_rules"):
+            jobs.follow(response.job_rules)
+        if response.settled:
+            jobs.confirm(response.settled)
 
 
 async def finish_settlements(consumers: Iterable[Consumer]) -> None:

@@ -19,7 +19,7 @@ class Settlements(Protocol):
 
     @property
     def lost(self) -> bool:
-        """Whether the stream has ended."""
+        """Whether another consumer may get the message."""
 
     def ack(self, number: int) -> None:
         """Take an acknowledgement."""
@@ -33,6 +33,9 @@ class Settlements(Protocol):
 
 class HandlerRun(Protocol):
     """A worker's record of a job."""
+
+    def start(self) -> None:
+        """Record that the handler starts."""
 
     def finish(self) -> None:
         """Record that the handler has ended."""
@@ -67,6 +70,7 @@ class SettlementBuffer:
         self._acked: list[int] = []
         self._requeued: list[int] = []
         self._rejected: list[int] = []
+        self._released: list[int] = []
         self._single_requeues: list[pb.Settlement] = []
         """Requeues with options, which cannot join a run."""
         self.buffered = 0
@@ -82,6 +86,7 @@ class SettlementBuffer:
         self._asked = 0
         """Number of settlements that the store has been asked to report."""
         self._wants_report = False
+        self._wants_stop = False
         self.lost = False
         """Whether the stream has ended. Messages with unconfirmed settlements may be redelivered."""
 
@@ -105,9 +110,20 @@ class SettlementBuffer:
         self._rejected.append(number)
         self._count()
 
+    def release(self, number: int) -> None:
+        """Buffer the return of a delivery on which no work has begun."""
+        self._released.append(number)
+        if not self.lost:  # No work is repeated, so there is nothing to warn of.
+            self._count()
+
+    def stop_deliveries(self) -> None:
+        """Have the next request end the deliveries, for which the store may still have credit."""
+        self._wants_stop = True
+        self._on_batch()
+
     def unsent_requeues(self) -> set[int]:
-        """Return the deliveries that were requeued, and are in no request yet."""
-        return {*self._requeued, *(each.first for each in self._single_requeues)}
+        """Return the deliveries that were requeued or released, and are in no request yet."""
+        return {*self._requeued, *self._released, *(each.first for each in self._single_requeues)}
 
     def mark_lost(self) -> None:
         """Record that the stream has ended."""
@@ -175,9 +191,12 @@ class SettlementBuffer:
 
     def take(self) -> pb.ConsumeRequest | None:
         """Return a request with everything buffered, or None if there is nothing to send."""
-        if not self.buffered and not self._credit and not self._credit_bytes and not self._wants_report:
+        if not (self.buffered or self._credit or self._credit_bytes or self._wants_report or self._wants_stop):
             return None
         request = pb.ConsumeRequest(credit=self._credit, credit_bytes=self._credit_bytes)
+        if self._wants_stop:
+            request.stop_deliveries = True
+            self._wants_stop = False
         if self._wants_report:
             request.flush = True
             self._wants_report = False
@@ -186,8 +205,9 @@ class SettlementBuffer:
             (self._acked, pb.DISPOSITION_ACK),
             (self._requeued, pb.DISPOSITION_REQUEUE),
             (self._rejected, pb.DISPOSITION_REJECT),
+            (self._released, pb.DISPOSITION_RELEASE),
         ):
-            for first, count in consecutive_runs(numbers):
+            for first, count in consecutive_runs(numbers) if numbers else ():
                 request.settlements.add(first=first, count=count, disposition=disposition)
             numbers.clear()
         if self._single_requeues:
@@ -319,8 +339,8 @@ class Delivery:
     def lost(self) -> bool:
         """Whether the connection broke while the message was unsettled, so that another consumer may have it now.
 
-        In a worker, it becomes False again when the message returns to that worker. A handler that last saw True, and
-        returns without settling its job, has given up: the job is retried.
+        In a worker, it stays False while the store reserves the message, and becomes False again if the job returns to
+        that worker. A handler that last saw True, and returns without settling its job, has given up: it is retried.
         """
         self._was_told_lost = self._is_lost()
         return self._was_told_lost

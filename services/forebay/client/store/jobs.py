@@ -1,89 +1,89 @@
 """Keeps a worker's jobs across the ends of its streams, so that a broken stream repeats no work. No I/O.
 
 A job is the run of a handler for one message. If its stream ends before the Store has confirmed its settlement, the
-Store delivers the message again. When that delivery reaches the same worker, the job's state decides:
+worker names it on the next stream. The Store then returns the job, which is settled as usual, or reports it as lost.
+Either way the worker's record ends there, so it can never settle a later delivery of the message.
 
-| The job | The new delivery |
-|---|---|
-| Is still running | Gets the job's settlement once there is one. |
-| Was acknowledged or rejected | Is settled in the same way. |
-| Was requeued with a delay | Is requeued for the rest of that delay. Afterwards, it is the retry. |
-| Was requeued without one | Is requeued, unless the first requeue was sent. Then it may be the retry, and runs. |
-| Has exceeded the `ackTimeout` | Runs, since the handler may be stuck. |
-
-The Store may count a broken stream as a failed delivery. If that job then fails, its requeue says so, because one run
-must use up only one attempt.
-
-The Store times each delivery separately, so it cannot see a job exceed the `ackTimeout` over several streams. The
-worker notices that when a stream ends, and requeues the message as the Store would have.
-
-A position alone does not identify a message, because a restored or recreated queue uses its positions again.
+A Store of 0.7.0 reserves nothing, and delivers the message again. If that delivery reaches the same worker, the job
+takes it over, unless it may be the retry of a requeue. Such a Store may count the broken stream as an attempt, and
+restarts the `ackTimeout`, so the worker corrects both.
 
 The Store gives out one message of an ordering key at a time, but the next one can arrive while a handler still runs:
-after an early acknowledgement, or after another worker has finished the redelivered message. It then waits here.
+after an early acknowledgement, or after its job was lost. It then waits here.
 """
 
 from collections import deque
 from collections.abc import Callable, Iterable
 from copy import copy
 from itertools import islice
-from math import ceil
+from math import ceil, inf
+from secrets import token_bytes
 from struct import Struct
 from typing import cast
-from zlib import crc32
 
 from forebay.client.store.delivery import Delivery, SettlementBuffer
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.protocols.jobs import MAX_NAMED_JOBS, WORKER_ID_BYTES, checksum
 
-MAX_INTERRUPTED = 100_000
-"""Finished jobs that are remembered. Most of their messages never return, since the settlement had arrived."""
-CHECKED_BYTES = 256
+LOST_MARGIN_SECONDS = 1.0
+"""A job counts as lost this long before its reservation ends, because the Store may have noticed the break first."""
+RETURN_SECONDS = 5.0
+"""With a Store of 0.7.0: a result is forgotten after a stream of this length on which its message did not return."""
 
-Identity = bytes
-"""Distinguishes a message from all others of its queue. Its checksum guards against a clock's jump."""
-_identity = Struct("QQI").pack
-_ACK = pb.DISPOSITION_ACK
+_NAME = Struct("QQII")
+"""A message's position, time and checksum, and its earlier deliveries."""
+_IDENTITY = slice(-4)
+"""The part of a name that is the same for all deliveries of a message."""
+_ACK, _REQUEUE, _RELEASE = pb.DISPOSITION_ACK, pb.DISPOSITION_REQUEUE, pb.DISPOSITION_RELEASE
 
 
 class Job:
     """Records how a handler has settled its message, and passes that to the message's latest delivery."""
 
     __slots__ = (
-        "_deliveries",
         "_is_counted",
         "_tracker",
         "buffer",
-        "identity",
-        "interrupted_at",
         "key",
+        "lost_at",
         "message",
+        "name",
         "number",
         "outcome",
         "retry_at",
+        "started_at",
     )
 
     def __init__(self, tracker: "JobTracker", delivery: pb.Delivery, buffer: SettlementBuffer) -> None:
         self._tracker = tracker
-        self._deliveries = delivery.deliveries
         self._is_counted = False
         """Whether the Store has counted a delivery since the job began."""
         self.buffer = buffer
         self.number = delivery.number
         message = delivery.message
-        self.identity = _identity(delivery.position, message.taken_ms, crc32(message.body[:CHECKED_BYTES]))
+        self.name = _NAME.pack(delivery.position, message.taken_ms, checksum(message.body), delivery.deliveries)
         self.message: pb.Message | None = message
         """None once the handler has ended."""
         self.key = ""
         self.outcome = pb.DISPOSITION_UNSPECIFIED
         self.retry_at: float | None = None
         """The end of a requeue's delay."""
-        self.interrupted_at: float | None = None
-        """When its first stream ended."""
+        self.started_at = inf
+        self.lost_at = inf
 
     @property
     def lost(self) -> bool:
-        """Whether the latest delivery's stream has ended."""
-        return self.buffer.lost
+        """Whether another consumer may get the message."""
+        return self._tracker.has_ended or self._tracker.now() >= self.lost_at
+
+    @property
+    def running_ms(self) -> int:
+        """The time since the handler started; 0 once the job is settled."""
+        return 0 if self.outcome else int(max(0.0, self._tracker.now() - self.started_at) * 1000)
+
+    def start(self) -> None:
+        """Record that the handler starts. Any thread may call it."""
+        self.started_at = self._tracker.now()
 
     def ack(self, _number: int) -> None:
         """See `SettlementBuffer`."""
@@ -99,7 +99,7 @@ class Job:
 
     def requeue(self, _number: int, delay_ms: int = 0) -> None:
         """See `SettlementBuffer`."""
-        self.outcome = pb.DISPOSITION_REQUEUE
+        self.outcome = _REQUEUE
         self.retry_at = self._tracker.now() + delay_ms / 1000 if delay_ms else None
         self.buffer.requeue(self.number, delay_ms, already_counted=self._is_counted)
 
@@ -112,19 +112,28 @@ class Job:
         if self.outcome == _ACK:
             self._tracker.shrink(self)
 
-    def resume(self, delivery: pb.Delivery, buffer: SettlementBuffer) -> bool:
-        """Take over a new delivery of the message. Return False if that is a retry, which needs a new job."""
-        delay_ms = 0
-        if self.retry_at is not None and (delay_ms := ceil((self.retry_at - self._tracker.now()) * 1000)) <= 0:
-            return False
-        self.buffer, self.number = buffer, delivery.number
-        self._is_counted = delivery.deliveries > self._deliveries
+    def resume(self, number: int, buffer: SettlementBuffer) -> None:
+        """Continue as a delivery of a new stream, and repeat the settlement there."""
+        self.buffer = buffer
+        self.number = number
+        self.lost_at = inf
         if self.outcome == _ACK:
-            buffer.ack(self.number)
+            buffer.ack(number)
         elif self.outcome == pb.DISPOSITION_REJECT:
-            buffer.reject(self.number)
-        elif self.outcome == pb.DISPOSITION_REQUEUE:
-            buffer.requeue(self.number, delay_ms, already_counted=self._is_counted)
+            buffer.reject(number)
+        elif self.outcome == _RELEASE:
+            buffer.release(number)
+        elif self.outcome == _REQUEUE:
+            delay_ms = 0 if self.retry_at is None else max(1, ceil((self.retry_at - self._tracker.now()) * 1000))
+            buffer.requeue(number, delay_ms, already_counted=self._is_counted)
+
+    def take_over(self, later: "Job") -> bool:
+        """Resume with a new delivery from a Store of 0.7.0. Return False if that has to run as a job of its own."""
+        if self.outcome == _RELEASE or (self.retry_at is not None and self.retry_at <= self._tracker.now()):
+            return False
+        self._is_counted |= later.name != self.name
+        self.name = later.name
+        self.resume(later.number, later.buffer)
         return True
 
 
@@ -138,23 +147,75 @@ class JobTracker:
         """None unless the Store promises that messages can be recognized. Without that, no job is resumed."""
         self.unfinished = 0
         """Number of jobs whose handlers are running, or have yet to start."""
+        self.reservation_seconds = 0.0
+        """How long the Store reserves the jobs of the current stream; 0 unless it has said so on that stream."""
+        self.has_ended = False
+        """Whether no stream follows."""
         self._on_ready = on_ready
-        self._unconfirmed: dict[int, Job | Identity] = {}
+        self._id = token_bytes(WORKER_ID_BYTES)
+        self._streams = 0
+        self._incarnation = ""
+        """Empty unless the Store that answered last has reservations."""
+        self._answered_at = inf
+        """When the current stream got its rules."""
+        self._unconfirmed: dict[int, Job | bytes] = {}
         """The jobs of the current stream, by delivery number. See `shrink`."""
-        self._interrupted: dict[Identity, Job] = {}
-        """Those of earlier streams whose messages have not returned, oldest first."""
+        self._interrupted: dict[bytes, Job] = {}
+        """Those of earlier streams whose messages have not returned, by identity, oldest first."""
+        self._named: dict[int, Job] = {}
+        """The same, by the delivery numbers that they have on the current stream."""
         self._holders: dict[str, Job] = {}
         self._waiting: dict[str, deque[Delivery]] = {}
         """By ordering key."""
+
+    @property
+    def expects_jobs(self) -> bool:
+        """Whether a Store with reservations has yet to return jobs of an earlier stream."""
+        return bool(self._incarnation and self._interrupted)
 
     @property
     def is_resuming(self) -> bool:
         """Between streams: whether a handler is still running. Even if its job is settled, others may wait for it."""
         return self.rules is not None and self.unfinished > 0
 
+    def name_jobs(self) -> pb.WorkerStart:
+        """Return what the worker says at the start of a new stream."""
+        self._streams += 1
+        self._named = dict(enumerate(self._interrupted.values(), 1))
+        start = pb.WorkerStart(id=self._id, stream=self._streams, incarnation=self._incarnation)
+        for job in self._named.values():
+            name = start.jobs.add(running_ms=job.running_ms)
+            name.position, name.taken_ms, name.checksum, name.deliveries = _NAME.unpack(job.name)
+        return start
+
+    def apply(self, report: pb.JobReport, buffer: SettlementBuffer) -> int:
+        """Resume or forget the named jobs. Return how many delivery numbers they take, if this is the first report."""
+        taken = 0
+        if report.reservation_ms:
+            self.reservation_seconds = report.reservation_ms / 1000
+            self._incarnation = report.incarnation
+            taken = len(self._named)
+        for number in report.resumed:
+            job = self._unconfirmed[number] = self._take_named(number)
+            job.resume(number, buffer)
+        for number in report.lost:
+            job = self._take_named(number)
+            job.lost_at = -inf
+            if self._is_stuck(job):
+                self.release_key(job)
+        for job in self._named.values() if taken else ():
+            job.lost_at = inf
+        return taken
+
+    def _take_named(self, number: int) -> Job:
+        return self._interrupted.pop(self._named.pop(number).name[_IDENTITY])
+
     def follow(self, rules: pb.JobRules) -> None:
         """Apply the queue's settings, which can follow the first deliveries."""
         self.rules = copy(rules)  # A part of a response would keep all of its messages in memory.
+        self._answered_at = min(self._answered_at, self.now())
+        if not self.reservation_seconds:
+            self._incarnation = ""
         for job in self._unconfirmed.values():
             if isinstance(job, Job) and job.message and not job.key and (key := self._key_of(job.message)):
                 job.key = key
@@ -164,10 +225,11 @@ class JobTracker:
         """Return the deliveries for which a handler can start now."""
         ready = []
         is_ordered = self.rules is not None and (self.rules.ordered_by_address or self.rules.ordering_header)
+        may_take_over = self._interrupted and not self.reservation_seconds
         for each in deliveries:
             job = Job(self, each, buffer)
-            earlier = self._interrupted.pop(job.identity, None) if self._interrupted else None
-            if earlier and earlier.resume(each, buffer):
+            earlier = self._interrupted.pop(job.name[_IDENTITY], None) if may_take_over else None
+            if earlier and earlier.take_over(job):
                 self._unconfirmed[job.number] = earlier
                 continue
             self._unconfirmed[job.number] = job
@@ -181,12 +243,12 @@ class JobTracker:
         return ready
 
     def shrink(self, job: Job) -> None:
-        """Keep only the identity of a job that has ended and is acknowledged.
+        """Keep only the name of a job that has ended and is acknowledged.
 
         Thousands wait for the Store's next report, and as objects they would keep the garbage collector busy.
         """
         if self._unconfirmed.get(job.number) is job:
-            self._unconfirmed[job.number] = job.identity
+            self._unconfirmed[job.number] = job.name
 
     def confirm(self, settled: Iterable[pb.Settled]) -> None:
         """Forget the jobs whose settlements are durable."""
@@ -200,28 +262,53 @@ class JobTracker:
         waiting, self._waiting = self._waiting, {}
         return [delivery for line in waiting.values() for delivery in line]
 
+    def release(self, unstarted: Iterable[Delivery]) -> None:
+        """Give up these deliveries, and those that wait for their keys. With reservations, they return uncounted."""
+        for delivery in (*self.take_waiting(), *unstarted):
+            job = cast("Job", delivery._job)
+            job.finish()
+            if self.reservation_seconds:
+                job.outcome = _RELEASE
+                job.buffer.release(job.number)
+            else:
+                del self._unconfirmed[job.number]
+
     def interrupt(self, unstarted: Iterable[Delivery], buffer: SettlementBuffer, *, timed_out: bool) -> None:
         """Note that the stream has ended; with `timed_out`, because of the queue's `ackTimeout`."""
-        for delivery in (*self.take_waiting(), *unstarted):
-            if isinstance(job := self._unconfirmed.pop(delivery.raw.number, None), Job):
-                job.finish()
-        jobs, self._unconfirmed = self._unconfirmed, {}
+        self.release(unstarted)
+        now = self.now()
+        if not self.reservation_seconds and now - self._answered_at >= RETURN_SECONDS:
+            self._forget([job for job in self._interrupted.values() if job.outcome])
+        self._remember_unconfirmed(buffer)
+        for job in self._interrupted.values():
+            job.lost_at = min(job.lost_at, now + self.reservation_seconds - LOST_MARGIN_SECONDS)
         if self.rules is None:
-            return
-        now, unsent = self.now(), buffer.unsent_requeues()
-        for number, entry in jobs.items():
-            job = entry if isinstance(entry, Job) else self._acknowledged_job(entry, buffer)
-            if job.outcome != pb.DISPOSITION_REQUEUE or job.retry_at is not None or number in unsent:
-                job.interrupted_at = now if job.interrupted_at is None else job.interrupted_at
-                self._interrupted[job.identity] = job
-        if timed_out:
-            self._interrupted = {name: job for name, job in self._interrupted.items() if job.outcome}
+            self._interrupted.clear()
+        elif timed_out:
+            self._forget([job for job in self._interrupted.values() if not job.outcome])
             self._holders.clear()
-        elif self.rules.ack_timeout_ms:
-            self._fail_stuck_jobs(now - self.rules.ack_timeout_ms / 1000)
-        finished = (name for name, job in self._interrupted.items() if job.outcome)
-        for name in list(islice(finished, max(0, len(self._interrupted) - MAX_INTERRUPTED))):
-            del self._interrupted[name]
+        elif not self._incarnation:
+            self._fail_stuck_jobs()
+        if (excess := len(self._interrupted) - MAX_NAMED_JOBS) > 0:
+            self._forget(islice(sorted(self._interrupted.values(), key=lambda job: not job.outcome), excess))
+        self.reservation_seconds = 0.0
+        self._answered_at = inf
+
+    def _remember_unconfirmed(self, buffer: SettlementBuffer) -> None:
+        jobs, self._unconfirmed = self._unconfirmed, {}
+        unsent = buffer.unsent_requeues()
+        for number in sorted(jobs):
+            entry = jobs[number]
+            job = entry if isinstance(entry, Job) else self._acknowledged_job(entry, buffer)
+            # If one of these has arrived, the message's next delivery cannot be told from the job's.
+            is_plain_retry = job.outcome == _REQUEUE and job.retry_at is None and not self.reservation_seconds
+            if number in unsent or not (is_plain_retry or job.outcome == _RELEASE):
+                self._interrupted[job.name[_IDENTITY]] = job
+
+    def _forget(self, jobs: Iterable[Job]) -> None:
+        for job in jobs:
+            job.lost_at = -inf
+            del self._interrupted[job.name[_IDENTITY]]
 
     def release_key(self, job: Job) -> None:
         """Let the next message of a job's ordering key run."""
@@ -235,20 +322,23 @@ class JobTracker:
             self._holders[job.key] = cast("Job", following._job)
             self._on_ready(following)
 
-    def _acknowledged_job(self, identity: Identity, buffer: SettlementBuffer) -> Job:
+    def _acknowledged_job(self, name: bytes, buffer: SettlementBuffer) -> Job:
         """Undo `shrink`."""
         job = Job(self, pb.Delivery(), buffer)
-        job.identity = identity
+        job.name = name
         job.message = None
         job.outcome = _ACK
         return job
 
-    def _fail_stuck_jobs(self, limit: float) -> None:
-        for name, job in self._interrupted.items():
-            if not job.outcome and job.interrupted_at is not None and job.interrupted_at <= limit:
+    def _is_stuck(self, job: Job) -> bool:
+        return self.rules is not None and 0 < self.rules.ack_timeout_ms <= job.running_ms
+
+    def _fail_stuck_jobs(self) -> None:
+        for identity, job in self._interrupted.items():
+            if self._is_stuck(job):
                 # The handler keeps the original, which no longer leads to a delivery.
-                failed = self._interrupted[name] = copy(job)
-                failed.outcome = pb.DISPOSITION_REQUEUE
+                failed = self._interrupted[identity] = copy(job)
+                failed.outcome = _REQUEUE
                 self.release_key(job)
 
     def _take_key(self, job: Job, key: str) -> bool:

@@ -12,6 +12,9 @@
 import asyncio
 import inspect
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from math import inf
+from time import monotonic
 from types import TracebackType
 from typing import Self
 
@@ -32,6 +35,8 @@ Handler = Callable[[Delivery], object]
 QUICK_RETRIES = 10
 SLOW_RETRY_SECONDS = 1.0
 """In strict order: pause before requeuing a message that has failed more often than `QUICK_RETRIES`."""
+SETTLE_SECONDS = 30.0
+"""Time for which a stopping worker tries to deliver its last results. It covers a failover."""
 
 log = LibraryLogger(__name__)
 
@@ -45,7 +50,7 @@ class Worker:
 
     A message is acknowledged when the handler returns, and requeued when it raises, unless the handler has settled it.
     A failed job waits for a growing delay while later ones proceed, unless the order is strict. A job outlasts
-    a broken connection: if its message returns to this worker, the job settles it, and the handler does not run again.
+    a broken connection: the store reserves its message while the worker reconnects, so the handler does not run again.
     `async with` runs the worker in the background, and stops it gracefully on exit.
     """
 
@@ -160,8 +165,18 @@ class Worker:
             raise
         finally:
             self.stop()
-            if self._jobs and not self._abandoned:
-                await asyncio.wait(self._jobs, timeout=self._shutdown_timeout)
+            if not self._abandoned:
+                await self._finish_jobs()
+
+    async def _finish_jobs(self) -> None:
+        began = monotonic()
+        if self._jobs:
+            await asyncio.wait(self._jobs, timeout=self._shutdown_timeout)
+        left = inf if self._shutdown_timeout is None else began + self._shutdown_timeout - monotonic()
+        if not self._jobs:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(min(left, SETTLE_SECONDS)):
+                    await self._consumer._settle_jobs()
 
     async def _cancel_jobs(self) -> None:
         if self._threads:
@@ -173,6 +188,8 @@ class Worker:
             await asyncio.wait(self._jobs)
 
     def _as_job(self, delivery: Delivery) -> Delivery:
+        if delivery._job:
+            delivery._job.start()
         job = ThreadSafeDelivery(delivery, self._inbox) if self._threads else delivery
         if self._send_reply:
             job._replies = []

@@ -1,4 +1,4 @@
-"""What a worker does with a message that returns after its stream has ended."""
+"""What a worker does with a message that returns after its stream has ended, as with a Store of 0.7.0."""
 
 import pytest
 
@@ -76,6 +76,15 @@ def test_different_message_is_never_settled(streams, difference):
     assert streams.send() == []
 
 
+def test_result_is_forgotten_after_a_stream_on_which_its_message_did_not_return(streams):
+    streams.deliver().ack()
+    streams.cut()
+    streams.tracker.follow(pb.JobRules())
+    streams.now = jobs.RETURN_SECONDS
+    streams.cut()
+    assert streams.deliver()
+
+
 def test_nothing_is_resumed_with_a_store_that_sends_no_rules():
     streams = Streams(None)
     streams.deliver()
@@ -119,10 +128,11 @@ def test_ack_timeout_starts_a_new_run_that_the_old_one_cannot_settle(streams):
 
 def test_job_that_exceeds_the_ack_timeout_over_several_streams_fails(streams):
     stuck = streams.deliver()
-    for streams.now in (60, 120):
+    stuck._job.start()
+    for streams.now in (40, 80):
         streams.cut()
         assert (streams.deliver(), streams.send()) == (None, [])
-    streams.now = 180
+    streams.now = 120
     streams.cut()
     assert (streams.deliver(), streams.send()) == (None, [REQUEUE])
     assert stuck.lost
@@ -168,7 +178,7 @@ def test_key_is_free_after_an_ack_timeout_or_if_its_job_never_started():
 
 
 def test_only_finished_jobs_are_forgotten_at_the_limit(streams, monkeypatch):
-    monkeypatch.setattr(jobs, "MAX_INTERRUPTED", 2)
+    monkeypatch.setattr(jobs, "MAX_NAMED_JOBS", 2)
     _, *finished = (streams.deliver(position) for position in range(3))
     for job in finished:
         job.ack()

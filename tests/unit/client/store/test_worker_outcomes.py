@@ -40,6 +40,9 @@ class OneMessage:
     def stop(self):
         self._stopped.set()
 
+    async def _settle_jobs(self):
+        pass
+
 
 class Abort(BaseException):
     """Like `SystemExit`, but a failing test does not end the test run."""
