@@ -1,0 +1,15 @@
+"""Several workers on a Store with mirrors; see `support.store.workload.workers`."""
+
+import pytest
+
+from support.store.workload.workers import FAULTS, WorkersPlan, run_workers
+
+pytestmark = pytest.mark.slow
+
+
+async def test_each_of_1000_keyed_jobs_runs_once_and_in_order_through_cuts_rollouts_and_a_killed_primary():
+    await run_workers(WorkersPlan(1, FAULTS))
+
+
+async def test_workers_that_stay_up_run_every_restored_job():
+    await run_workers(WorkersPlan(2, ("restore",), jobs=100))
