@@ -131,6 +131,7 @@ class Tracker:
     def persist_jobs(self, spill: Spill, tasks: Supervisor) -> None:
         """Start storing jobs in Redis."""
         self.jobs = JobStore(self.dispatcher, spill, self._clock, overflow=self._overflow_enabled)
+        self.handler.backpressure = self.jobs.backpressure
         tasks.spawn("announcer jobs", self.jobs.run)
 
     def configure(

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from forebay.announcer.announce import ANNOUNCER_ID_BYTES, MAX_VIA_BYTES, STARTED, STOPPED
 from forebay.announcer.errors import RefusedError, TableFullError
+from forebay.announcer.forwarding.backpressure import Backpressure
 from forebay.announcer.swarms.swarm_stats import EMPTY_STATS
 
 if TYPE_CHECKING:
@@ -109,6 +110,8 @@ class AnnounceHandler:
         """Returns whether a known client's announce of a torrent, without an event, has to pass `forward`."""
         self.on_refusal: Callable[[str, str, bytes], None] = lambda *_: None
         """Called with the reason, the problem and the client's address, for refusals that need an administrator."""
+        self.backpressure = Backpressure()
+        """Frontends pass no announce to `handle` during its pause."""
         self._forward = forward
         self._upstream_wait = upstream_wait
         self.forwarders = upstream_wait.forwarders if upstream_wait else ()

@@ -29,7 +29,12 @@ class GrpcHandler:
         self, requests: Iterable[pb.ClientAnnounce], caller: bytes, now: float
     ) -> list[pb.AnnounceAnswer]:
         """Return the responses to a batch. Announces that wait for upstream peers do so concurrently."""
-        answers = [self.announce(request, caller, now) for request in requests]
+        backpressure = self._handler.backpressure
+        answers = []
+        for request in requests:
+            if backpressure.pause:
+                now += await backpressure.wait()
+            answers.append(self.announce(request, caller, now))
         return [await each if isinstance(each, asyncio.Future) else each for each in answers]
 
     def announce(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from functools import lru_cache
 from http import HTTPStatus
 from typing import TYPE_CHECKING
@@ -13,7 +14,6 @@ from forebay.announcer.wire.http_query import read_announce, read_scrape, stated
 from forebay.announcer.wire.tracker_response import AnnounceEncoder, failure_response, scrape_response
 
 if TYPE_CHECKING:
-    import asyncio
     from collections.abc import Callable, Mapping
 
     from forebay.announcer.announce import Announce
@@ -34,6 +34,8 @@ class HttpHandler:
 
     def announce(self, query: bytes, address: bytes, now: float) -> bytes | asyncio.Future[bytes]:
         """Return the bencoded response to an announce, which may be a failure, or a future if it is deferred."""
+        if self._handler.backpressure.pause:
+            return asyncio.ensure_future(self._announce_later(query, address, now))
         try:
             if (trusted := self._handler.trusted_clients) and b"ip=" in query and trusted.trusts(address):
                 address = stated_address(query) or address
@@ -44,6 +46,11 @@ class HttpHandler:
             return self._fail(str(error), error.retry_after)
         self.counters.announces += 1
         return response
+
+    async def _announce_later(self, query: bytes, address: bytes, now: float) -> bytes:
+        now += await self._handler.backpressure.wait()
+        response = self.announce(query, address, now)
+        return response if isinstance(response, bytes) else await response
 
     def scrape(self, query: bytes) -> bytes:
         """Return the bencoded response to a scrape, which may be a failure."""

@@ -55,6 +55,11 @@ class UdpHandler:
         self._handler = handler
         self._ids = ids
 
+    @property
+    def pause(self) -> asyncio.Future[None] | None:
+        """Present while no packets should be read, and done when that ends."""
+        return self._handler.backpressure.pause
+
     def handle_refreshes(self, packets: Iterable[tuple[bytes, bytes]], now: float) -> list[bytes | None]:
         """Answer those of a batch of packets and addresses that only repeat an announce. The rest need `handle`.
 

@@ -60,12 +60,20 @@ class UdpServer:
         """Serve one address, and return the bound host and port. Raises `OSError`."""
         sock, batch = _bind(family, bind_address)
         self._sockets.append(sock)
-        asyncio.get_running_loop().add_reader(sock, self._read, batch)
+        self._start_reading(sock, batch)
         host, port, *_ = sock.getsockname()
         return host, port
 
-    def _read(self, batch: Datagrams) -> None:
-        """Answer a batch of received packets."""
+    def _start_reading(self, sock: socket.socket, batch: Datagrams) -> None:
+        if sock in self._sockets:
+            asyncio.get_running_loop().add_reader(sock, self._read, sock, batch)
+
+    def _read(self, sock: socket.socket, batch: Datagrams) -> None:
+        """Answer a batch of received packets. During a pause, they wait in the socket's buffer."""
+        if pause := self.handler.pause:
+            asyncio.get_running_loop().remove_reader(sock)
+            pause.add_done_callback(lambda _: self._start_reading(sock, batch))
+            return
         packets, now = batch.receive(), self._clock.monotonic()
         try:
             responses = self.handler.handle_refreshes(packets, now)

@@ -65,6 +65,7 @@ class JobStore:
         self._timetable.value_bytes = lambda rows: rows * JOB_BYTES
         self._work = asyncio.Event()
         self._stream = OverflowStream(dispatcher, spill, clock, self._work.set)
+        self.backpressure = self._stream.backpressure
         self._changes = ChangeBuffer()
         self._next_flush: asyncio.Future[None] | None = None
         self._current_flush: asyncio.Future[None] | None = None

@@ -2,6 +2,7 @@
 
 - A job leaves the write buffer for the queue only if Redis holds no older one, which keeps the order.
 - An entry is deleted only once its job has a row in the timetable, so a crash can repeat a stored job but not lose it.
+- Announces wait once the write buffer is half full, since a flood creates jobs faster than they are written.
 - While Redis is full, the stream takes no jobs but is still read, because that frees memory.
 - A job whose client has stopped meanwhile is skipped, because it would announce a peer that has left.
 """
@@ -16,6 +17,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import structlog
 
 from forebay.announcer.announce import Event
+from forebay.announcer.forwarding.backpressure import Backpressure
 from forebay.announcer.persistence.digest import NO_DIGEST, spec_digest
 from forebay.announcer.persistence.job_codec import ClockReading, decode, encode
 from forebay.spill import Kind, SpillFullError
@@ -60,6 +62,7 @@ class OverflowStream:
         """Whether the lease is held and the last Redis operation succeeded."""
         self.is_returning = False
         """Whether the jobs that the dispatcher gets at this moment come from Redis."""
+        self.backpressure = Backpressure()
         self._dispatcher = dispatcher
         self._spill = spill
         self._spool = spill.spool(OWNER)
@@ -108,6 +111,12 @@ class OverflowStream:
         if self._index.add(job):
             self._unwritten.append(job)
             self._signal()
+            if self._is_congested:
+                self.backpressure.apply()
+
+    @property
+    def _is_congested(self) -> bool:
+        return 2 * len(self._unwritten) >= MAX_UNWRITTEN
 
     def stopped(self, info_hash: bytes, peer_id: bytes, now: float) -> None:
         """Record that a client has stopped, so that its stored jobs are not sent."""
@@ -139,6 +148,12 @@ class OverflowStream:
             with suppress(SpillFullError):
                 for _ in range(0, len(self._unwritten), BATCH):
                     await self._store()
+                    self._release_backpressure()
+        self._release_backpressure()
+
+    def _release_backpressure(self) -> None:
+        if self.refusal or not self._is_congested:
+            self.backpressure.release()
 
     async def flush(self) -> None:
         """Write the checkpoint and the buffered jobs that fit, and release the lease."""
