@@ -41,6 +41,8 @@ class HeldBroadcasts:
         self.detached: dict[ThreadId, _Detached] = {}
         """Those of threads that may return."""
         self.on_created: Callable[[Backlog], None] = lambda _: None
+        self._absent: dict[str, dict[ThreadId, Backlog]] = {}
+        """The detached backlogs by group."""
         self._groups = groups
         self._registry = registry
         self._router = router
@@ -71,7 +73,7 @@ class HeldBroadcasts:
         if thread.name in names or sum(len(name.encode()) + NAME_OVERHEAD for name in names) >= MAX_NAME_BYTES:
             return
         if thread in self.detached:
-            backlog = self.detached.pop(thread).backlog
+            backlog = self._take_detached(thread)
         else:
             backlog = Backlog(thread, process.limits, is_adopted=is_adopted)
             self.on_created(backlog)
@@ -105,7 +107,7 @@ class HeldBroadcasts:
 
     def absent_members(self, group: str) -> list[Backlog]:
         """Return the backlogs of a group's members that are disconnected."""
-        return [each.backlog for each in self.detached.values() if group in each.groups]
+        return list(self._absent.get(group, {}).values())
 
     def is_congested(self, group: str) -> bool:
         """Return whether a group's broadcasts arrive faster than the Spill takes them for a connected member."""
@@ -150,7 +152,19 @@ class HeldBroadcasts:
         return entry is not None and entry.incarnation == thread.incarnation and entry.router != self._router
 
     def _keep(self, backlog: Backlog, groups: Collection[str]) -> None:
+        if backlog.thread in self.detached:
+            self._take_detached(backlog.thread)
         self.detached[backlog.thread] = _Detached(backlog, groups, self._clock.monotonic())
+        for group in groups:
+            self._absent.setdefault(group, {})[backlog.thread] = backlog
+
+    def _take_detached(self, thread: ThreadId) -> Backlog:
+        detached = self.detached.pop(thread)
+        for group in detached.groups:
+            del self._absent[group][thread]
+            if not self._absent[group]:
+                del self._absent[group]
+        return detached.backlog
 
     def _disconnect(self, process: Outlet, thread: str) -> Backlog | None:
         threads = self.processes.get(process, {})
@@ -161,7 +175,8 @@ class HeldBroadcasts:
         return backlog
 
     def _end(self, backlog: Backlog, fate: Fate) -> None:
-        self.detached.pop(backlog.thread, None)
+        if backlog.thread in self.detached:
+            self._take_detached(backlog.thread)
         backlog.fate = fate
         backlog.wake()
         if fate is Fate.DISCARDED:

@@ -1,5 +1,6 @@
 """The background loop that moves data between a service's in-memory queues and their spools, retrying on errors.
 
+- A pass serves only the queues that have asked for it, so that idle backlogs cost the busy ones nothing.
 - While Redis is unusable, all queues apply backpressure, and the loop pauses between attempts.
 - A write that is refused for lack of memory affects only its queue, since a smaller one may still fit. That queue
   pauses only its writes: reading is what frees the memory.
@@ -7,7 +8,7 @@
 
 import asyncio
 from abc import ABC, abstractmethod
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Collection
 from contextlib import suppress
 from typing import ClassVar, Generic, NoReturn, Protocol, TypeVar
 
@@ -43,7 +44,7 @@ T = TypeVar("T")
 
 
 class SpillPump(ABC, Generic[Q]):
-    """Serves each queue in turn whenever it is woken. Subclasses own the queues and decide what a restart does."""
+    """Serves the queues that are woken, in turn. Subclasses own the queues and decide what a restart does."""
 
     unavailable_event: ClassVar[str]
     """Logged once at the start of each outage."""
@@ -55,6 +56,9 @@ class SpillPump(ABC, Generic[Q]):
         self._spill = spill
         self._clock = clock
         self._work = asyncio.Event()
+        self._due: dict[Q, None] = {}
+        """The queues of the next pass, in the order in which they were woken."""
+        self._all_due = False
         self._problem = ""
         self._refusals: dict[Q, str] = {}
         """The error of each queue whose last write was refused."""
@@ -70,6 +74,11 @@ class SpillPump(ABC, Generic[Q]):
 
     def wake(self) -> None:
         """Schedule a pass over all queues."""
+        self._all_due = True
+        self._work.set()
+
+    def _wake_queue(self, queue: Q) -> None:
+        self._due[queue] = None
         self._work.set()
 
     async def run(self) -> NoReturn:
@@ -77,24 +86,22 @@ class SpillPump(ABC, Generic[Q]):
         try:
             await self._serve()
         finally:
+            self._all_due = True  # A pass may have been interrupted.
             self._paused.clear()
             if self._resuming:
                 self._resuming.cancel()
 
     async def _serve(self) -> NoReturn:
         while True:
-            with suppress(TimeoutError):
-                async with asyncio.timeout(self._poll_interval()):
-                    await self._work.wait()
+            await self._work.wait()
             self._work.clear()
             if not self._spill.available and self._needs_redis():
                 self._suspend(self._spill.problem)
                 with suppress(SpillError):
                     await self._spill.ready()
-            if await self._transfer_all():
+            if await self._transfer_due():
                 self._problem = ""
             else:
-                self.wake()
                 await self._clock.sleep(RETRY_DELAY)
 
     async def close(self) -> None:
@@ -111,8 +118,8 @@ class SpillPump(ABC, Generic[Q]):
         await self._spill.close()
 
     @abstractmethod
-    def _queues(self) -> Iterable[Q]:
-        """Return the current queues."""
+    def _queues(self) -> Collection[Q]:
+        """Return the current queues, as a collection with fast membership tests."""
 
     @abstractmethod
     async def _transfer(self, queue: Q, *, write: bool) -> None:
@@ -121,10 +128,6 @@ class SpillPump(ABC, Generic[Q]):
     @abstractmethod
     async def _close_queue(self, queue: Q) -> None:
         """Flush or purge one queue at shutdown. Raises `SpillError`."""
-
-    def _poll_interval(self) -> float | None:
-        """Return the seconds until the next pass if nothing calls `wake`; None waits indefinitely."""
-        return None
 
     def _needs_redis(self) -> bool:
         """Return whether the next pass has to wait for Redis to become available."""
@@ -142,25 +145,30 @@ class SpillPump(ABC, Generic[Q]):
             except SpillError:
                 await self._clock.sleep(RETRY_DELAY)
 
-    async def _transfer_all(self) -> bool:
+    async def _transfer_due(self) -> bool:
+        queues = self._queues()
+        due = list(queues) if self._all_due else [queue for queue in self._due if queue in queues]
+        self._due.clear()
+        self._all_due = False
         succeeded = True
-        for queue in list(self._queues()):
+        for queue in due:
             write = queue not in self._paused
             try:
                 await self._transfer(queue, write=write)
             except SpillFullError as error:
                 self._pause(queue, str(error))
             except SpillError as error:
+                if succeeded:
+                    self._suspend(str(error))
                 succeeded = False
-                self._suspend(str(error))
                 if isinstance(error, LeaseLostError):
                     self._lease_lost(queue)
             else:
                 if write:
                     self._refusals.pop(queue, None)
                     queue.succeeded()
-        for removed in self._refusals.keys() - self._queues() if self._refusals else ():
-            del self._refusals[removed]
+            if queue not in self._queues():
+                self._refusals.pop(queue, None)
         return succeeded
 
     def _pause(self, queue: Q, problem: str) -> None:
@@ -174,8 +182,8 @@ class SpillPump(ABC, Generic[Q]):
 
     async def _resume_later(self) -> None:
         await self._clock.sleep(RETRY_DELAY)
-        self._paused.clear()
-        self.wake()
+        while self._paused:
+            self._wake_queue(self._paused.pop())
 
     def _suspend(self, problem: str) -> None:
         if not self._problem:
@@ -183,3 +191,4 @@ class SpillPump(ABC, Generic[Q]):
         self._problem = problem
         for queue in self._queues():
             queue.failed()
+        self.wake()

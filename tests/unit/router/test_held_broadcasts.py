@@ -53,6 +53,7 @@ def test_backlog_is_discarded_only_when_the_time_to_return_is_over(switch, proce
         switch.clock.advance(seconds)
         switch.tick()
         assert backlog.fate is fate
+        assert switch.held_broadcasts.absent_members("news") == ([] if fate else [backlog])
 
 
 def test_backlog_of_a_thread_that_has_moved_to_another_router_is_not_discarded(switch, process, backlog):

@@ -13,7 +13,7 @@ from forebay.protocols.conduit.errors import ConduitError
 from forebay.spill.pump import SpillPump
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Collection
 
     from forebay.conduit.spilling.publisher_spill_queue import PublisherHandle
     from forebay.runtime.clock import Clock
@@ -39,6 +39,10 @@ class SpillManager(SpillPump[PublisherSpillQueue]):
         """Spools that stay in Redis until the next start because they cannot be published: the reason by owner."""
         self._spill_queues: dict[int, PublisherSpillQueue] = {}
         """Queues by publisher number."""
+        self._served: dict[PublisherSpillQueue, None] = {}
+        """The same queues, as an ordered set."""
+        self._polled: set[PublisherSpillQueue] = set()
+        """The queues that wait for acknowledgements."""
 
     @property
     def waiting(self) -> int:
@@ -49,19 +53,33 @@ class SpillManager(SpillPump[PublisherSpillQueue]):
         self, handle: PublisherHandle, owner: str, limit: int, spill: Spill | None = None
     ) -> PublisherSpillQueue:
         """Create a publisher's queue. `limit` is its buffer size in bytes; `spill` is a predecessor's client."""
-        spill_queue = PublisherSpillQueue(handle, (spill or self._spill).spool(owner), limit, self.wake, owner)
-        self._spill_queues[handle.number] = spill_queue
-        return spill_queue
+        spool = (spill or self._spill).spool(owner)
+        queue: PublisherSpillQueue = PublisherSpillQueue(handle, spool, limit, lambda: self._wake_queue(queue), owner)
+        self._remove(handle.number)  # The number of a refused publisher is used again.
+        self._spill_queues[handle.number] = queue
+        self._served[queue] = None
+        return queue
+
+    def _remove(self, publisher: int) -> None:
+        if queue := self._spill_queues.pop(publisher, None):
+            del self._served[queue]
+            self._refusals.pop(queue, None)
 
     def find_queue(self, publisher: int) -> PublisherSpillQueue | None:
         """Return a publisher's queue, or None."""
         return self._spill_queues.get(publisher)
 
-    def _queues(self) -> Iterable[PublisherSpillQueue]:
-        return self._spill_queues.values()
+    def _queues(self) -> Collection[PublisherSpillQueue]:
+        return self._served
 
-    def _poll_interval(self) -> float | None:
-        return POLL_INTERVAL if any(spill_queue.pending for spill_queue in self._queues()) else None
+    def _poll_later(self, queue: PublisherSpillQueue) -> None:
+        if not self._polled:
+            asyncio.get_running_loop().call_later(POLL_INTERVAL, self._poll)
+        self._polled.add(queue)
+
+    def _poll(self) -> None:
+        while self._polled:
+            self._wake_queue(self._polled.pop())
 
     def _needs_redis(self) -> bool:
         return any(spill_queue.busy for spill_queue in self._queues())
@@ -70,12 +88,14 @@ class SpillManager(SpillPump[PublisherSpillQueue]):
         if self._spill.available:
             queue.check_lease()
         await queue.transfer(write=write)
+        if queue.pending:
+            self._poll_later(queue)
         if write and queue.retiring and (queue.settled or not queue.handle.exists):
             await queue.close()
             if not queue.settled:
                 self._detach(queue.owner, "its resource was refused")
             queue.handle.forget()
-            del self._spill_queues[queue.handle.number]
+            self._remove(queue.handle.number)
 
     async def _close_queue(self, queue: PublisherSpillQueue) -> None:
         await queue.close()

@@ -1,6 +1,7 @@
 """Creates an overflow queue for each full output queue, and moves their message batches to and from Redis."""
 
 import secrets
+from collections.abc import Collection
 
 import structlog
 
@@ -29,7 +30,7 @@ class OverflowPump(SpillPump[OverflowQueue]):
         """Parcels deleted from Redis because their connection, or the router, had ended."""
         self._router_prefix = f"{router}/"
         self._incarnation_prefix = f"{router}/{secrets.token_hex(4)}/"
-        self._overflows: list[OverflowQueue] = []
+        self._overflows: dict[OverflowQueue, None] = {}
         self._number = 0
 
     @property
@@ -43,8 +44,9 @@ class OverflowPump(SpillPump[OverflowQueue]):
             return None
         self._number += 1
         spool = self._spill.spool(f"{self._incarnation_prefix}{self._number}/{outlet.name}")
-        overflow = outlet.overflow = OverflowQueue(outlet, spool, self.wake)
-        self._overflows.append(overflow)
+        overflow: OverflowQueue = OverflowQueue(outlet, spool, lambda: self._wake_queue(overflow))
+        outlet.overflow = overflow
+        self._overflows[overflow] = None
         return overflow
 
     async def purge_stale(self) -> None:
@@ -60,14 +62,14 @@ class OverflowPump(SpillPump[OverflowQueue]):
                 await spool.purge()
                 self._discard(owner, parcels)
 
-    def _queues(self) -> list[OverflowQueue]:
+    def _queues(self) -> Collection[OverflowQueue]:
         return self._overflows
 
     async def _transfer(self, queue: OverflowQueue, *, write: bool) -> None:
         queue.check_lease()
         if queue.closed:
             await self._close_queue(queue)
-            self._overflows.remove(queue)
+            del self._overflows[queue]
         else:
             await queue.transfer(write=write)
 

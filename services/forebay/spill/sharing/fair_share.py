@@ -9,7 +9,7 @@
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from contextlib import asynccontextmanager, suppress
 from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
@@ -115,7 +115,9 @@ class FairShare:
     def _allows(self, gauge: MemoryGauge, keys: OwnerKeys, nbytes: int) -> bool:
         sizes, server_of = self._current_sizes(), self._topology.server
         server = server_of(keys.slot)
-        neighbors = (size for other, size in sizes.items() if server_of(other.slot) is server)
+        neighbors: Iterable[int] = sizes.values()
+        if len(self._topology.servers()) > 1:
+            neighbors = (size for other, size in sizes.items() if server_of(other.slot) is server)
         return gauge.memory.allows(nbytes, sizes.get(keys, 0), neighbors)
 
     def _refuse(self, gauge: MemoryGauge, keys: OwnerKeys, nbytes: int) -> SpillReserveError:

@@ -47,7 +47,7 @@ class ServerMemory(NamedTuple):
         left = self.free - added
         if not self.limit or left >= self.reserve:
             return True
-        weight = sum(min(size, each) for each in sizes)
+        weight = sum([each if each < size else size for each in sizes])  # faster than min()
         return weight <= min(self.limit * LARGE_SHARE, MAX_TIMES_FREE * max(0, left))
 
 

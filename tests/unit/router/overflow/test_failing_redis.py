@@ -205,3 +205,15 @@ async def test_overflow_stays_in_redis_until_its_outlet_has_taken_it(redis):
         await queue.transfer()
         received += take(outlet)
     assert {each.first for each in received} == set(numbers)
+
+
+async def test_parcel_for_one_queue_causes_no_work_for_the_others(redis, monkeypatch):
+    pump = OverflowPump(MemorySpill(redis), "r", redis.clock)
+    busy, *_ = [pump.create_queue(Outlet(name, LIMITS)) for name in "abc"]
+    served = set()
+    monkeypatch.setattr(OverflowQueue, "check_lease", lambda queue: served.add(queue))
+    running = asyncio.create_task(pump.run())
+    fill(busy.put)
+    await settle(200)
+    await cancel_and_wait(running)
+    assert served == {busy}
