@@ -295,6 +295,22 @@ async def test_handlers_of_one_key_never_overlap_although_they_acknowledge_early
 
 
 @pytest.mark.quick
+@pytest.mark.parametrize("action", ["ack", "reject"])
+async def test_handler_can_wait_for_the_next_job_of_its_key_with_ack_frees_key(direct, caplog, action):
+    both, finished = threading.Barrier(2, timeout=60), []
+
+    def handle(job):
+        getattr(job, action)()
+        finished.append(both.wait())
+
+    for body in ("first", "second"):
+        await direct.publish("ordered", body, headers={"account": "ann"})
+    async with direct.worker("ordered", handle, concurrency=2, ack_frees_key=True):
+        await eventually(lambda: len(finished) == 2)
+    assert "ack_frees_key=True" not in caplog.text
+
+
+@pytest.mark.quick
 async def test_stopping_worker_returns_unstarted_jobs_uncounted_and_takes_no_new_ones(direct):
     handler, received = LongJobs(), []
     await fill(direct, 3)

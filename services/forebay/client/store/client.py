@@ -573,6 +573,7 @@ class Store(TopologyCalls, Closing):
         shutdown_timeout: Seconds | None = None,
         settings: ConsumeSettings | None = None,
         strict_order: bool = False,
+        ack_frees_key: bool = False,
     ) -> Worker:
         """Create a worker for a program that has its own event loop and signal handling. See also `run_worker`.
 
@@ -586,6 +587,8 @@ class Store(TopologyCalls, Closing):
             settings: Buffer and retry settings.
             strict_order: Retry a failed job before the later ones, instead of after a growing delay. It needs a
                 concurrency and a prefetch of 1, and a queue without a redelivery delay.
+            ack_frees_key: Start the next job of an ordering key as soon as a handler calls `ack` or `reject`, instead
+                of when that handler returns.
 
         Returns:
             The worker. Await its `run`, or run it in the background with `async with`.
@@ -599,7 +602,7 @@ class Store(TopologyCalls, Closing):
         start.credit = prefetch
         start.backoff = not strict_order
         stream = self._consumer(start, settings)
-        stream._track_jobs()
+        stream._track_jobs(ack_frees_key=ack_frees_key)
         return Worker(stream, handler, concurrency, timeout, send_reply=self._send_reply)
 
     def _consumer(self, start: pb.ConsumeStart, settings: ConsumeSettings | None) -> Consumer:

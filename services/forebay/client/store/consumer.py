@@ -134,9 +134,9 @@ class Consumer(Closing):
             return None
         return self._clock.monotonic() - self._connected_at
 
-    def _track_jobs(self) -> None:
+    def _track_jobs(self, *, ack_frees_key: bool = False) -> None:
         """Let the work on a message outlast its stream. The application must `_finish` each delivery that it takes."""
-        self._jobs = JobTracker(self._clock.monotonic, self._make_ready)
+        self._jobs = JobTracker(self._clock.monotonic, self._make_ready, ack_frees_key=ack_frees_key)
 
     def _make_ready(self, delivery: Delivery) -> None:
         self._ready.append(delivery)

@@ -9,7 +9,7 @@ takes it over, unless it may be the retry of a requeue. Such a Store may count t
 restarts the `ackTimeout`, so the worker corrects both.
 
 The Store gives out one message of an ordering key at a time, but the next one can arrive while a handler still runs:
-after an early acknowledgement, or after its job was lost. It then waits here.
+after an early acknowledgement, or after its job was lost. It then waits here, unless `ack_frees_key` applies.
 """
 
 from collections import deque
@@ -24,6 +24,7 @@ from typing import cast
 from forebay.client.store.delivery import Delivery, SettlementBuffer
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.protocols.jobs import MAX_NAMED_JOBS, WORKER_ID_BYTES, checksum
+from forebay.util.library_log import LibraryLogger
 
 LOST_MARGIN_SECONDS = 1.0
 """A job counts as lost this long before its reservation ends, because the Store may have noticed the break first."""
@@ -35,6 +36,9 @@ _NAME = Struct("QQII")
 _IDENTITY = slice(-4)
 """The part of a name that is the same for all deliveries of a message."""
 _ACK, _REQUEUE, _RELEASE = pb.DISPOSITION_ACK, pb.DISPOSITION_REQUEUE, pb.DISPOSITION_RELEASE
+_REMOVING = (_ACK, pb.DISPOSITION_REJECT)
+
+log = LibraryLogger(__name__)
 
 
 class Job:
@@ -91,11 +95,15 @@ class Job:
         self.buffer.ack(self.number)
         if self.message is None:
             self._tracker.shrink(self)
+        elif self._tracker.ack_frees_key:
+            self._tracker.release_key(self)
 
     def reject(self, _number: int) -> None:
         """See `SettlementBuffer`."""
         self.outcome = pb.DISPOSITION_REJECT
         self.buffer.reject(self.number)
+        if self._tracker.ack_frees_key:
+            self._tracker.release_key(self)
 
     def requeue(self, _number: int, delay_ms: int = 0) -> None:
         """See `SettlementBuffer`."""
@@ -140,9 +148,13 @@ class Job:
 class JobTracker:
     """The jobs of one worker. Use it on the consumer's event loop."""
 
-    def __init__(self, now: Callable[[], float], on_ready: Callable[[Delivery], None]) -> None:
+    def __init__(
+        self, now: Callable[[], float], on_ready: Callable[[Delivery], None], *, ack_frees_key: bool = False
+    ) -> None:
         """`on_ready` gets a delivery that has waited for its ordering key."""
         self.now = now
+        self.ack_frees_key = ack_frees_key
+        self._has_named_option = False
         self.rules: pb.JobRules | None = None
         """None unless the Store promises that messages can be recognized. Without that, no job is resumed."""
         self.unfinished = 0
@@ -219,7 +231,8 @@ class JobTracker:
         for job in self._unconfirmed.values():
             if isinstance(job, Job) and job.message and not job.key and (key := self._key_of(job.message)):
                 job.key = key
-                self._holders.setdefault(key, job)
+                if not (self.ack_frees_key and job.outcome in _REMOVING):
+                    self._holders.setdefault(key, job)
 
     def arrive(self, deliveries: Iterable[pb.Delivery], buffer: SettlementBuffer) -> list[Delivery]:
         """Return the deliveries for which a handler can start now."""
@@ -238,9 +251,18 @@ class JobTracker:
             delivery._job = job
             if is_ordered and not self._take_key(job, self._key_of(each.message)):
                 self._waiting.setdefault(job.key, deque()).append(delivery)
+                self._explain_wait(self._holders[job.key])
             else:
                 ready.append(delivery)
         return ready
+
+    def _explain_wait(self, holder: Job) -> None:
+        if holder.outcome in _REMOVING and not self._has_named_option:
+            self._has_named_option = True
+            log.warning(
+                "a job waits for a handler of its ordering key that has already settled its own job: to start it at "
+                "once, create the worker with ack_frees_key=True"
+            )
 
     def shrink(self, job: Job) -> None:
         """Keep only the name of a job that has ended and is acknowledged.

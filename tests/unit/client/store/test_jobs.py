@@ -162,6 +162,14 @@ def test_next_message_of_a_key_waits_for_the_running_handler(rules, cause):
     assert [each.position for each in streams.released] == [2]
 
 
+def test_wait_behind_an_acknowledged_job_names_the_option_once(caplog):
+    streams = Streams(pb.JobRules(ordered_by_address=True))
+    for address in "ab":
+        streams.deliver(address=address).ack()
+        assert streams.deliver(position=2, address=address) is None
+    assert caplog.text.count("ack_frees_key=True") == 1
+
+
 def test_key_is_held_by_a_job_that_arrived_before_the_rules():
     streams = Streams(None)
     streams.deliver().ack()
