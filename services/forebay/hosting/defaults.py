@@ -115,7 +115,7 @@ def _unreachable_threshold(compaction: Compaction, spill: Spill | None) -> Itera
     if 100 * size >= FILLING_PERCENT * memory:
         problem = f"{format_size(size)} cannot be reached in the {format_size(memory)} of Spill {spill.metadata.name}"
         effect = f"so packing starts only when it is {FILLING_PERCENT}% full"
-        yield Violation("spec.threshold.size", f"{problem}, {effect}: set it to about a tenth of that memory")
+        yield Violation(("spec", "threshold", "size"), f"{problem}, {effect}: set it to about a tenth of that memory")
 
 
 def _unlimited_backlog(outfeed: Outfeed, peers: Sequence[Peerfeed]) -> Iterator[WarningRule]:

@@ -122,7 +122,7 @@ async def test_failed_runs_wait_for_the_compact_option_and_the_gap_and_warn_once
     ("compaction", "expected"),
     [
         (packing("50MB"), []),
-        (packing("500MB"), ["500MB cannot be reached in the 512MiB of Spill main"]),
+        (packing("500MB"), ["spec.threshold.size: 500MB cannot be reached in the 512MiB of Spill main"]),
         (packing("1MB", limits={"maxAge": "1d"}, schedule="0 3 * * *"), ["only packs", "spec.schedule"]),
     ],
 )
