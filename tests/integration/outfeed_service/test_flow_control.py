@@ -131,3 +131,22 @@ async def test_connections_originate_from_the_configured_bind_address(outfeed, p
     assert set(peer.articles) == set(ids(articles))
     (connection,) = peer.connections
     assert connection.transport.get_extra_info("peername")[0] == "127.0.0.7"
+
+
+@pytest.mark.parametrize("restart", [False, True])
+async def test_backlog_first_preserves_order_on_a_full_redis(outfeed, peer, redis, restart):
+    articles = list(synthetic(1200, 100))
+    await peer.stop()
+    outfeed.peer("away", peer.port, backlog={"first": True}, connections={"max": 1}, queue={"size": 100})
+    await outfeed.start()
+    await outfeed.offer(articles[:600])
+    await eventually(lambda: has_spilled(outfeed, "away", 600))
+    await redis.command("CONFIG", "SET", "maxmemory", 1)
+    await outfeed.offer(articles[600:])
+    if restart:
+        await outfeed.stop()
+    await peer.start()
+    if restart:
+        await outfeed.start()
+    await outfeed.drained("away")
+    assert list(peer.articles) == ids(articles)

@@ -428,6 +428,8 @@ class Backlog:
         await self._owner.trim()
         await self._confirm()
         self._is_empty = not self.spool.state.segments
+        if self._queue.spilling and not (self.writable or self.has_unread):
+            self._owner.refilled()  # With `backlog_first`, these articles have waited for the entries.
         async with self._stepped:
             self._stepped.notify_all()
         return released or refilled or (self.writable and bool(self._queue.spilling or self._owner.parked))

@@ -1,7 +1,7 @@
 """A peerfeed: tracks each article routed to one peer, from the feed log to the peer's final reply.
 
 - A new article goes to the memory queue, or to the backlog if the peer is down. With `backlog_first`, it also goes
-  there while older articles wait, which it would otherwise overtake.
+  there while older articles wait, which it would otherwise overtake. If Redis is full, it waits for them too.
 - If neither has room, the article stays in the feed log and is read later, so a slow peer never delays the others.
 - A peer without a backlog drops and counts the articles that overflow its memory queue.
 - A final reply releases the article. A deferral or an error retries it, until it becomes a dead letter.
@@ -22,7 +22,7 @@ from forebay.outfeed.peering.drop_reasons import EXPIRED
 from forebay.outfeed.peering.flow import DelayGate, FlowSettings, PeerContext, RateLimiter
 from forebay.outfeed.peering.parked_articles import ParkedArticles
 from forebay.outfeed.peering.peer_counters import PeerCounters, QueueOccupancy, RateMeter
-from forebay.outfeed.peering.peer_queue import PeerQueue
+from forebay.outfeed.peering.peer_queue import PeerQueue, put_back
 from forebay.outfeed.peering.poison import PoisonDetector
 from forebay.outfeed.peering.provenance import foreign_seqs
 from forebay.outfeed.peering.reply_counter import ReplyCounter
@@ -39,6 +39,8 @@ if TYPE_CHECKING:
 log = structlog.stdlib.get_logger(__name__)
 CATCH_UP_BATCH = 1000
 """Number of records to read from the feed log at once."""
+BACKLOG_LOAD_POLLS = 30
+"""Seconds after a start for which `backlog_first` waits for Redis, which has older articles. It outlasts a lease."""
 DISCONNECT_REASON = "the connection broke at this article"
 """Recorded in place of a reply when an article makes the peer drop the connection."""
 
@@ -85,6 +87,8 @@ class Peerfeed:
         self._window = Checkpoint(self.cursor - 1)
         self._spilled: set[int] = set()
         self._polls_without_redis = 0
+        self._awaits_backlog = self._log.count_owed(number) > self._log.count_owed(number, self.cursor)
+        """Whether articles of an earlier process are in Redis, which is expected to become readable."""
         self._behind = asyncio.Event()
         self._handlers: dict[Outcome, Callable[[list[Token], str], None]] = {
             Outcome.ACCEPTED: self._accepted,
@@ -202,6 +206,8 @@ class Peerfeed:
     def _has_capacity(self) -> bool:
         if not self._flow.keeps_backlog:
             return True
+        if self._flow.backlog_first and self._awaits_backlog and not self.backlog.is_draining:
+            return False
         # With `backlog_first`, articles wait in `spilling` while Redis is unavailable.
         waiting = len(self.queue.fresh) + (len(self.queue.spilling) if self._flow.backlog_first else 0)
         if self.pool.is_up and waiting <= self.queue.size // 2:
@@ -278,6 +284,8 @@ class Peerfeed:
         self.pool.poll(self._waiting(), min(1.0, len(self.queue.fresh) / self.queue.size))
         self.backlog.park_deferrals()
         self._polls_without_redis = 0 if self.backlog.is_draining else self._polls_without_redis + 1
+        if self.backlog.is_draining or self._polls_without_redis > BACKLOG_LOAD_POLLS:
+            self._awaits_backlog = False
         # The first poll precedes the connection to Redis, with which dead letters would be dropped first.
         if self._polls_without_redis > 1:
             self.trimmer.trim_without_redis()
@@ -355,7 +363,7 @@ class Peerfeed:
         if self.backlog.congested:
             return []
         limit = min(limit, self._rate_limiter.available(self._context.now()))
-        spilling_too = not self.backlog.writable
+        spilling_too = not (self.backlog.writable or self._has_older_in_backlog())
         # Articles from a dropped connection go first: one of them may be the cause.
         resent_first = self._flow.backlog_first or self.pool.disconnects.isolating
         while tokens := self.queue.take(limit, spilling_too=spilling_too, resent_first=resent_first):
@@ -368,6 +376,11 @@ class Peerfeed:
             if not self.live or self.parked:
                 self._behind.set()
         return tokens
+
+    def _has_older_in_backlog(self) -> bool:
+        """Return whether articles that Redis cannot take have to wait for those that it has."""
+        has_readable = self.backlog.is_draining and self.backlog.has_unread
+        return self._flow.backlog_first and (has_readable or bool(self.queue.resent))
 
     def _without_expired(self, tokens: list[Token]) -> list[Token]:
         """Expire the articles that are too old. Redis knows only when an entry was last written."""
@@ -396,6 +409,9 @@ class Peerfeed:
         """Return a closed connection's unanswered articles to the queue."""
         self.counters.requeue(len(tokens))
         fresh, resent = self.backlog.by_origin(tokens)
+        if self._flow.backlog_first and self.queue.spilling:
+            put_back(self.queue.spilling, fresh)  # They are older than those that wait there.
+            fresh = []
         self.queue.put_back(fresh, resent)
         self.pool.wake()
 

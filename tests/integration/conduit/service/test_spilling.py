@@ -54,6 +54,20 @@ async def test_samples_beyond_the_window_are_spilled_and_delivered_in_order(spil
     await eventually(lambda: empty(press))
 
 
+async def test_samples_that_a_full_redis_refuses_do_not_overtake_the_spilled_ones(spilling, attach, valkey):
+    press, subscription = spilling
+    publisher = await (await attach(press)).publisher(URI, congestion=pb.CONGESTION_SPILL)
+    await publisher.publish(numbered(300))
+    await eventually(press.service.packable_bytes)
+    await valkey.command("CONFIG", "SET", "maxmemory", 1)
+    publishing = asyncio.ensure_future(publisher.publish(numbered(300, 300)))
+    await eventually(press.degradations)
+    received = await collect(subscription, 200)
+    await valkey.command("CONFIG", "SET", "maxmemory", 0)
+    assert received + await collect(subscription, 600 - len(received)) == numbered(600)
+    await publishing
+
+
 async def empty(press):
     return not await spilled_count(press)
 
