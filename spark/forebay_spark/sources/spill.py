@@ -109,7 +109,9 @@ class SpillReader(DataSourceReader):
         self._plans = plans
 
     def partitions(self) -> Sequence[InputPartition]:
-        """Return one partition per segment, oldest first."""
+        """Return one partition per segment, oldest first. It runs on the driver, whose log users see."""
+        if self._location.service == ARTICLE_SERVICE and "message_id" in self._columns:
+            self._warn_of_omitted_ids()
         return [SpillPartition(plan.owner, part) for plan in self._plans for part in plan.inputs]
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
@@ -121,15 +123,21 @@ class SpillReader(DataSourceReader):
         origin = SegmentOrigin(partition.owner, part.kind.value, part.segment)
         with self._location.connect() as compactor:
             for batch in compactor.entries(part, READ_BATCH):
-                if not origin.position and part.packed:
-                    self._warn_of_omitted_ids(partition.owner, batch.entries)
                 yield EntryColumns(origin, batch.ids, batch.entries).batch(self._columns)
                 origin = origin._replace(position=origin.position + len(batch.ids))
 
-    def _warn_of_omitted_ids(self, owner: str, entries: Sequence[bytes]) -> None:
-        is_affected = self._location.service == ARTICLE_SERVICE and "message_id" in self._columns
-        if is_affected and not all(map(message_id, entries)):
-            log.warning("%s: message_id is null for packed entries; to read it, compact with keepMessageIds", owner)
+    def _warn_of_omitted_ids(self) -> None:
+        packed = [(plan.label or plan.owner, part) for plan in self._plans for part in plan.inputs if part.packed]
+        if not packed:
+            return
+        with self._location.connect() as compactor:
+            for name, part in packed:
+                first = next(compactor.entries(part, READ_BATCH), None)
+                if first and not all(map(message_id, first.entries)):
+                    log.warning(
+                        "%s: message_id is null for packed entries; to read it, compact with keepMessageIds", name
+                    )
+                    return
 
 
 def load_plans(location: SpillLocation, owner: str | None) -> list[Plan]:
