@@ -1,5 +1,6 @@
 """Compact the backlogs that are small enough for one task to hold in memory."""
 
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
@@ -8,8 +9,10 @@ from itertools import dropwhile
 from typing import NamedTuple
 
 from forebay.runtime.python_gc import collection_paused
-from forebay.spill import SpillAnswerError
+from forebay.spill import SpillAnswerError, SpillError
 from forebay.spill.compaction import KINDS, Batch, Compactor, Input, Plan
+from forebay.spill.spool.footprint import spool_memory, spool_packing_state
+from forebay.spill.spool.metadata import SpoolMetadata
 from forebay_spark.compaction.compaction import count_corrupt, find_changes
 from forebay_spark.compaction.packer import pack_owner
 from forebay_spark.compaction.rewriter import (
@@ -22,7 +25,7 @@ from forebay_spark.compaction.rewriter import (
     read_entries,
     shortage,
 )
-from forebay_spark.compaction.stats import CompactionStats, backlog_name
+from forebay_spark.compaction.stats import NO_GAIN, CompactionStats, backlog_name
 from forebay_spark.compaction.survey import examine_articles
 from forebay_spark.compaction.tokens import append_times
 
@@ -33,6 +36,7 @@ class Backlog(NamedTuple):
     name: str
     """The name by which users know it."""
     stored_bytes: int
+    """Approximate bytes of Redis' memory."""
     work_bytes: int
     """Size of the entries that a run may have to read."""
 
@@ -44,11 +48,20 @@ def seal_owners(task: CompactionTask) -> dict[str, Backlog]:
         for owner in compactor.owners():
             # An owner with damaged metadata must not stop the others. Its own compaction reports it.
             with suppress(SpillAnswerError):
+                if _is_too_small(task, compactor.metadata(owner)):
+                    continue
                 compactor.seal(owner)
                 sealed.append(owner)
         # All at once, because each service takes a few seconds.
         compactor.request_splits(sealed, packed=task.applies_limits)
     return measure_owners(task)
+
+
+def _is_too_small(task: CompactionTask, metadata: SpoolMetadata) -> bool:
+    """Return whether a run has nothing to do for a spool. Closing its segment would only add a stream."""
+    if task.has_articles or metadata.staged:
+        return False
+    return bool(metadata.packable) and not spool_packing_state(metadata).packable
 
 
 def measure_owners(task: CompactionTask) -> dict[str, Backlog]:
@@ -64,7 +77,7 @@ def measure_owners(task: CompactionTask) -> dict[str, Backlog]:
             state = metadata.state()
             if state.segments or state.dead.entries:
                 work = state.total.bytes if task.applies_limits else metadata.packable_bytes
-                backlogs[owner] = Backlog(backlog_name(metadata.label, owner), state.stored_bytes, work)
+                backlogs[owner] = Backlog(backlog_name(metadata.label, owner), spool_memory(metadata), work)
     return backlogs
 
 
@@ -75,7 +88,17 @@ def compact_owners(task: CompactionTask, owners: Iterable[str]) -> Iterator[Comp
     """
     with task.location.connect() as compactor, collection_paused():
         for owner in owners:
-            yield compact_owner(compactor, owner, task)
+            yield _skip_if_too_small(compactor, owner, task) or compact_owner(compactor, owner, task)
+
+
+def _skip_if_too_small(compactor: Compactor, owner: str, task: CompactionTask) -> CompactionStats | None:
+    # The owner's compaction reports any error.
+    with suppress(SpillError):
+        if not task.has_articles and _is_too_small(task, metadata := compactor.metadata(owner)):
+            entries, size = sum(each.entries for each in metadata.packable), metadata.packable_bytes
+            skipped = Counter({NO_GAIN: entries})
+            return CompactionStats(1, entries, size, entries, size, streams_in=1, streams_out=1, skipped=skipped)
+    return None
 
 
 def compact_owner(compactor: Compactor, owner: str, task: CompactionTask) -> CompactionStats:

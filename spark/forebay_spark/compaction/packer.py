@@ -6,6 +6,7 @@ piece, and one commit swaps them for the originals. The cases in which entries s
 - The service is stopped, or of a release that cannot read blocks. It could not deliver them afterwards.
 - The service promotes the step's first segment meanwhile, or drops more than its first piece. The step is repeated
   without that segment, which the next attempt takes again.
+- Packing would free too little memory. The segment is marked, unless it is small enough to shrink with later ones.
 - The segment is packed already. It is read again only to be merged, once many small ones have accumulated.
 """
 
@@ -16,8 +17,10 @@ from dataclasses import replace
 from itertools import groupby
 from typing import NamedTuple
 
-from forebay.spill import Depth, SpillError
+from forebay.spill import Depth, SpillError, blocks
 from forebay.spill.compaction import KINDS, Compactor, Input, Output, Plan, Remainder
+from forebay.spill.compaction.staging import BLOCK_ENTRIES
+from forebay.spill.spool.footprint import NODE_BYTES, stream_memory
 from forebay_spark.compaction.rewriter import (
     READ_BATCH,
     Attempt,
@@ -27,7 +30,7 @@ from forebay_spark.compaction.rewriter import (
     refusal,
     step_bytes,
 )
-from forebay_spark.compaction.stats import NOT_PACKED, CompactionStats
+from forebay_spark.compaction.stats import NO_GAIN, NOT_PACKED, CompactionStats
 from forebay_spark.compaction.tokens import HEADER, append_times, without_message_ids
 from forebay_spark.errors import AbortedError
 
@@ -60,6 +63,12 @@ class Step(NamedTuple):
     rest: Remainder | None = None
     """The end of the last input, which is left for the next step."""
 
+    @property
+    def memory(self) -> int:
+        """Approximate bytes of Redis' memory that the step's entries take."""
+        kept = stream_memory(self.rest.entries, self.rest.bytes) if self.rest else 0
+        return sum(stream_memory(each.entries, each.bytes) for each in self.inputs) - kept
+
 
 def pack_owner(
     compactor: Compactor,
@@ -90,15 +99,16 @@ def pack_owner(
 
 def stage_piece(compactor: Compactor, task: CompactionTask, plan: Plan, piece: Piece) -> list[Output]:
     """Write a piece as a packed staging stream, if it has any entries left. Raises `SpillError`."""
+    return compactor.stage_packed(plan, piece[0].segment.kind, _rows(compactor, task, plan, piece))
+
+
+def _rows(compactor: Compactor, task: CompactionTask, plan: Plan, piece: Piece) -> Iterator[tuple[int, bytes]]:
+    """Yield the append time of each entry, and the data that a block keeps of it."""
     omits_ids = task.has_articles and plan.header_bytes == HEADER.itemsize and not task.keep_message_ids
-
-    def rows() -> Iterator[tuple[int, bytes]]:
-        for segment, after, until, _ in piece:
-            for ids, entries in compactor.entries(segment, _entries_in(segment, READ_BYTES), after, until):
-                kept = without_message_ids(entries) if omits_ids else entries
-                yield from zip(append_times(ids).tolist(), kept, strict=True)
-
-    return compactor.stage_packed(plan, piece[0].segment.kind, rows())
+    for segment, after, until, _ in piece:
+        for ids, entries in compactor.entries(segment, _entries_in(segment, READ_BYTES), after, until):
+            kept = without_message_ids(entries) if omits_ids else entries
+            yield from zip(append_times(ids).tolist(), kept, strict=True)
 
 
 class SegmentPacker:
@@ -110,6 +120,10 @@ class SegmentPacker:
         self._distribute = distribute
         self._streams = 0
         """Change in the number of streams during the current attempt."""
+        self._no_gain = 0
+        """Entries that the current attempt has left as they are, because they do not shrink."""
+        self._shrinking: set[bytes] = set()
+        """The last IDs of large segments that shrink as a whole, although their head does not."""
 
     def pack(self, plan: Plan) -> Attempt:
         """Pack the inputs of a plan, none of which is packed yet."""
@@ -117,6 +131,7 @@ class SegmentPacker:
             entries = sum(each.entries for each in plan.inputs)
             return Attempt(CompactionStats(skipped=Counter({NOT_PACKED: entries})))
         self._streams = 0
+        self._no_gain = sum(each.entries for each in plan.inputs if each.incompressible)
         problem = ""
         in_use = 0
         try:
@@ -125,7 +140,8 @@ class SegmentPacker:
             self._merge_small(self._compactor.plan(plan.owner))
         except (AbortedError, SpillError) as error:
             problem = str(error)
-        return Attempt(CompactionStats(streams_out=self._streams), problem, in_use)
+        skipped = +Counter({NO_GAIN: self._no_gain})
+        return Attempt(CompactionStats(streams_out=self._streams, skipped=skipped), problem, in_use)
 
     def _pack_run(self, plan: Plan, pending: deque[Input]) -> int:
         """Pack consecutive segments, and return the number of entries that were left out because of a conflict."""
@@ -200,6 +216,10 @@ class SegmentPacker:
             outputs = self._distribute(plan, step.pieces)
         else:
             outputs = [each for piece in step.pieces for each in stage_piece(compactor, self._task, plan, piece)]
+        if not self._is_worthwhile(plan, step, outputs):
+            compactor.abandon(outputs)
+            self._leave(plan)
+            return None
         commit = compactor.commit_packed(plan, outputs, step.rest)
         if not commit.done:
             compactor.abandon(outputs)
@@ -207,20 +227,47 @@ class SegmentPacker:
         self._streams += len(outputs) + bool(step.rest) - len(step.inputs)
         return commit.remainder
 
+    def _is_worthwhile(self, plan: Plan, step: Step, outputs: Sequence[Output]) -> bool:
+        after = sum(stream_memory(each.blocks, each.stored) for each in outputs)
+        if plan.has_blocks or blocks.is_worthwhile(step.memory, after):
+            return True
+        # The end of a segment can be packed only after its head.
+        segment = step.inputs[-1]
+        if step.rest and (segment.last in self._shrinking or self._shrinks(plan, segment)):
+            self._shrinking.add(segment.last)
+            return True
+        return False
+
+    def _shrinks(self, plan: Plan, segment: Input) -> bool:
+        """Return whether packing a whole segment is worthwhile, without writing to Redis."""
+        rows = _rows(self._compactor, self._task, plan, [Slice(segment, None, segment.last, segment.bytes)])
+        contents = blocks.gather(rows, BLOCK_ENTRIES)
+        sizes = [len(blocks.encode(blocks.Block(1, times, entries), plan.header_bytes)) for times, entries in contents]
+        return blocks.is_worthwhile(
+            stream_memory(segment.entries, segment.bytes), stream_memory(len(sizes), sum(sizes))
+        )
+
+    def _leave(self, plan: Plan) -> None:
+        for segment in plan.inputs:
+            self._no_gain += segment.entries
+            if segment.bytes > NODE_BYTES:
+                self._compactor.mark_incompressible(plan.owner, segment)
+
 
 def _without_blocks(plan: Plan) -> Plan:
     return replace(plan, inputs=tuple(each for each in plan.inputs if not each.packed))
 
 
 def _consecutive(plan: Plan) -> Iterator[list[Input]]:
-    """Divide the inputs into runs of one kind, without a packed segment between them."""
+    """Divide the inputs into runs of one kind, without a packed or incompressible segment between them."""
     for kind in KINDS:
         run: list[Input] = []
         for segment in plan.of(kind):
-            if run and segment.follows_packed:
+            if run and (segment.follows_packed or segment.incompressible):
                 yield run
                 run = []
-            run.append(segment)
+            if not segment.incompressible:
+                run.append(segment)
         if run:
             yield run
 

@@ -43,10 +43,10 @@ async def compact(spark, valkey, spool, *arguments):
 
 
 async def test_tasks_share_one_large_segment_and_later_apply_a_limit_to_its_blocks(spark, valkey, spool):
-    size = spool.state.backlog.bytes
+    size, memory = spool.state.backlog.bytes, spool.memory
     figures = await compact(spark, valkey, spool, *LARGE)
-    assert figures["storedBytesBeforeByBacklog"] == {"news/peer": size}
-    assert figures["storedBytesAfterByBacklog"] == {"news/peer": spool.state.stored_bytes}
+    assert figures["storedBytesBeforeByBacklog"] == {"news/peer": memory}
+    assert figures["storedBytesAfterByBacklog"] == {"news/peer": spool.memory}
     assert figures["storedBytesAfter"] < figures["storedBytesBefore"] / 10
     assert (figures["entriesOut"], figures["bytesOut"]) == (COUNT, size)
     assert figures["streamsOut"] == spool.state.segments > 3

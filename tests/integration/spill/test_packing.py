@@ -15,6 +15,7 @@ from forebay.spill import EntryLayout, Kind, LeaseLostError, Spill, SpillFullErr
 from forebay.spill.compaction import Compactor
 from forebay_spark.compaction import rewriter
 from forebay_spark.compaction.compaction import CompactionLimits
+from forebay_spark.compaction.owners import measure_owners
 from integration.spill.conftest import connect, contents, drain
 from support.spill.acl import documented_user
 from support.spill.contents import token
@@ -110,6 +111,46 @@ async def test_json_shrinks_to_a_quarter_and_keeps_its_counts_and_order(valkey, 
     assert await valkey.command("KEYS", "*}:[BRC]*") == []
 
 
+@pytest.mark.parametrize("count", [20, 100, 2000])
+async def test_the_reported_gain_is_that_of_redis(valkey, backlog, count):
+    async def sizes():
+        return measure_owners(compaction_task(valkey.url, "router", "uid"))["worker"].stored_bytes, await memory(valkey)
+
+    await backlog.append(Kind.BACKLOG, readings(count))
+    reported_before, before = await sizes()
+    await pack(valkey, backlog)
+    reported_after, after = await sizes()
+    assert reported_before - reported_after == pytest.approx(before - after, rel=0.1)
+
+
+async def test_a_small_backlog_keeps_its_one_stream_through_many_runs(valkey, backlog):
+    for count in (5, 10, 15):
+        await backlog.append(Kind.BACKLOG, readings(5))
+        assert (await pack(valkey, backlog)).skipped == {"no-gain": count}
+    assert (backlog.state.segments, backlog.packing_state) == (1, (0, 0))
+
+
+@pytest.mark.parametrize("rotate_bytes", [30_000, 1_000_000])
+async def test_entries_that_do_not_shrink_are_left_alone_between_those_that_do(valkey, backlog, rotate_bytes):
+    noise = [Random(seed).randbytes(1000) for seed in range(100)]
+    await backlog.append(Kind.BACKLOG, noise)
+    (stream,) = await valkey.command("KEYS", "*}:B:*")
+    for _ in range(2):
+        assert (await pack(valkey, backlog, rotate_bytes=rotate_bytes)).skipped == {"no-gain": 100}
+        assert (await valkey.command("XLEN", stream), backlog.packable_bytes) == (100, 0)
+        await backlog.append(Kind.BACKLOG, readings(300))
+    assert await drain(backlog, 256) == noise + readings(300) * 2
+    assert await valkey.command("KEYS", "*}:[BRC]*") == []
+
+
+async def test_a_segment_is_packed_although_its_head_does_not_shrink(valkey, backlog):
+    entries = [Random(seed).randbytes(1000) for seed in range(100)] + readings(5000)
+    await backlog.append(Kind.BACKLOG, entries)
+    await pack(valkey, backlog, rotate_bytes=30_000)
+    assert backlog.state.stored_bytes < backlog.state.backlog.bytes / 2
+    assert await drain(backlog, 256) == entries
+
+
 @pytest.mark.parametrize("keep", [False, True])
 async def test_message_ids_are_omitted_unless_they_are_to_be_kept(valkey, articles, keep):
     entries = tokens(1500)
@@ -121,16 +162,16 @@ async def test_message_ids_are_omitted_unless_they_are_to_be_kept(valkey, articl
 
 
 async def test_message_ids_stay_for_a_holder_that_cannot_restore_them(valkey, spool):
-    await spool.append(Kind.BACKLOG, tokens(10))
+    await spool.append(Kind.BACKLOG, tokens(100))
     await pack(valkey, spool, "outfeed")
     assert spool.packable_bytes == 0
-    assert await drain(spool) == tokens(10)
+    assert await drain(spool) == tokens(100)
 
 
 async def test_nothing_is_packed_without_a_lease(valkey, backlog):
-    await backlog.append(Kind.BACKLOG, readings(10))
+    await backlog.append(Kind.BACKLOG, readings(100))
     await backlog.release()
-    assert (await pack(valkey, backlog)).skipped == {"no-running-service": 10}
+    assert (await pack(valkey, backlog)).skipped == {"no-running-service": 100}
     await backlog.load()
     assert backlog.packable_bytes > 0
 
@@ -139,10 +180,10 @@ async def test_nothing_is_packed_once_a_holder_that_has_not_declared_takes_over(
     async def take_over():
         await valkey.command("HSET", backlog.lease_holder.keys.meta, "lease", "9:older:release")
 
-    await backlog.append(Kind.BACKLOG, readings(10))
+    await backlog.append(Kind.BACKLOG, readings(100))
     before_commit(monkeypatch, take_over)
-    assert (await pack(valkey, backlog)).skipped == {"no-running-service": 10}
-    assert [await valkey.command("XLEN", key) for key in await valkey.command("KEYS", "*}:[BC]*")] == [10]
+    assert (await pack(valkey, backlog)).skipped == {"no-running-service": 100}
+    assert [await valkey.command("XLEN", key) for key in await valkey.command("KEYS", "*}:[BC]*")] == [100]
 
 
 async def test_backlog_is_packed_while_its_holder_drops_the_oldest_entries(valkey, backlog, monkeypatch):
@@ -227,11 +268,11 @@ async def test_second_run_reads_only_new_entries(valkey, articles):
 
 
 async def test_small_packed_streams_of_frequent_runs_are_merged(valkey, backlog):
-    for start in range(0, 100, 10):
-        await backlog.append(Kind.BACKLOG, readings(10, start))
+    for start in range(0, 1000, 100):
+        await backlog.append(Kind.BACKLOG, readings(100, start))
         await pack(valkey, backlog)
     assert backlog.state.segments == 3
-    assert await drain(backlog) == [entry for start in range(0, 100, 10) for entry in readings(10, start)]
+    assert await drain(backlog) == [entry for start in range(0, 1000, 100) for entry in readings(100, start)]
 
 
 @pytest.mark.parametrize("policy", ["noeviction", "volatile-lru"])
@@ -264,7 +305,7 @@ async def test_step_on_a_full_redis_stays_small_where_entries_are_far_above_the_
     async def measure():
         staged.append(sum([await valkey.command("XLEN", key) for key in await valkey.command("KEYS", "*}:C:*")]))
 
-    entries, staged = [b"small"] * 5000 + [Random(n).randbytes(600_000) for n in range(8)], []
+    entries, staged = [b"small"] * 5000 + [Random(n).randbytes(300_000).hex().encode() for n in range(8)], []
     await backlog.append(Kind.BACKLOG, entries)
     await valkey.command("CONFIG", "SET", "maxmemory", 1)
     before_commit(monkeypatch, measure)
@@ -299,7 +340,7 @@ async def test_owner_with_damaged_metadata_does_not_stop_the_others(valkey, spil
     damaged, healthy = spill.spool("damaged"), spill.spool("healthy")
     for spool in (damaged, healthy):
         await spool.load()
-        await spool.append(Kind.BACKLOG, tokens(10))
+        await spool.append(Kind.BACKLOG, tokens(100))
     await valkey.command("HSET", damaged.lease_holder.keys.meta, "1:entries", "many")
     stats = await run_compaction(compaction_task(valkey.url, "outfeed", "uid"))
     await healthy.verify()
@@ -307,9 +348,9 @@ async def test_owner_with_damaged_metadata_does_not_stop_the_others(valkey, spil
 
 
 async def test_articles_are_sorted_and_lose_their_duplicates_before_they_are_packed(valkey, articles):
-    entries = tokens(5)
-    await articles.append(Kind.BACKLOG, [*entries[:3], entries[2]])
-    await articles.append(Kind.DEFERRED, entries[:2:-1])
+    entries = tokens(200)
+    await articles.append(Kind.BACKLOG, [*entries[:100], entries[99]])
+    await articles.append(Kind.DEFERRED, entries[:99:-1])
     assert (await pack(valkey, articles, "outfeed")).dropped["duplicate"] == 1
     assert articles.packable_bytes == 0
     assert await drain(articles) == entries

@@ -132,6 +132,9 @@ class PackingMachine(SpoolMachine):
 def test_packed_spool_matches_a_list_model(scale, monkeypatch):
     monkeypatch.setattr(staging, "BLOCK_ENTRIES", 3)
     monkeypatch.setattr(resend, "BATCH_ENTRIES", 2)
+    # The model's spools are too small to gain from packing.
+    monkeypatch.setattr("forebay.spill.blocks.is_worthwhile", lambda *_: True)
+    monkeypatch.setattr("forebay.spill.spool.footprint.MIN_STREAM_MEMORY", 0)
     with asyncio.Runner() as runner:
         server = new_valkey()
         valkey = runner.run(server.__aenter__())

@@ -181,9 +181,14 @@ class Compactor:
         item = Input(segment.kind, segment.id, stream, segment.entries, segment.bytes, segment.opened, b"", b"")
         if segment.packing:
             return item._replace(stored=segment.packing.stored, removed=str(segment.packing.removed))
+        item = item._replace(incompressible=segment.incompressible)
         first = self._client.run("XRANGE", stream, "-", "+", "COUNT", 1)
         last = self._client.run("XREVRANGE", stream, "+", "-", "COUNT", 1)
         return item._replace(first=first[0][0] if first else b"", last=last[0][0] if last else b"")
+
+    def mark_incompressible(self, owner: str, item: Input) -> None:
+        """Record that packing an input frees too little."""
+        self._client.run_script(scripts.INCOMPRESSIBLE.call([self._keys(owner).meta], [item.segment, item.opened]))
 
     def is_current(self, owner: str, item: Input) -> bool:
         """Return whether an input is still listed with the same number of entries."""

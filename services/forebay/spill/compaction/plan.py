@@ -30,6 +30,8 @@ class Input(NamedTuple):
     """The text of a packed segment's `RemovedPositions`."""
     follows_packed: bool = False
     """Whether the previous segment is packed."""
+    incompressible: bool = False
+    """Whether an earlier run has found that packing it frees too little."""
 
     @property
     def packed(self) -> bool:

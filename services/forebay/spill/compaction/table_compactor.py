@@ -71,4 +71,4 @@ class TableCompactor:
 
     def mark_examined(self, reader: str, position: int) -> None:
         """Record that the remaining batches up to a position do not shrink."""
-        self._client.run_script(scripts.EXAMINED.call([self._keys.meta], [reader, "packed:examined", position]))
+        self._client.run_script(scripts.TIMETABLE_EXAMINED.call([self._keys.meta], [reader, position]))

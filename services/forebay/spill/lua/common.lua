@@ -34,7 +34,7 @@ end
 
 local function forget(segment)
   redis.call('HDEL', meta, segment .. ':opened', segment .. ':entries', segment .. ':bytes', segment .. ':blocks',
-    segment .. ':stored', segment .. ':removed')
+    segment .. ':stored', segment .. ':removed', segment .. ':incompressible')
 end
 
 -- Return the time at which a segment was opened, without the prefix that marks a packed one.

@@ -46,9 +46,9 @@ CHECKPOINT = Script("checkpoint", _COMMON)
 COMPACT = Script("compact", _COMMON)
 DECLARE = Script("declare", _COMMON)
 DISCARD = Script("discard", _COMMON)
-EXAMINED = Script("examined", _COMMON)
 FENCE = Script("fence", "")
 FORGET = Script("forget", _COMMON)
+INCOMPRESSIBLE = Script("incompressible", _COMMON)
 LIMIT = Script("limit", _COMMON)
 LIMIT_PACKED = Script("limit_packed", _COMMON)
 MEASURE = Script("measure", _COMMON)
@@ -72,6 +72,7 @@ STAGE_DROPPED = Script("stage_dropped", _STAGING)
 STAGE_DROPPED_FORCED = Script("stage_dropped", _STAGING, allow_oom=True)
 STAGE_FORCED = Script("stage", _STAGING, allow_oom=True)
 TIMETABLE_DECLARE = Script("timetable_declare", _COMMON)
+TIMETABLE_EXAMINED = Script("timetable_examined", _COMMON)
 TIMETABLE_PACK = Script("timetable_pack", _COMMON)
 TIMETABLE_PUT = Script("timetable_put", _COMMON)
 TIMETABLE_PUT_FORCED = Script("timetable_put", _COMMON, allow_oom=True)
@@ -87,9 +88,9 @@ _ALL = (
     COMPACT,
     DECLARE,
     DISCARD,
-    EXAMINED,
     FENCE,
     FORGET,
+    INCOMPRESSIBLE,
     LIMIT,
     LIMIT_PACKED,
     MEASURE,
@@ -113,6 +114,7 @@ _ALL = (
     STAGE_DROPPED_FORCED,
     STAGE_FORCED,
     TIMETABLE_DECLARE,
+    TIMETABLE_EXAMINED,
     TIMETABLE_PACK,
     TIMETABLE_PUT,
     TIMETABLE_PUT_FORCED,

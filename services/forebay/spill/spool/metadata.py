@@ -7,6 +7,7 @@ These fields of `meta` concern packed streams:
   stream of dropped entries has that prefix in `N:kind`.
 - `N:blocks`, `N:stored`: the length of the stream, and the size of its blocks.
 - `N:removed`: the positions of the entries that were dropped or moved, as ranges: `1-500 502-502`.
+- `N:incompressible`: a job has found that packing the segment frees too little. Earlier releases ignore it.
 - `reader`: the lease whose holder can read blocks. A job packs only while this equals `lease`, and has not expired.
 - `header`: the size of the header from which the holder can rebuild an entry, or 0.
 - `name`: the name by which users know the backlog.
@@ -54,6 +55,7 @@ class Segment:
     bytes: int
     closed: bool
     packing: Packing | None = None
+    incompressible: bool = False
 
     @property
     def length(self) -> int:
@@ -211,7 +213,7 @@ class SpoolMetadata:
     def packable(self) -> list[Segment]:
         """The segments that a compaction could still pack."""
         segments = [self.splittable, *self.queues[Kind.BACKLOG], *self.queues[Kind.DEFERRED]]
-        return [each for each in segments if each and not each.packing]
+        return [each for each in segments if each and not (each.packing or each.incompressible)]
 
     @property
     def packable_bytes(self) -> int:
@@ -313,7 +315,8 @@ def _segment(fields: dict[bytes, bytes], number: bytes, kind: Kind, *, closed: b
     opened = fields[number + b":opened"]
     entries, size = (int(fields[number + name]) for name in (b":entries", b":bytes"))
     packing = _packing(fields, number) if opened.startswith(PACKED) else None
-    return Segment(int(number), kind, int(opened.removeprefix(PACKED)), entries, size, closed, packing)
+    incompressible = number + b":incompressible" in fields
+    return Segment(int(number), kind, int(opened.removeprefix(PACKED)), entries, size, closed, packing, incompressible)
 
 
 def _packing(fields: dict[bytes, bytes], number: bytes) -> Packing:
