@@ -109,7 +109,7 @@ spec:
     conduit:
       name: plant
       subscription: readings
-      create: {uri: "/plant/**"}
+      create: {uri: "/plant/**", maxStoredBytes: 32MiB}
   destination:
     store: {name: main, queue: readings}
 ---

@@ -30,7 +30,7 @@ spec:
     conduit:
       name: gateway
       subscription: ingest
-      create: {uri: /plant/**}
+      create: {uri: /plant/**, maxStoredBytes: 32MiB}
   destination:
     store: {name: plant, address: readings}
 ---

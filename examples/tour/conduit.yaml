@@ -14,7 +14,7 @@ metadata:
   name: devices
 spec:
   source:
-    conduit: {name: plant, subscription: orders, create: {uri: /orders/**}}
+    conduit: {name: plant, subscription: orders, create: {uri: /orders/**, maxStoredBytes: 32MiB}}
   destination:
     store: {name: shop}
   memory: 128MiB

@@ -164,13 +164,16 @@ async def test_a_durable_subscription_is_created_read_and_deleted(example):
         await wait_for_recovery(client)
     early = await example.conduit("pub", "/plant/a", "zero", "--durable", "--wait", "0.1", status=1)
     assert "no durable subscription" in early.err
-    await example.conduit("subscriptions", "create", "archive", "/plant/**", "--max-bytes", "1MiB")
+    await example.conduit(
+        "subscriptions", "create", "archive", "/plant/**", "--max-bytes", "1MiB", "--max-stored-bytes", "2MiB"
+    )
     published = await example.conduit("pub", "/plant/a", "one", "\x1btwo", "three", "--durable", "-o", "json")
     assert (published.json()["accepted"], published.json()["unmatched"]) == (3, 0)
     read = await example.conduit("sub", "/plant/**", "--durable", "archive", "--limit", "2", "--raw")
     assert read.out == "one\n\x1btwo\n"
     [listed] = (await example.conduit("subscriptions", "list", "-o", "json")).json()
     assert (listed["name"], listed["samples"], listed["max_bytes"]) == ("archive", 1, 1 << 20)
+    assert 0 < listed["stored_bytes"] < listed["max_stored_bytes"] == 2 << 20
     assert "its 1 sample." in (await example.conduit("subscriptions", "delete", "archive")).err
 
 
