@@ -403,8 +403,8 @@ async def test_a_subscription_that_may_drop_samples_does_not_wait_for_redis_to_r
     await (await unstored_sample(await outside(press.locator), valkey))
 
 
-async def restore(valkey, press, change=lambda value: value):
-    stored = json.loads(FIXTURE.read_text())
+async def restore(valkey, press, change=lambda value: value, fixture=FIXTURE):
+    stored = json.loads(fixture.read_text())
     for command in stored["commands"]:
         await valkey.command(*(change(each.encode("latin-1")) for each in command))
     press.uids["ConduitNode/press"] = stored["uid"]
@@ -421,6 +421,21 @@ async def test_format_version_1_restores_subscriptions_and_retained_samples(make
     assert (status.max_samples, status.overflow, status.dropped) == (4, pb.OVERFLOW_DROP_OLDEST, 1)
     late = await (await attach(press)).subscribe("/map", history=5)
     assert list((await anext(late)).samples) == [b"north", b"south"]
+
+
+async def test_format_version_1_1_restores_a_packed_subscription(make_node, valkey):
+    press = make_node(redis=valkey.url)
+    stored = await restore(valkey, press, fixture=FIXTURE.with_name("conduit-durable-v1.1.json"))
+    expected = [(position, sample.encode()) for position, sample in stored["samples"]]
+    async with press.client() as client:
+        assert await peek(client, len(expected)) == expected
+        status = await client.subscription("archive")
+    assert (status.samples, status.max_samples, status.max_stored_bytes, status.dropped) == (
+        len(expected),
+        0,
+        50_000,
+        0,
+    )
 
 
 async def test_subscription_in_an_unknown_format_is_untouched_and_can_be_deleted(make_node, valkey):

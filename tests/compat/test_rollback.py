@@ -1,0 +1,139 @@
+"""The ways back to an older release that the manual describes, with that release's own code."""
+
+import asyncio
+import subprocess
+import sys
+
+import pytest
+
+from compat import released_code
+from forebay.client.conduitservice import ServiceError
+from forebay.runtime.errors import UnimplementedError
+from integration.conduit.service.waiting import wait_for_recovery
+from integration.outfeed_service.test_packed_backlogs import COUNT, pack_backlog
+from integration.outfeed_service.waiting import ids
+from support.common.environment import FOREBAY
+from support.common.eventually import eventually
+from support.conduit.readings import consume, pack_node, readings
+from support.conduit.server import ConduitProcess
+from support.outfeed.corpus import synthetic
+from support.outfeed.server import OutfeedServer
+from support.peers.recording_peer import RecordingPeer
+from support.peers.valkey import run_valkey
+
+pytestmark = pytest.mark.slow
+
+RELEASE_0_6, RELEASE_0_7 = "7d82d7c8", "22df7d3c"
+URI = "/plant/press"
+JOB = """
+import sys
+from forebay_spark.compaction import compaction, owners, rewriter, spill_location
+code, uid, url = sys.argv[1:]
+assert owners.__file__.startswith(code)
+location = spill_location.SpillLocation("conduitnode", uid, url)
+task = rewriter.CompactionTask(location, compaction.CompactionLimits(max_bytes=1), 10_000_000)
+assert not any(stats.failed for stats in owners.compact_owners(task, owners.seal_owners(task)))
+"""
+
+
+@pytest.fixture
+async def valkey():
+    async with run_valkey() as server:
+        yield server
+
+
+@pytest.fixture
+async def node(tmp_path, valkey):
+    node = ConduitProcess(tmp_path, "press", valkey.url)
+    await node.start()
+    yield node
+    await node.close()
+
+
+@pytest.fixture
+def start_release(tmp_path, monkeypatch):
+    """Return a function that starts a service with a release's code, which later commands use too."""
+
+    async def start(service, commit):
+        code = released_code.extract(commit, tmp_path / commit, "services", "spark")
+        monkeypatch.setenv("PYTHONPATH", f"{code / 'services'}:{code / 'spark'}")
+        with monkeypatch.context() as patch:
+            patch.setattr(service, "_command", True)
+            await service.start()
+        return code
+
+    return start
+
+
+async def run(*command):
+    await asyncio.to_thread(subprocess.run, command, check=True)
+
+
+async def publish(client, samples):
+    async with client.attach("test") as attachment:
+        await (await attachment.publisher(URI)).deliver(samples, durable=True)
+
+
+@pytest.mark.parametrize("is_killed", [False, True])
+async def test_release_0_7_refuses_only_packed_or_limited_subscriptions(node, valkey, start_release, is_killed):
+    async with node.client() as client:
+        await wait_for_recovery(client)
+        await client.create_subscription("packed", URI)
+        await client.create_subscription("consumed", URI)
+        await publish(client, readings(300))
+        await pack_node(node, valkey.url)
+        assert await consume(client, 300, "consumed") == readings(300)
+        await client.create_subscription("plain", URI)
+        await client.create_subscription("limited", URI, max_stored_bytes=1 << 20)
+        await publish(client, readings(5, 300))
+    await (node.kill() if is_killed else node.stop())
+
+    code = await start_release(node, RELEASE_0_7)
+    async with node.client() as client:
+        await wait_for_recovery(client)
+        for name in ("plain", "consumed"):
+            assert await consume(client, 5, name) == readings(5, 300)
+        for name in ("packed", "limited"):
+            with pytest.raises(ServiceError, match="run the release that wrote it"):
+                async with client.consume(name, timeout=0):
+                    pass
+        assert is_killed or "version 1.1" in (await client.subscription("packed")).problem
+        with pytest.raises(UnimplementedError, match="ignored max_stored_bytes"):
+            await client.create_subscription("plain", URI, max_stored_bytes=1 << 20)
+    await node.stop()
+
+    await node.start()
+    async with node.client() as client:
+        await wait_for_recovery(client)
+        assert await consume(client, 5, "limited") == readings(5, 300)
+        await run(sys.executable, "-c", JOB, code, node.uids["ConduitNode/press"], valkey.url)
+        assert await consume(client, 305, "packed") == readings(305)
+
+
+async def test_the_job_does_not_pack_for_a_node_that_has_returned_to_release_0_7(node, valkey, start_release):
+    async with node.client() as client:
+        await wait_for_recovery(client)
+        await client.create_subscription("archive", URI)
+    await node.stop()
+    await start_release(node, RELEASE_0_7)
+    async with node.client() as client:
+        await wait_for_recovery(client)
+        await publish(client, readings(300))
+        assert (await pack_node(node, valkey.url)).skipped == {"no-running-service": 300}
+        assert await consume(client, 300) == readings(300)
+
+
+async def test_release_0_6_delivers_an_outfeeds_packed_backlog_after_a_purge(tmp_path, valkey, start_release):
+    outfeed, peer = OutfeedServer(tmp_path, valkey.url, command=True), RecordingPeer()
+    await peer.start()
+    try:
+        await pack_backlog(outfeed, peer, valkey)
+        await outfeed.stop()
+        await run(FOREBAY, "spill", "purge", "outfeed", outfeed.uids[f"Outfeed/{outfeed.name}"], "--url", valkey.url)
+        await peer.start()
+        await start_release(outfeed, RELEASE_0_6)
+        await eventually(lambda: len(peer.articles) == COUNT)
+        assert (peer.articles.keys(), peer.repeats) == (set(ids(synthetic(COUNT, 100))), [])
+    finally:
+        await outfeed.close()
+        await peer.stop()
