@@ -82,4 +82,6 @@ def check_jobs_continue(table):
     assert (positions(table), streamed(), len(committed_files(table.root))) == ([0, 3, 4], 3, 1)
     assert open_ledger(table).progress == ledger.progress
     log = [file for file in Path(table.root.path, "_delta_log").rglob("[0-9]*") if file.is_file()]
-    assert len({file.name[:20] for file in log}) <= 2, log
+    expired = {file.name[:20] for file in log if file.stat().st_mtime < time.time() - DAY}
+    assert len(expired) <= 1, log  # the state at the start of the retention
+    assert not [file for file in log if b'"DELETE"' in file.read_bytes()]

@@ -14,6 +14,7 @@ from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.delta.rewrites import Replacement, Rewrite, in_waves
 from forebay_spark.archive.destination import Count, Destination
 from forebay_spark.archive.files import open_parquet, verify_files
+from forebay_spark.archive.maintenance.log_cleanup import VACUUM_SECONDS
 from forebay_spark.archive.maintenance.repair import repair_statistics
 from forebay_spark.archive.maintenance.vacuum import Vacuum
 from forebay_spark.archive.parts import small_neighbors
@@ -24,7 +25,6 @@ from forebay_spark.archive.tasks import MergeTask
 if TYPE_CHECKING:
     from forebay_spark.runtime.locations import Location
 
-VACUUM_SECONDS = 3600.0
 ALWAYS_MERGED_BYTES = 256 << 10
 
 

@@ -1,11 +1,15 @@
 """Deletes the expired versions from a Delta table's log. Their statistics and conditions quote deleted values.
 
-- Every retained version must stay readable, so the log is cut at a checkpoint that none of them precedes.
+- The last expired commit made the state that the table had when the retention began. That state and all later ones
+  must stay readable, so the log is cut at a checkpoint that none of them precedes.
+- The deadline for erased values comes first. If that cut would keep an erasure for more than one vacuum beyond the
+  retention, the oldest state is given up. For the same reason, the retention is not extended to midnight.
 - A checkpoint in several parts may be incomplete, so the log is not cut there. Each vacuum writes a whole one.
 - After `DROP FEATURE`, protected checkpoints hide the versions that needed the feature. The log is cut only beyond all
   of them, and commits are deleted before checkpoints. deltalake's own cleanup does neither.
 - A later checkpoint may share a sidecar file with an earlier one, and a checkpoint in progress has not named its own.
-  So a sidecar is deleted only if it is a day old, and no remaining checkpoint names it.
+  So a sidecar that no remaining checkpoint names is deleted with its own checkpoint, or else once it was a day old at
+  midnight UTC.
 """
 
 import json
@@ -20,12 +24,15 @@ import pyarrow.parquet as pq  # type: ignore[import-untyped]
 from deltalake import DeltaTable
 
 from forebay_spark.archive.delta.properties import cleans_log, log_retention, protected_version
-from forebay_spark.archive.table import COMMIT_NAME, LOG
+from forebay_spark.archive.table import COMMIT_NAME, LOG, read_entries
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import FileInfo, Storage
 
-SIDECAR_SECONDS = timedelta(days=1).total_seconds()
+VACUUM_SECONDS = 3600.0
+"""The time between two vacuums of a continuous job."""
+_DAY = timedelta(days=1).total_seconds()
 _VERSIONED = re.compile(r"\d{20}\.(json|crc|checkpoint\..+|\d{20}\.compacted\.json)")
+_STAGED = re.compile(r"\d{20}\.[0-9a-f-]{36}\.json")
 _WHOLE_CHECKPOINT = re.compile(r"\d{20}\.checkpoint\.(parquet|[0-9a-f-]{36}\.(json|parquet))")
 
 
@@ -36,24 +43,57 @@ def clean_log(storage: Storage, root: Location, table: DeltaTable, stopping: Cal
     listed = storage.files(root / LOG)
     limit = time.time() - log_retention(table).total_seconds()
     files = [file for file in listed if file.location.parent == root / LOG and _VERSIONED.fullmatch(file.location.name)]
-    first = _first_kept_version(files, limit, table.version())
-    if first < protected_version(table):
+    first = _first_kept_version(storage, files, limit, table.version())
+    if not first or first < protected_version(table):
         return
-    expired = [file.location for file in files if _version(file.location) < first]
+    expired = [file.location for file in listed if _is_expired(root / LOG, file.location, first)]
+    sidecars = [file for file in listed if file.location.parent == root / LOG / "_sidecars"]
     checkpoints = [file.location for file in files if _version(file.location) >= first and _is_whole(file.location)]
-    old = (file.location for file in listed if file.modified < min(limit, time.time() - SIDECAR_SECONDS))
-    sidecars = _unused_sidecars(storage, [file for file in old if file.parent == root / LOG / "_sidecars"], checkpoints)
-    for file in (*sorted(expired, key=lambda file: ".checkpoint." in file.name), *sidecars):
+    unused = _unused_sidecars(storage, _old_sidecars(storage, sidecars, expired), checkpoints)
+    for file in (*sorted(expired, key=lambda file: ".checkpoint." in file.name), *unused):
         if stopping():
             return
         storage.delete(file)
 
 
-def _first_kept_version(files: Sequence[FileInfo], limit: float, latest: int) -> int:
-    recent = (file.location for file in files if file.modified >= limit and COMMIT_NAME.fullmatch(file.location.name))
-    retained = min([latest, *map(_version, recent)])
-    checkpoints = (_version(file.location) for file in files if _is_whole(file.location))
-    return max((version for version in checkpoints if version <= retained), default=0)
+def _first_kept_version(storage: Storage, files: Sequence[FileInfo], limit: float, latest: int) -> int:
+    commits = {_version(file.location): file for file in files if COMMIT_NAME.fullmatch(file.location.name)}
+    first_recent = min([latest + 1, *(version for version, file in commits.items() if file.modified >= limit)])
+    checkpoints = {_version(file.location) for file in files if _is_whole(file.location)}
+    first = max((version for version in checkpoints if version < first_recent), default=0)
+    if first_recent > latest or first_recent not in checkpoints:
+        return first
+    kept = (file for version, file in commits.items() if first <= version < first_recent)
+    overdue = (file.location for file in kept if file.modified < limit - VACUUM_SECONDS)
+    return first_recent if any(_exposes_erased_values(storage, commit, first) for commit in overdue) else first
+
+
+def _exposes_erased_values(storage: Storage, commit: Location, first: int) -> bool:
+    """Return whether a log that begins at a version has a commit's condition, or statistics of its removed rows."""
+    for entry in read_entries(storage, commit, b"{"):
+        parameters = (entry.get("commitInfo") or {}).get("operationParameters") or {}
+        removal = entry.get("remove") or {}
+        if parameters.get("predicate") not in (None, "[]"):
+            return True
+        if removal.get("dataChange") and (_version(commit) > first or removal.get("stats")):
+            return True
+    return False
+
+
+def _is_expired(log: Location, file: Location, first: int) -> bool:
+    if file.parent == log / "_staged_commits" and _STAGED.fullmatch(file.name):
+        return _version(file) <= first
+    if file.parent != log or not _VERSIONED.fullmatch(file.name):
+        return False
+    return _version(file) <= first if file.name.endswith(".compacted.json") else _version(file) < first
+
+
+def _old_sidecars(storage: Storage, sidecars: Sequence[FileInfo], expired: Sequence[Location]) -> list[Location]:
+    """Return the sidecars that cannot belong to a checkpoint in progress."""
+    yesterday = (time.time() // _DAY - 1) * _DAY
+    recent = [file.location for file in sidecars if file.modified >= yesterday]
+    doubtful = set(_unused_sidecars(storage, recent, list(filter(_is_whole, expired))))
+    return [file.location for file in sidecars if file.location not in doubtful]
 
 
 def _unused_sidecars(storage: Storage, sidecars: list[Location], checkpoints: Sequence[Location]) -> list[Location]:

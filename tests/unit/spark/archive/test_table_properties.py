@@ -1,6 +1,7 @@
 """The jobs honor the properties and features that a table's owner sets with another engine."""
 
 import json
+import os
 import tarfile
 import time
 from datetime import timedelta
@@ -17,6 +18,7 @@ from forebay_spark.archive.delta.properties import LOG_RETENTION_PROPERTY, RETEN
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.maintenance.log_cleanup import clean_log
 from forebay_spark.archive.progress import ArchiveError
+from forebay_spark.archive.table import table_files
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import DAY
 from support.spark.archives import committed_files, delta_table
@@ -184,21 +186,86 @@ def test_log_is_cut_only_at_a_whole_checkpoint_before_every_retained_version(tab
     delta_table(tmp_path).load_as_version(retained)
 
 
+def pass_time(table, **duration):
+    for file in Path(table.root.path).rglob("*"):
+        os.utime(file, (file.stat().st_mtime - timedelta(**duration).total_seconds(),) * 2)
+
+
+def is_in_log(table, value):
+    texts = (
+        file.read_text() if file.suffix == ".json" else str(pq.read_table(file).to_pylist()) for file in log_of(table)
+    )
+    return any(value in text for text in texts)
+
+
+def test_state_of_an_idle_table_can_be_restored_after_its_next_change(table):
+    maintain(table)
+    idle = delta_table(table.root).version()
+    pass_time(table, days=40)
+    removal = {"path": table_files(delta_table(table.root), table.root)[0].logged_path, "dataChange": True}
+    commit_entries(table, {"remove": removal | {"deletionTimestamp": int(time.time() * 1000)}})
+    maintain(table)
+    assert (first_version(table), positions(table)) == (idle, [])
+    delta_table(table.root).restore(idle)
+    assert positions(table) == [0, 1, 2, 3]
+
+
+@pytest.fixture
+def erased(table):
+    """The version that has deleted a row with the address `secret`. It is the latest."""
+    commit_rows(table, open_ledger(table), [4], address="secret")
+    maintain(table)
+    delete_rows(table.root, "address = 'secret'")
+    return delta_table(table.root).version()
+
+
+def test_hourly_vacuums_keep_every_state_and_the_deadline_of_an_erasure(table, erased):
+    pass_time(table, minutes=59)
+    maintain(table)
+    pass_time(table, days=30, minutes=-30)
+    maintain(table)
+    delta_table(table.root).load_as_version(erased)
+    assert is_in_log(table, "secret")
+    pass_time(table, hours=1)
+    maintain(table)
+    assert not is_in_log(table, "secret")
+
+
+@pytest.mark.parametrize("has_condition", [True, False])
+def test_overdue_erasure_leaves_the_log_of_an_idle_table_at_the_next_vacuum(table, erased, has_condition):
+    if not has_condition:  # as Trino logs it
+        commit = log_of(table)[-1]
+        commit.write_text(commit.read_text().partition("\n")[2])
+    pass_time(table, days=30, hours=2)
+    set_properties(table, {})
+    maintain(table)
+    assert not is_in_log(table, "secret")
+    assert positions(table) == [0, 1, 2, 3]
+
+
 def test_sidecars_checksums_and_compacted_commits_expire_with_their_versions(table, tmp_path):
     log = tmp_path / "_delta_log"
     kept = checkpoint(table)
     (log / "_sidecars").mkdir()
     shared, unused, recent = (log / "_sidecars" / f"{name}.parquet" for name in ("shared", "unused", "recent"))
     expired = [unused, log / f"{0:020}.crc", log / f"{0:020}.{1:020}.compacted.json"]
+    (log / "_staged_commits").mkdir()
+    expired += (
+        log / f"{kept:020}.{kept + 1:020}.compacted.json",
+        log / "_staged_commits" / f"{kept:020}.{'0' * 36}.json",
+    )
+    replaced = log / "_sidecars" / "replaced.parquet"
+    (log / f"{0:020}.checkpoint.{'0' * 36}.json").write_text(json.dumps({"sidecar": {"path": replaced.name}}))
     for file in (shared, *expired):
         file.touch()
     sidecar = {"sidecar": {"path": shared.name}}
     (log / f"{kept:020}.checkpoint.{'0' * 36}.json").write_text(json.dumps(sidecar))
     age(log.rglob("*"), 40)
     recent.touch()
+    replaced.touch()
     loaded = SimpleNamespace(version=lambda: kept, metadata=lambda: SimpleNamespace(configuration={}))
     clean_log(table.storage, table.root, loaded, lambda: False)
-    assert [file for file in (shared, recent, *expired) if file.exists()] == [shared, recent]
+    assert [file for file in (shared, recent, replaced, *expired) if file.exists()] == [shared, recent]
 
 
 @pytest.mark.parametrize(
