@@ -27,6 +27,7 @@ from forebay.runtime.s3.access import S3Access, unset_keys
 from forebay.runtime.s3.client import confirm_empty_listing, open_bucket
 from forebay.runtime.s3.clouds import CloudAccess
 from forebay.runtime.s3.errors import converted
+from forebay.runtime.s3.roles import POD_IDENTITY_REMEDY
 from forebay.runtime.s3.transfer import Upload, open_object, part_size
 from forebay.util.bucket_uris import is_azure_or_google
 
@@ -158,7 +159,7 @@ def _access(bucket_uri: str, environment: Mapping[str, str]) -> S3Access | Cloud
         return CloudAccess.from_environment(bucket_uri, environment)
     if unset := unset_keys(environment):
         where = "in the environment, or in the Secret that objectStorage.secretRef names"
-        raise ValueError(f"S3 needs credentials: set {' and '.join(unset)} {where}")
+        raise ValueError(f"S3 needs credentials: set {' and '.join(unset)} {where}. {POD_IDENTITY_REMEDY}")
     return S3Access.from_environment(environment)
 
 

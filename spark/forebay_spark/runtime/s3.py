@@ -63,5 +63,5 @@ def check_keys(environment: Mapping[str, str]) -> None:
     if unset := unset_keys(environment):
         raise OptionError(
             f"S3 needs credentials: set {' and '.join(unset)} in the environment, or in the Secret of a "
-            f"Compaction's spec.objectStorage; or choose a role with {roles.SOURCE}"
+            f"Compaction's spec.objectStorage; or choose a role with {roles.SOURCE}. {roles.POD_IDENTITY_REMEDY}"
         )

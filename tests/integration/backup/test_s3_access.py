@@ -100,6 +100,15 @@ def test_no_role_is_used_unless_it_is_chosen(cloud, environment):
     assert (cloud.asked, set(cloud.used)) == ([], {("fixed", None)})
 
 
+def test_pod_with_eks_pod_identity_is_told_how_to_use_it(cloud, environment):
+    del environment["AWS_ROLE_ARN"], environment["AWS_WEB_IDENTITY_TOKEN_FILE"]
+    for choice in ({}, {"FOREBAY_S3_CREDENTIALS": "web-identity"}):
+        with pytest.raises(LocationError, match="EKS Pod Identity, set FOREBAY_S3_CREDENTIALS=container"):
+            BackupRepository(LOCATION, environment | choice)
+    BackupRepository(LOCATION, environment | {"FOREBAY_S3_CREDENTIALS": "container"}).backups()
+    assert cloud.asked
+
+
 def test_a_refused_role_is_reported_without_its_token(cloud, environment):
     cloud.refuses = True
     with pytest.raises(StorageError, match=r"check AWS_ROLE_ARN.*\(AccessDenied\)$"):

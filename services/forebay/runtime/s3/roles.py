@@ -23,6 +23,11 @@ VARIABLES = (
     *("AWS_CONTAINER_AUTHORIZATION_TOKEN", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"),
 )
 TIMEOUT = 15
+POD_IDENTITY_REMEDY = f"For EKS Pod Identity, set {SOURCE}={CONTAINER} in spec.pod.env"
+_EKS_REMEDIES = {
+    WEB_IDENTITY: f"give the pod's ServiceAccount a role. {POD_IDENTITY_REMEDY}",
+    CONTAINER: "give the pod's ServiceAccount a role with an EKS Pod Identity association",
+}
 
 Role = tuple[tuple[str, str], ...]
 """Those of `VARIABLES` that are set, with their values."""
@@ -34,7 +39,7 @@ def check_role(role: Role) -> None:
     if (source := settings[SOURCE]) not in REQUIRED:
         raise ValueError(f"invalid {SOURCE} {source!r}: use {' or '.join(REQUIRED)}, or unset it to use fixed keys")
     if unset := [name for name in REQUIRED[source] if name not in settings]:
-        raise ValueError(f"{SOURCE} is {source}: set {' and '.join(unset)}, or give the pod's ServiceAccount a role")
+        raise ValueError(f"{SOURCE} is {source}: set {' and '.join(unset)}, or {_EKS_REMEDIES[source]}")
 
 
 def role_keys(role: Role, region: str) -> tuple[str, str, str]:
