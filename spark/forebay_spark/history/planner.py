@@ -8,6 +8,7 @@ from typing import NamedTuple, TypeVar
 import pyarrow as pa  # type: ignore[import-untyped]
 
 from forebay_spark.archive.frontiers import Frontier
+from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.archive.reading import check_queues
 from forebay_spark.archive.schemas.rows import TableRows
 from forebay_spark.archive.schemas.settings import TableOptions
@@ -84,6 +85,7 @@ class Planner:
         self._known_queues = self._snapshot.archived_queues()
         self._horizons = Horizons(settings.max_archive_delay.total_seconds())
         self._last_messages = LastMessages(self._snapshot, tails, self._refresh)
+        self._observed: dict[Series, Tail] = {}
         self.lag = 0
         """About how many messages follow the last batch."""
         self.awaited: Frontier | None = None
@@ -115,6 +117,16 @@ class Planner:
             return replace(end, cuts=self._cuts(self._locate(start, end)), last_times=last_times)
 
         return self._latest(plan)
+
+    def are_queues_unchanged(self, start: Offset) -> bool:
+        """Return whether the Stores prove that no known queue has a new message. This does not access the table."""
+        archived = {series for queue in self._queues() for series in archived_series(self._snapshot, queue)}
+        if self.lag or not archived <= self._observed.keys():
+            return False
+        try:
+            return self._tails.observe(self._snapshot, self._queues(), start) == self._observed
+        except (ArchiveError, OptionError):  # the latest version may explain it
+            return False
 
     def tasks(self, start: Offset, end: Offset) -> list[Task]:
         """Return the tasks of a batch. They read the latest version, so a repeated batch has no deleted row."""
@@ -158,6 +170,7 @@ class Planner:
         tails: dict[Series, Tail] = {}
         if self._settings.stores:
             tails = self._tails.observe(self._snapshot, self._queues(), start)
+            self._observed = tails
             self._refresh()  # whatever had left a queue by then is in this version
         unread = {}
         for queue in self._queues():

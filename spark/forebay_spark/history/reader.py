@@ -24,7 +24,10 @@ log = logging.getLogger(__name__)
 Json = dict[str, Any]
 
 IDLE_SECONDS = 0.2
-"""Time between two looks that find nothing. By default, Spark would list the table's log every 10 ms."""
+"""Time between two looks that find nothing. By default, Spark would look every 10 ms."""
+MAX_IDLE_SECONDS = 3.0
+"""Object storage bills each request, so the time between two looks at a table there grows up to this."""
+BACKOFF_FACTOR = 1.5
 WAITING_FACTOR = 5
 """A look at rows that must wait also reads their files, so it is repeated less often."""
 
@@ -40,6 +43,8 @@ class TableReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         self._available_now = False
         self._limits: Mapping[Series, int] | None = None
         self._next_look = 0.0
+        self._next_table_look = 0.0
+        self._table_pause = IDLE_SECONDS
 
     def initialOffset(self) -> Json:
         """Return a constant: Spark asks again if it has to repeat the first batch."""
@@ -59,6 +64,9 @@ class TableReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         last = Offset.from_json(start)
         if not last.ends:
             last = replace(last, since=self._settings.since)
+        if time.monotonic() < self._next_table_look and self._planner().are_queues_unchanged(last):
+            self._next_look = time.monotonic() + IDLE_SECONDS
+            return start
         if self._available_now and self._limits is None:
             self._limits = self._planner().available(last)
         max_rows = limit.max_rows if isinstance(limit, ReadMaxRows) else None
@@ -73,7 +81,7 @@ class TableReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
                     awaited.queue,
                     awaited.store,
                 )
-            self._next_look = time.monotonic() + IDLE_SECONDS * (WAITING_FACTOR if awaited else 1)
+            self._back_off(IDLE_SECONDS * (WAITING_FACTOR if awaited else 1))
             return start
         return end.to_json()
 
@@ -86,6 +94,9 @@ class TableReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
 
     def partitions(self, start: Json, end: Json) -> Sequence[InputPartition]:
         """Plan the tasks of a batch. Spark also runs batches without data, for its state."""
+        self._table_pause = IDLE_SECONDS  # also if another source has the data, which a long pause would delay
+        self._next_look = min(self._next_look, time.monotonic() + IDLE_SECONDS * WAITING_FACTOR)
+        self._next_table_look = 0.0
         return [] if start == end else self._planner().tasks(Offset.from_json(start), Offset.from_json(end))
 
     def read(self, partition: InputPartition | None) -> Iterator[pa.RecordBatch]:
@@ -96,6 +107,18 @@ class TableReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
     def stop(self) -> None:
         """Disconnect."""
         self._tails.close()
+
+    def _back_off(self, pause: float) -> None:
+        """Schedule the look after one that found nothing. Stores are always asked again after `pause`."""
+        now = time.monotonic()
+        self._next_look = now + pause
+        if self._settings.root.is_local:
+            return
+        if self._settings.stores:
+            self._next_table_look = now + self._table_pause
+        else:  # skipping a look instead would make `processAllAvailable` return too early
+            self._next_look = now + max(pause, self._table_pause)
+        self._table_pause = min(self._table_pause * BACKOFF_FACTOR, MAX_IDLE_SECONDS)
 
     def _planner(self) -> Planner:
         """Open the table on first use, because Spark also creates readers only to send them to the executors."""

@@ -3,6 +3,7 @@
 import json
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import NamedTuple, Self
 
 import pyarrow as pa  # type: ignore[import-untyped]
@@ -21,7 +22,7 @@ from forebay_spark.history.file_index import FileIndex
 from forebay_spark.history.offsets import Series
 from forebay_spark.history.pieces import Piece, PieceReader
 from forebay_spark.runtime.locations import Location
-from forebay_spark.storage import ArrowFiles, arrow_files, delta_location, open_storage
+from forebay_spark.storage import ArrowFiles, Storage, arrow_files, delta_location, open_storage
 
 MAX_FOLLOWED_VERSIONS = 100
 """More new versions than this take longer to read than the list of all files."""
@@ -65,7 +66,7 @@ class Snapshot:
         return table_schema(self.table)
 
     def refresh(self, access: TableAccess) -> bool:
-        """Load the latest version, and return whether it is another."""
+        """Load the latest version, and return whether it is another. This needs the driver."""
         before = self._commit
         has_advanced = self._advance(access)
         if not has_advanced:
@@ -101,7 +102,7 @@ class Snapshot:
     def archived_queues(self) -> set[str]:
         """Return the queues that the archive has opened, also those without rows. This needs the driver."""
         root = self.access.root
-        return {*self._files().queues(), *open_storage(None, root).directories(root / WORK)}
+        return {*self._files().queues(), *self._storage.prefixes(root / WORK)}
 
     def record(self, queue: str) -> Record:
         """Return how far the archive has read a queue in each Store. This needs the driver."""
@@ -109,18 +110,23 @@ class Snapshot:
             root = self.access.root
             with delta_errors(f"read the table {root}"):
                 number = record_number(self.table, queue)
-            self._records[queue] = read_record(open_storage(None, root), QueueLayout(root, queue), number)
+            self._records[queue] = read_record(self._storage, QueueLayout(root, queue), number)
         return self._records[queue]
 
     def frontiers(self) -> list[Frontier]:
         """Return the present frontiers, which hold for the versions that are loaded later. This needs the driver."""
-        return list(read_frontiers(open_storage(None, self.access.root), self.access.root))
+        return list(read_frontiers(self._storage, self.access.root))
 
     def replay_marks(self) -> ReplayMarks:
         """Return the marks of the table's own replays. This needs the driver."""
         if not self._marks.key:
-            self._marks = read_marks(open_storage(None, self.access.root), self.access.root)
+            self._marks = read_marks(self._storage, self.access.root)
         return self._marks
+
+    @cached_property
+    def _storage(self) -> Storage:
+        """Opened once, because that lists a page of the table's files. It renews its own credentials."""
+        return open_storage(None, self.access.root)
 
     def _open(self, access: TableAccess) -> None:
         options = local_options(access.options)
@@ -142,8 +148,12 @@ class Snapshot:
 
         A table that is restored or created again reuses its versions, which deltalake does not notice.
         """
+        # A cleanup deletes the oldest commits first. In this order, a deleted successor is not taken for an absent one.
+        has_successor = self._storage.version(commit_file(access.root, self._commit.version + 1)) is not None
         if access != self.access or self._find_commit(self._commit.version) != self._commit:  # credentials may expire
             return False
+        if not has_successor and self._commit.size is not None:
+            return True  # without a listing, which costs about ten times as much
         with delta_errors(f"read the table {access.root}"):
             self.table.update_incremental()
         if self.table.version() != self._commit.version:

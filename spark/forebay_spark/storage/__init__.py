@@ -5,7 +5,13 @@ from typing import TYPE_CHECKING
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage.base import ConflictError, FileInfo, Storage, UnfencedError
 from forebay_spark.storage.clients import ArrowFiles, arrow_files, delta_location, s3_access
-from forebay_spark.storage.cloud import CloudStorage, check_connector, check_parquet_output, is_served_by_connector
+from forebay_spark.storage.cloud import (
+    CloudStorage,
+    check_connector,
+    check_parquet_output,
+    is_served_by_connector,
+    lacks_connector,
+)
 from forebay_spark.storage.hadoop import HadoopStorage
 from forebay_spark.storage.local import LocalStorage
 from forebay_spark.storage.s3 import S3Storage
@@ -24,6 +30,7 @@ __all__ = [
     "check_connector",
     "check_parquet_output",
     "delta_location",
+    "lacks_connector",
     "open_storage",
 ]
 

@@ -54,6 +54,10 @@ class Storage(ABC):
     def directories(self, directory: Location) -> list[str]:
         """Return the sorted names of the directories in a directory, without listing their contents."""
 
+    def prefixes(self, directory: Location) -> list[str]:
+        """Like `directories`, in a single listing. It may include directories whose last file was deleted."""
+        return self.directories(directory)
+
     @abstractmethod
     def read(self, file: Location) -> bytes:
         """Return the contents of a small file. Raises `FileNotFoundError`."""

@@ -35,8 +35,12 @@ class CloudStorage(S3Storage):
 
     def directories(self, directory: Location) -> list[str]:
         """List the common prefixes that have a file."""
-        names = super().directories(directory)
+        names = self.prefixes(directory)
         return [name for name in names if self.is_directory(directory / name)] if is_azure(directory.uri) else names
+
+    def prefixes(self, directory: Location) -> list[str]:
+        """List all common prefixes. Looking for a file in each would list up to 5,000 of its names."""
+        return super().directories(directory)
 
     def move(self, source: Location, target: Location) -> None:
         """Raise `OptionError`."""
@@ -65,9 +69,14 @@ def is_served_by_connector(spark: "SparkSession | None", location: Location) -> 
         return True
 
 
+def lacks_connector(spark: "SparkSession", location: Location) -> bool:
+    """Return whether a location is on Azure or Google, and Spark's own reader has no connector for it."""
+    return location.is_azure_or_google and not has_connector(spark, location)
+
+
 def check_connector(spark: "SparkSession", location: Location, purpose: str) -> None:
     """Raise `OptionError` if Spark's own reader lacks the connector for a location on Azure or Google."""
-    if location.is_azure_or_google and not has_connector(spark, location):
+    if lacks_connector(spark, location):
         library = "hadoop-azure" if is_azure(location.uri) else "hadoop-gcp (before Hadoop 3.5, gcs-connector)"
         raise OptionError(
             f"{purpose} needs Spark's own connector for {location.file_system}: add {library} to Spark's JARs, "
