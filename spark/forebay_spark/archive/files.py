@@ -3,7 +3,7 @@
 import os
 import re
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from datetime import date
@@ -15,6 +15,7 @@ import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 import pyarrow.parquet as pq  # type: ignore[import-untyped]
 
+from forebay_spark.archive.columns import conform, with_columns
 from forebay_spark.archive.progress import DATE_PREFIX, ArchiveError
 from forebay_spark.connector.pages import OPTIONAL_COLUMNS
 from forebay_spark.errors import UnsharedPathError
@@ -195,6 +196,16 @@ def read_batches(
         size = file.metadata.row_group(group)
         count = min(ROW_GROUP_BYTES * size.num_rows // (size.total_byte_size + 1) + 1, MAX_BATCH_ROWS)
         yield from file.iter_batches(count, [group], columns, use_threads=False)
+
+
+def read_columns(
+    file: pq.ParquetFile, schema: pa.Schema, partition: Mapping[str, object] | None = None
+) -> Iterator[pa.RecordBatch]:
+    """Yield a file's rows in a schema, with the values of its partition, and null in the columns that it lacks."""
+    names = {name.lower() for name in schema.names}
+    for rows in read_batches(file, [name for name in file.schema_arrow.names if name.lower() in names]):
+        constants = {name: pa.repeat(value, len(rows)) for name, value in (partition or {}).items()}
+        yield conform(with_columns(rows, constants), schema)
 
 
 def has_all_bodies(files: ArrowFiles, file_system: Any, location: Location) -> bool:

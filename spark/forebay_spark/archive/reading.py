@@ -2,16 +2,19 @@
 
 import json
 from collections import defaultdict
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from datetime import UTC, date, datetime, time, timedelta
+from functools import partial
 from typing import NamedTuple
 
+import pyarrow as pa  # type: ignore[import-untyped]
 from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as sql
 from pyspark.sql.types import DateType, StructField, StructType
 
 from forebay_spark.archive.columns import TABLE_SCHEMA, optional_fields
 from forebay_spark.archive.delta.protocol import quoted
+from forebay_spark.archive.files import open_parquet, read_columns
 from forebay_spark.archive.parts import Part, current_parts, find_parts
 from forebay_spark.archive.progress import (
     DATE_PREFIX,
@@ -31,12 +34,13 @@ from forebay_spark.connector.schema import (
     PROPERTIES_TYPE,
     SCHEMA,
 )
-from forebay_spark.errors import OptionError
-from forebay_spark.runtime.locations import Location
-from forebay_spark.storage import Storage, check_connector, open_storage
+from forebay_spark.errors import OptionError, StorageError
+from forebay_spark.runtime.locations import Location, missing_file_problem
+from forebay_spark.storage import ArrowFiles, Storage, arrow_files, lacks_connector, open_storage
 
 ARCHIVE_SCHEMA = StructType([*SCHEMA.fields, StructField("date", DateType())])
 READ_BATCH_BYTES = 32 << 20
+TASKS_PER_CORE = 4
 LISTING_ATTEMPTS = 10
 _READ_BATCH_ROWS = "spark.sql.parquet.columnarReaderBatchSize"
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
@@ -107,8 +111,6 @@ class Selection(NamedTuple):
         include_dead_letter: bool = False,
     ) -> DataFrame:
         """Return the rows in the time range. Call `open_storage` for the session first."""
-        check_connector(spark, self.root, "read_archive")
-        _limit_read_batches(spark, self.largest_body)
         schema = StructType([*self.schema])
         if include_properties:
             schema.add(self.properties_column, PROPERTIES_TYPE)
@@ -116,6 +118,17 @@ class Selection(NamedTuple):
             schema.add(self.mqtt_origin_column, MQTT_ORIGIN_TYPE)
         if include_dead_letter:
             schema.add(self.dead_letter_column, DEAD_LETTER_TYPE)
+        read = self._read_with_arrow if lacks_connector(spark, self.root) else self._read_with_hadoop
+        rows = read(spark, schema)
+        rows = rows.select(*map(quoted, schema.fieldNames()))
+        if self.times.start > -_UNBOUNDED:
+            rows = rows.where(sql.col("timestamp") >= sql.timestamp_micros(sql.lit(self.times.start)))
+        if self.times.end < _UNBOUNDED:
+            rows = rows.where(sql.col("timestamp") < sql.timestamp_micros(sql.lit(self.times.end)))
+        return rows
+
+    def _read_with_hadoop(self, spark: SparkSession, schema: StructType) -> DataFrame:
+        _limit_read_batches(spark, self.largest_body)
         usual = []
         others = defaultdict(list)
         for file in self.files:
@@ -129,12 +142,29 @@ class Selection(NamedTuple):
         for (queue, day), paths in others.items():
             partition = {"queue": sql.lit(queue or None), "date": sql.lit(None if day == date.min else day)}
             rows = rows.unionByName(spark.read.schema(schema).parquet(*paths).withColumns(partition))
-        rows = rows.select(*map(quoted, schema.fieldNames()))
-        if self.times.start > -_UNBOUNDED:
-            rows = rows.where(sql.col("timestamp") >= sql.timestamp_micros(sql.lit(self.times.start)))
-        if self.times.end < _UNBOUNDED:
-            rows = rows.where(sql.col("timestamp") < sql.timestamp_micros(sql.lit(self.times.end)))
         return rows
+
+    def _read_with_arrow(self, spark: SparkSession, schema: StructType) -> DataFrame:
+        schema = schema.toNullable()
+        columns = spark.createDataFrame([], schema).limit(0).toArrow().schema  # the same call in every Spark
+        tasks = min(len(self.files), spark.sparkContext.defaultParallelism * TASKS_PER_CORE) or 1
+        read = partial(_read_files, arrow_files(self.root), self.files, columns)
+        return spark.range(0, len(self.files), numPartitions=tasks).mapInArrow(read, schema)
+
+
+def _read_files(
+    access: ArrowFiles, files: Sequence[ArchiveFile], schema: pa.Schema, indexes: Iterable[pa.RecordBatch]
+) -> Iterator[pa.RecordBatch]:
+    """Yield the rows of the files with some indexes, in a task."""
+    file_system = access.open()
+    for file in (files[index] for batch in indexes for index in batch["id"].to_pylist()):
+        day = file.day or date.fromisoformat(file.location.parent.name.removeprefix(DATE_PREFIX))
+        partition = {"queue": file.queue or None, "date": None if day == date.min else day}
+        try:
+            with open_parquet(access, file_system, file.location) as parquet:
+                yield from read_columns(parquet, schema, partition)
+        except FileNotFoundError:
+            raise StorageError(missing_file_problem(str(file.location), on_driver=False)) from None
 
 
 def read_archive(

@@ -29,7 +29,7 @@ from forebay_spark.replay.receipts import Receipt
 from forebay_spark.replay.tasks import MESSAGE_COLUMNS, OUTCOME_SCHEMA, DroppedBodyError, Outcome, Replay
 from forebay_spark.runtime.locations import missing_file_problem
 from forebay_spark.runtime.result import JobResult
-from forebay_spark.storage import ArrowFiles, arrow_files, check_connector, open_storage
+from forebay_spark.storage import ArrowFiles, arrow_files, lacks_connector, open_storage
 
 log = logging.getLogger(__name__)
 
@@ -52,8 +52,6 @@ def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
     """Publish the selection, and return its size."""
     if options.since and options.until and options.since >= options.until:
         raise OptionError(f"--from {options.since} is not before --until {options.until}: swap or widen them")
-    if options.where is not None:
-        check_connector(spark, options.input, "--where")
     endpoint = StoreEndpoint(options.store, options.tls)
     replay = Replay(endpoint, _text("--run-id", options.run_id) or uuid4().hex, _target(options), options.rate)
     storage = open_storage(spark, options.input)
@@ -70,11 +68,12 @@ def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
         log.warning("the copies are not signed, so this archive would store them again: %s", error)
     # One task needs no coordination to keep a limit for all queues.
     tasks = 1 if options.rate else min(len({file.queue for file in selection.files}) or 1, MAX_TASKS)
-    if options.where is None and (files := _direct_access(spark, selection)):
+    files = _direct_access(spark, selection) if options.where is None or lacks_connector(spark, options.input) else None
+    if options.where is None and files:
         outcomes = _publish_files(spark, replay, selection, files, tasks)
     else:
-        check_connector(spark, options.input, "a replay from files with dropped bodies")
-        outcomes = _publish_rows(replay, _filter(spark, selection, options.where), tasks)
+        messages = _filter(spark, selection, options.where, has_bodies=files is not None)
+        outcomes = _publish_rows(replay, messages, tasks)
     totals = {"rows": sum(each.rows for each in outcomes), "bytes": sum(each.body_bytes for each in outcomes)}
     failures = [
         f"{each.queue}: {_problem(spark, each)}. To resume, repeat the replay with --run-id {replay.run_id}"
@@ -103,7 +102,7 @@ def _text(option: str, value: str | None) -> str:
 
 
 def _direct_access(spark: SparkSession, selection: Selection) -> ArrowFiles | None:
-    """Return the means to read the files with Arrow, or None if that takes Spark's own reader."""
+    """Return the means to read the files with Arrow, or None if only Hadoop can, or a body may be missing."""
     try:
         files = arrow_files(selection.root, spark, lasting=True)
     except OptionError:  # only Hadoop can reach the files
@@ -127,7 +126,7 @@ def _publish_files(
     return spark.sparkContext.parallelize(sorted(queues.items()), tasks).mapPartitions(publish).collect()
 
 
-def _filter(spark: SparkSession, selection: Selection, where: str | None) -> DataFrame:
+def _filter(spark: SparkSession, selection: Selection, where: str | None, *, has_bodies: bool) -> DataFrame:
     """Return the rows to publish. Raises `OptionError` or `DroppedBodyError`."""
     messages = selection.to_frame(spark, include_properties=True, include_mqtt_origin=True, include_dead_letter=True)
     try:
@@ -135,7 +134,7 @@ def _filter(spark: SparkSession, selection: Selection, where: str | None) -> Dat
     except AnalysisException as error:
         problem = str(error).strip().partition("\n")[0]
         raise OptionError(f"invalid --where {where!r}: {problem}") from None
-    if any(file.lacks_bodies for file in selection.files):
+    if not has_bodies and any(file.lacks_bodies for file in selection.files):
         for queue, position in messages.where("body is null").select("queue", "position").take(1):
             raise DroppedBodyError(queue, position)
     return messages.withColumns(

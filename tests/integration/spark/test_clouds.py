@@ -6,7 +6,8 @@ import random
 import re
 import time
 from contextlib import ExitStack
-from datetime import timedelta
+from datetime import date, timedelta
+from pathlib import Path
 from urllib.parse import parse_qs
 
 import pyarrow as pa
@@ -21,6 +22,7 @@ from forebay_spark.archive.maintenance.vacuum import Vacuum
 from forebay_spark.archive.table import open_table
 from forebay_spark.errors import OptionError, StorageError
 from forebay_spark.history.snapshot import Snapshot, TableAccess
+from forebay_spark.replay.tasks import DroppedBodyError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import ConflictError, UnfencedError, arrow_files, delta_location, open_storage
 from support.common.ports import free_port
@@ -118,10 +120,29 @@ def test_table_is_archived_filled_streamed_erased_vacuumed_and_replayed(spark, s
     assert run_job(spark, "replay", *replay).values["rows"] == 3
     assert sorted(store.bodies(copy.queue)) == kept
 
-    with pytest.raises(OptionError, match="--where needs Spark's own connector"):
-        run_job(spark, "replay", *replay, "--where", "id = 0")
-    with pytest.raises(OptionError, match="read_archive needs Spark's own connector"):
-        read_archive(spark, root)
+    in_spark_only = "id / 4 = 0.5 AND date_format(date, 'yyyy') LIKE '2___' AND queue LIKE 'größe a:%'"
+    assert run_job(spark, "replay", *replay, "--where", in_spark_only).values["rows"] == 1
+    assert sorted(store.bodies(copy.queue)) == sorted([*kept, kept[1]])
+
+
+@ON_GOOGLE
+def test_table_reads_the_same_without_a_connector_as_with_sparks_own_reader(spark, table, root):
+    table.publish({"id": 1, "lines": [{"sku": "a"}]}, headers={"user": "ann"})
+    table.archive("--schema", "id INT, lines ARRAY<STRUCT<sku: STRING>>")
+    table.publish({"id": 2, "lines": [{"sku": "b", "price": 1.5}], "at": "2026-03-01T12:00:00+01:00"})
+    schema = "lines ARRAY<STRUCT<sku: STRING, price: DECIMAL(5,2)>>, at TIMESTAMP"
+    table.archive("--schema", schema, "--drop-bodies")
+    storage = open_storage(None, root)
+    for file in filter(Path.is_file, table.path.rglob("*")):
+        storage.write(root / str(file.relative_to(table.path)), file.read_bytes())
+    local, remote = (read_archive(spark, each, include_properties=True) for each in (str(table.path), root))
+    assert (remote.schema, sorted(remote.collect())) == (local.schema, sorted(local.collect()))
+    assert read_archive(spark, root, until=date(2000, 1, 1)).collect() == []
+
+    replay = "--store", table.store.server.address, "--input", root, "--to-queue", table.queue
+    with pytest.raises(DroppedBodyError, match='--where "body is not null"'):
+        run_job(spark, "replay", *replay)
+    assert run_job(spark, "replay", *replay, "--where", "body is not null").values["rows"] == 1
 
 
 def test_file_of_several_parts_appears_when_it_is_closed(root):
