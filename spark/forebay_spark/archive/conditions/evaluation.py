@@ -2,7 +2,8 @@
 
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from functools import cache, partial
 from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
@@ -13,7 +14,8 @@ from deltalake import DeltaTable, QueryBuilder, write_deltalake
 from numpy.typing import NDArray
 
 from forebay_spark.archive.conditions.syntax import DATE, MALFORMED
-from forebay_spark.archive.conditions.text import prepare
+from forebay_spark.archive.conditions.text import find_unchecked, prepare
+from forebay_spark.archive.conditions.times import at_time
 from forebay_spark.archive.delta.actions import ENGINE
 from forebay_spark.archive.table import delta_errors
 from forebay_spark.errors import StorageError
@@ -37,6 +39,14 @@ class Deletion(NamedTuple):
     """The time of its commit. It does not apply to the messages that were received later."""
 
 
+class Doubts(NamedTuple):
+    """Why a valid condition may not mean what its author expects."""
+
+    unchecked: list[str]
+    """Its parts that are outside the checked language."""
+    orders_text_by_number: bool
+
+
 class ConditionError(StorageError):
     """The log does not state a condition exactly, or deltalake cannot evaluate it."""
 
@@ -48,7 +58,8 @@ def logged_deletion(commit: Mapping[str, Any], modified: float) -> Deletion:
         condition = condition or "true"
     else:
         condition = _spark_condition(condition)
-    return Deletion(condition, commit.get("timestamp") or int(modified * 1000))
+    committed = commit.get("timestamp") or int(modified * 1000)
+    return Deletion(at_time(condition, committed), committed)
 
 
 def _spark_condition(logged: Any) -> str:
@@ -70,32 +81,53 @@ def check_condition(schema: pa.Schema, condition: str) -> None:
     remaining_rows(pa.Table.from_pylist([{}], schema), condition)
 
 
-def remaining_rows(rows: pa.Table, condition: str) -> NDArray[np.bool_]:
+def find_doubts(schema: pa.Schema, condition: str) -> Doubts:
+    """Examine a condition without rows. Raises as `check_condition` does."""
+    with _engine(pa.Table.from_pylist([{}], schema)) as engine:
+        type_of = cache(partial(_type_of, engine))
+        prepared = prepare(condition, schema.names, type_of)
+        _matching_rows(engine, prepared)
+        textual = prepare(condition, schema.names, type_of, textual_order=True)
+        return Doubts(find_unchecked(condition, schema.names, type_of), prepared != textual)
+
+
+def remaining_rows(rows: pa.Table, condition: str, *, textual_order: bool = False) -> NDArray[np.bool_]:
     """Return whether each row stays. Raises `ConditionError` or `StorageError`.
 
     This is a query, because deltalake's `delete` ignores the text after a typing error, drops the fraction of a number
     that is compared with integers, and refuses maps and many functions.
     """
+    stays = np.ones(len(rows), np.bool_)
+    with _engine(rows) as engine:
+        type_of = cache(partial(_type_of, engine))
+        prepared = prepare(condition, rows.column_names, type_of, textual_order=textual_order)
+        stays[_matching_rows(engine, prepared)] = False
+    return stays
+
+
+@contextmanager
+def _engine(rows: pa.Table) -> Iterator[QueryBuilder]:
+    """Lend an engine that has the rows, and convert the errors of the block to `ConditionError`."""
     with TemporaryDirectory(prefix="forebay-") as directory:
         with delta_errors("examine the rows to delete"):
             write_deltalake(directory, rows.append_column(_INDEX, pa.array(np.arange(len(rows)))))
             engine = QueryBuilder().register(_SCRATCH, DeltaTable(directory))
         try:
-            prepared = prepare(condition, rows.column_names, cache(partial(_type_of, engine)))
-            # Unlike parentheses or a plain WHERE, CASE admits nothing but one whole expression. It would take any
-            # number but 0 for true, which OR refuses.
-            selection = f"CASE WHEN false OR {prepared} THEN {_INDEX} END IS NOT NULL"
-            with delta_errors("apply the condition"):
-                query = f"SELECT {_INDEX} FROM {_SCRATCH} WHERE {selection}"  # noqa: S608 - the caller's own SQL
-                matches = pa.table(engine.execute(query).read_all())
+            yield engine
         except StorageError as error:
             is_malformed = "ParserError" in str(error)  # its message points at the words around the condition
             raise ConditionError(f"cannot apply the condition: {MALFORMED}" if is_malformed else str(error)) from None
         except ValueError as error:
             raise ConditionError(f"cannot apply the condition: {error}") from None
-    stays = np.ones(len(rows), np.bool_)
-    stays[matches[_INDEX].to_numpy()] = False
-    return stays
+
+
+def _matching_rows(engine: QueryBuilder, prepared: str) -> NDArray[np.int64]:
+    # Unlike parentheses or a plain WHERE, CASE admits nothing but one whole expression. It would take any number but 0
+    # for true, which OR refuses.
+    selection = f"CASE WHEN false OR {prepared} THEN {_INDEX} END IS NOT NULL"
+    with delta_errors("apply the condition"):
+        query = f"SELECT {_INDEX} FROM {_SCRATCH} WHERE {selection}"  # noqa: S608 - the caller's own SQL
+        return np.asarray(pa.table(engine.execute(query).read_all())[_INDEX])
 
 
 def _type_of(engine: QueryBuilder, expression: str) -> pa.DataType:

@@ -5,7 +5,8 @@
   `conditions.values`.
 - `element_at` becomes a subscript. It counts from 1 in Spark too, whereas Spark's subscripts count from 0. Released
   programs rely on subscripts that count from 1 here, so only the index 0, which matches nothing, is refused.
-- Typing errors that the engine accepts with another meaning are refused: `1 < n < 5`, and a date without quotes.
+- Typing errors that the engine accepts with another meaning are refused: `1 < n < 5`, and those in `conditions.times`.
+- An age such as `now() - time > INTERVAL '1 month'` becomes a comparison of two times, which follows the calendar.
 - Random values are refused, because a condition is evaluated more than once.
 - deltalake skips files only by comparisons with quoted text. It converts any other value to the column's type first,
   and so takes `n < 1.5` for `n < 1`. An integer can be quoted if it is tested for equality.
@@ -18,8 +19,8 @@ from itertools import pairwise
 
 import pyarrow as pa  # type: ignore[import-untyped]
 
+from forebay_spark.archive.conditions.language import unchecked_parts
 from forebay_spark.archive.conditions.syntax import (
-    DATE,
     MALFORMED,
     TEXT,
     Case,
@@ -32,6 +33,7 @@ from forebay_spark.archive.conditions.syntax import (
     tokenize,
     word,
 )
+from forebay_spark.archive.conditions.times import check_quoted_dates, check_time_format
 from forebay_spark.archive.conditions.values import (
     ORDERINGS,
     Side,
@@ -40,6 +42,7 @@ from forebay_spark.archive.conditions.values import (
     equal_sides,
     equal_tuples,
     is_value,
+    mirrored,
 )
 
 _CHOOSING_FUNCTIONS = {"COALESCE", "IFNULL", "NVL", "NULLIF"}
@@ -47,10 +50,12 @@ _RANDOM_FUNCTIONS = {"RANDOM", "RAND", "UUID"}
 _WORDS_BEFORE_ARRAY = {"ARRAY", "AND", "OR", "NOT", "CASE", "WHEN", "THEN", "ELSE", "FROM"}
 
 
-def prepare(condition: str, columns: Iterable[str], type_of: Callable[[str], pa.DataType]) -> str:
+def prepare(
+    condition: str, columns: Iterable[str], type_of: Callable[[str], pa.DataType], *, textual_order: bool = False
+) -> str:
     """Return the text to evaluate, given the type of each expression. Raises `ValueError`."""
     try:
-        text = _Writer(type_of).text(_read(condition, columns))
+        text = _Writer(type_of, textual_order=textual_order).text(_read(condition, columns))
     except RecursionError:
         raise ValueError(MALFORMED) from None
     tokens = tokenize(text)
@@ -58,10 +63,20 @@ def prepare(condition: str, columns: Iterable[str], type_of: Callable[[str], pa.
         raise ValueError("an array has no element 0: use try_element_at(ARRAY, 1) for the first one")
     if any(name in _RANDOM_FUNCTIONS and after == "(" for name, after in pairwise(map(word, tokens))):
         raise ValueError("it has a random value: use only the values of a row")
-    for token in map(word, tokens):
-        if re.fullmatch(DATE, token):
-            raise ValueError(f"{token} would be a subtraction: write a date as '{token}'")
+    check_quoted_dates(tokens)
     return text
+
+
+def find_unchecked(condition: str, columns: Iterable[str], type_of: Callable[[str], pa.DataType]) -> list[str]:
+    """Describe the parts of a valid condition that are outside the checked language."""
+    writer = _Writer(type_of)
+    return unchecked_parts(_read(condition, columns), lambda field: type_of(writer.text(field)))
+
+
+def used_names(condition: str) -> set[str]:
+    """Return the words of a condition that can name a column or a member, in lowercase."""
+    pairs = pairwise(["", *map(str.strip, tokenize(condition))])
+    return {token.strip("'\"`").lower() for previous, token in pairs if previous == "[" or not token.startswith("'")}
 
 
 def skipping_predicate(condition: str, columns: Iterable[str]) -> str:
@@ -95,7 +110,8 @@ def _subscripts(tokens: list[str]) -> Iterator[str]:
 class _Writer:
     """Turns an expression back into text."""
 
-    def __init__(self, type_of: Callable[[str], pa.DataType]) -> None:
+    def __init__(self, type_of: Callable[[str], pa.DataType], *, textual_order: bool = False) -> None:
+        self._textual_order = textual_order
         self._type_of = type_of
 
     def text(self, expression: Expression) -> str:
@@ -103,6 +119,10 @@ class _Writer:
 
     def _part(self, part: str | Group | Comparison | Membership | Case) -> str:
         match part:
+            case Group([inner], "(", "") if _may_become_list(inner):
+                return f" {_isolated(self.text(inner))} "
+            case Group([[Membership(sought, [text])]], "(", function) if word(function) == "POSITION":
+                return f"{function}({self.text(sought)} IN ({self.text(text)}))"
             case Group():
                 return self._group(part)
             case Comparison([Comparison(operator=first)], second) if (
@@ -113,12 +133,29 @@ class _Writer:
                 first, second = equal_tuples(self._sides(left), self._sides(right))
                 return f" {first} {operator} {second} "
             case Comparison(left, operator, right):
-                return f" {comparison(self._side(left), operator, self._side(right))} "
+                return f" {self._comparison(left, operator, right)} "
             case Membership():
                 return f" {self._membership(part)} "
             case Case():
                 return f" {self._case(part)} "
         return part
+
+    def _comparison(self, left: Expression, operator: str, right: Expression) -> str:
+        first, second = self._side(left), self._side(right)
+        return (
+            self._age(left, operator, second)
+            or self._age(right, mirrored(operator), first)
+            or comparison(first, operator, second, textual_order=self._textual_order)
+        )
+
+    def _age(self, age: Expression, operator: str, bound: Side) -> str:
+        """Return the comparison of a difference of two times with an interval, or "" for any other."""
+        if not pa.types.is_interval(bound.kind) or "DISTINCT" in operator or not (terms := _difference(age)):
+            return ""
+        later, earlier = map(self._side, terms)
+        if not pa.types.is_timestamp(later.kind):
+            return ""
+        return comparison(Side(f"{later.text} - ({bound.text})", self._type_of), operator, earlier)
 
     def _side(self, expression: Expression) -> Side:
         return Side(_value(expression) or self.text(expression), self._type_of)
@@ -136,6 +173,8 @@ class _Writer:
             items = [array, self._side(group.items[1]).beside(element)]
         else:
             items = [self.text(item) for item in group.items]
+        if function in ("DATE_FORMAT", "TO_CHAR") and len(items) == 2 and not Side(items[0], self._type_of).is_span:
+            check_time_format(_value(group.items[1]))
         if function in ("ELEMENT_AT", "TRY_ELEMENT_AT") and len(items) == 2 and is_value(items[1]):
             return f" ({items[0]})[{items[1]}]"
         return f"{group.function}{group.opening}{', '.join(items)}{group.closing}"
@@ -146,7 +185,7 @@ class _Writer:
         for item in membership.items:
             left, right = equal_tuples(subject, self._sides(item))
             lists[left].append(right)
-        tests = [f"{left} IN ({', '.join(items)})" for left, items in lists.items()]
+        tests = [_isolated(f"{left} IN ({', '.join(items)})") for left, items in lists.items()]
         return tests[0] if len(tests) == 1 else f"({' OR '.join(tests)})"
 
     def _case(self, case: Case) -> str:
@@ -167,11 +206,37 @@ class _Writer:
         return "", [f"({left}) = ({right})" for left, right in pairs]
 
 
+def _isolated(test: str) -> str:
+    """Keep the engine from merging an IN list with another, which can turn null into true or false."""
+    return f"nullif({test}, NULL)"
+
+
+def _may_become_list(expression: Expression) -> bool:
+    """Return whether the engine may rewrite an expression, or its negation, as an IN list."""
+    words = {word(part) for part in expression if isinstance(part, str)}
+    operators = {part.operator for part in expression if isinstance(part, Comparison)}
+    return "OR" in words or ("AND" in words and ("NOT" in words or operators <= {"<>", "!="}))
+
+
 def _members(expression: Expression) -> list[Expression]:
     """Return the members of a tuple such as `(tenant, id)`, or none for any other expression."""
     match expression:
         case [Group(items, "(", "")] if len(items) > 1:
             return items
+    return []
+
+
+def _difference(expression: Expression) -> list[Expression]:
+    """Return the two terms of `A - B`, or none for any other expression."""
+    match expression:
+        case [Group([inner], "(", "")]:
+            return _difference(inner)
+    signs = [
+        (at, word(part)) for at, part in enumerate(expression) if isinstance(part, str) and word(part) in ("+", "-")
+    ]
+    match signs:
+        case [(at, "-")]:
+            return [expression[:at], expression[at + 1 :]]
     return []
 
 

@@ -1,6 +1,5 @@
 """Deletes rows from a table and from its rejected rows, beside running jobs."""
 
-import logging
 from typing import TYPE_CHECKING
 
 from forebay_spark.errors import OptionError
@@ -9,20 +8,21 @@ from forebay_spark.runtime.locations import Location
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
-log = logging.getLogger(__name__)
-
 
 def delete_rows(
     table: str | Location, condition: str, *, spark: "SparkSession | None" = None, dry_run: bool = False
 ) -> int:
     """Delete the rows that match a condition, including those that a constraint has kept out of the table.
 
+    It logs a warning if the condition is outside the manual's checked language, or if rows are older than one of its
+    columns and need a backfill.
+
     Args:
         table: The path or URI of an archive's Delta table.
-        condition: A condition in the SQL of deltalake's queries, such as `headers['user'] = 'ann'`.
+        condition: A SQL condition, such as `headers['user'] = 'ann'`.
         spark: A session whose executors rewrite the files, and whose settings for S3 apply. Without one, this process
             rewrites them.
-        dry_run: Only count the matching rows that are in the table.
+        dry_run: Only count the matching rows that are in the table, and log the warnings.
 
     Returns:
         The number of deleted rows.
@@ -34,27 +34,26 @@ def delete_rows(
     """
     # Every task imports this package, and few need deltalake.
     from forebay_spark.archive.conditions.evaluation import Deletion
-    from forebay_spark.archive.conditions.text import has_array_subscript
     from forebay_spark.archive.delta.audit import Audit
     from forebay_spark.archive.delta.log import DeltaLog
     from forebay_spark.archive.destination import Destination
     from forebay_spark.archive.erasure.deletion import TableDeletion
     from forebay_spark.archive.erasure.rejected_rows import RejectedRows
+    from forebay_spark.archive.erasure.review import review_condition
 
     condition = condition.rstrip().removesuffix(";")
     if not condition.strip():
         raise OptionError("the condition is empty: specify one such as customer_id = 42")
-    if has_array_subscript(condition):
-        log.warning(
-            "ARRAY[N] counts from 1 here, but from 0 in Spark SQL: try_element_at(ARRAY, N) is the same in both"
-        )
     destination = Destination.open(Location.parse(table) if isinstance(table, str) else table, spark)
     delta_log = DeltaLog(destination)
+    audit = Audit(destination, delta_log)
+    if not dry_run:
+        audit.repeat_lost_commits(thorough=True)
+    with delta_log.latest() as latest:
+        review_condition(destination, latest, condition)
     deletion = TableDeletion(destination, delta_log, condition)
     if dry_run:
         return deletion.count()
-    audit = Audit(destination, delta_log)
-    audit.repeat_lost_commits(thorough=True)
     deleted = deletion.run()
     audit.repeat_lost_commits(thorough=True)  # no job may be running that would notice it
     with delta_log.latest() as latest:

@@ -21,7 +21,6 @@ import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable
 
 from forebay.util.plurals import Count
-from forebay_spark.archive.conditions.evaluation import check_condition
 from forebay_spark.archive.conditions.text import skipping_predicate
 from forebay_spark.archive.delta.actions import change_data_entry
 from forebay_spark.archive.delta.log import DeltaLog, Revision
@@ -44,7 +43,7 @@ NULL_PARTITION = "__HIVE_DEFAULT_PARTITION__"
 
 
 class TableDeletion:
-    """One deletion. Its methods raise `ForebayError` and `OSError`."""
+    """One deletion, by a condition that the caller has checked. Its methods raise `ForebayError` and `OSError`."""
 
     def __init__(self, destination: Destination, log: DeltaLog, condition: str) -> None:
         self._destination = destination
@@ -58,8 +57,6 @@ class TableDeletion:
         """Delete the rows, and return their number."""
         with self._log.latest() as table:
             check_removals(table, self._root, [{"remove": {"dataChange": True}}])
-            schema = table_schema(table)
-        check_condition(schema, self._condition)
         self._pass()
         for _ in range(MAX_PASSES):
             if self._pass():
@@ -73,7 +70,6 @@ class TableDeletion:
         """Return the number of rows that match, and change nothing."""
         with self._log.latest() as table:
             schema = table_schema(table)
-            check_condition(schema, self._condition)
             files = [StoredFile(each.location, *each.partition) for each in self._candidates(table, schema)]
         return sum(kept.false_count for _, kept in kept_rows(self._destination, schema, files, [self._condition]))
 

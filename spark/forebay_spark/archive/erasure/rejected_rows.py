@@ -86,7 +86,10 @@ def _remaining(rows: pa.Table, queue: str, rules: TableRows, deletion: Deletion)
     """Return whether each row stays."""
     (batch,) = rows.combine_chunks().to_batches()
     partition = {"queue": pa.repeat(queue, len(batch)), "date": utc_dates(batch["timestamp"])}
-    complete = conform(with_columns(batch, partition), rules.schema)
+    # No backfill reaches these files, so the columns that were added later are read from the bodies.
+    added = (each for each in rules.columns if not (each.name in batch.schema.names or each.expression or each.hidden))
+    filled = {each.name: rules.read_column(batch["body"], each) for each in added}
+    complete = conform(with_columns(batch, partition | filled), rules.schema)
     if rules.event_time:
         complete = with_columns(complete, {"date": rules.dates(complete)})
     stays = pa.array(remaining_rows(pa.table(complete), deletion.condition))

@@ -8,8 +8,16 @@ from typing import TYPE_CHECKING, NamedTuple
 import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
 
-from forebay_spark.archive.columns import conform, file_schema, with_columns
-from forebay_spark.archive.files import ROW_GROUP_BYTES, FileWriter, Target, WrittenFile, open_parquet, read_batches
+from forebay_spark.archive.columns import conform, file_schema
+from forebay_spark.archive.files import (
+    ROW_GROUP_BYTES,
+    FileWriter,
+    Target,
+    WrittenFile,
+    open_parquet,
+    read_batches,
+    read_columns,
+)
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.runtime.locations import Location
 
@@ -35,14 +43,12 @@ def kept_rows(
 ) -> Iterator[tuple[StoredFile, pa.BooleanArray]]:
     """Yield each file, with whether each of its rows matches none of the conditions.
 
-    It reads only the columns that they name. Raises `ForebayError` or `OSError`.
+    Raises `ForebayError` or `OSError`.
     """
     from forebay_spark.archive.conditions.evaluation import remaining_rows
 
-    text = " ".join(conditions).lower()
-    needed = pa.schema([field for field in schema if field.name == "position" or field.name.lower() in text])
     parts: dict[StoredFile, list[pa.Array]] = {file: [] for file in files}
-    for chunk in _chunks(_read(destination, needed, files)):
+    for chunk in read_chunks(destination, schema, files, conditions):
         rows = pa.Table.from_batches([batch for _, batch in chunk])
         stays = np.ones(len(rows), np.bool_)
         for condition in conditions:
@@ -54,17 +60,24 @@ def kept_rows(
         yield file, pa.chunked_array(parts.pop(file), pa.bool_()).combine_chunks()
 
 
+def read_chunks(
+    destination: "Destination", schema: pa.Schema, files: Sequence[StoredFile], conditions: Sequence[str]
+) -> Iterator[list[tuple[StoredFile, pa.RecordBatch]]]:
+    """Yield the rows of files in portions to evaluate, with only the columns that the conditions name."""
+    text = " ".join(conditions).lower()
+    needed = pa.schema([field for field in schema if field.name == "position" or field.name.lower() in text])
+    return _chunks(_read(destination, needed, files))
+
+
 def _read(
     destination: "Destination", schema: pa.Schema, files: Iterable[StoredFile]
 ) -> Iterator[tuple[StoredFile, pa.RecordBatch]]:
-    names = {name.lower() for name in schema.names}
     access = destination.arrow_files()
     file_system = access.open()
     for file in files:
         with open_parquet(access, file_system, file.location) as parquet:
-            for rows in read_batches(parquet, [name for name in parquet.schema_arrow.names if name.lower() in names]):
-                partition = {"queue": pa.repeat(file.queue, len(rows)), "date": pa.repeat(file.day, len(rows))}
-                yield file, conform(with_columns(rows, partition), schema)
+            for rows in read_columns(parquet, schema, {"queue": file.queue, "date": file.day}):
+                yield file, rows
 
 
 def _chunks(batches: Iterable[tuple[StoredFile, pa.RecordBatch]]) -> Iterator[list[tuple[StoredFile, pa.RecordBatch]]]:

@@ -87,6 +87,13 @@ class SchemaHistory:
         """Return the schema that applies to a queue."""
         return self.versions[self.number(queue) - 1].schema if self.versions else BodySchema()
 
+    def versions_until(self, column: Column, queue: str) -> list[Version]:
+        """Return a queue's versions up to the one since which a current column has had its definition."""
+        versions = [self.versions[index] for index in self._indexes(queue)] or list(self.versions)
+        while len(versions) > 1 and column in versions[-2].schema.columns:
+            versions.pop()
+        return versions
+
     def replaced(self, given: BodySchema, queue: str) -> list[str]:
         """Describe the parts of a run's options that a later version has replaced for a queue."""
         own = [_parts(self.versions[index].schema) for index in self._indexes(queue)]

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from datetime import UTC, timedelta
+from datetime import UTC, timedelta, tzinfo
 from functools import reduce
 from zoneinfo import ZoneInfo
 
@@ -99,13 +99,22 @@ class TableRows:
         if not (fields := [column for column in self.columns if not column.expression]):
             yield self._fill(rows, {"body_error": pa.nulls(len(rows), pa.string())})
             return
-        zone = UTC if self.time_zone in ("", "UTC", "Etc/UTC") else ZoneInfo(self.time_zone)
         start = 0
-        for columns, errors in parse_bodies(rows["body"], fields, zone, self.message):
+        for columns, errors in parse_bodies(rows["body"], fields, self._zone, self.message):
             part = self._fill(rows.slice(start, len(errors)), {"body_error": errors, **columns})
             start += len(errors)
             has_event_time = self.event_time in columns and self.event_time not in self.preserved
             yield with_columns(part, {"date": self.dates(part)}) if has_event_time else part
+
+    def read_column(self, bodies: pa.Array, column: Column) -> pa.Array:
+        """Return the values that one or more bodies have for a stored column without an expression."""
+        parts = [columns[column.name] for columns, _ in parse_bodies(bodies, [column], self._zone, self.message)]
+        values = conform_array(pa.concat_arrays(parts), self.schema.field(column.name).type)
+        return pc.if_else(bodies.is_null(), pa.nulls(len(values), values.type), values)
+
+    @property
+    def _zone(self) -> tzinfo:
+        return UTC if self.time_zone in ("", "UTC", "Etc/UTC") else ZoneInfo(self.time_zone)
 
     def _fill(self, rows: pa.RecordBatch, parsed: Mapping[str, pa.Array]) -> pa.RecordBatch:
         columns = {name: values for name, values in parsed.items() if name not in self.preserved}

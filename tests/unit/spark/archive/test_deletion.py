@@ -199,6 +199,7 @@ MEANINGS = [
     ("element_at(array_concat(tags, tags), 3) = 'a' AND position('2' IN code) = 2", [0]),
     ("code NOT LIKE '0%' AND code ~ '^4' AND total >> 1 = 0", [0]),
     (r"code IN (E'it\'s = 1', 42)", [0]),
+    ("position('2' IN (code)) = 2", [0]),
     ("code = 42OR total = 5", [0]),
     ("(total, code) IN ((1, 42), (2, 42)) OR (total, code) = (2, 42)", [0]),
     ("(share, paid) = (0.1, 1)", [0]),

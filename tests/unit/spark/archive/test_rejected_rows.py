@@ -12,10 +12,14 @@ from deltalake import DeltaTable
 from forebay.api.table_schema import parse_schema
 from forebay_spark.archive import delete_rows
 from forebay_spark.archive.columns import TABLE_SCHEMA, file_schema, full_schema
+from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.erasure.rejected_rows import RejectedRows
 from forebay_spark.archive.files import FileWriter, Target
 from forebay_spark.archive.progress import QueueLayout
+from forebay_spark.archive.schemas.changes import apply_options
+from forebay_spark.archive.schemas.history import BodySchema
+from forebay_spark.archive.schemas.settings import TableOptions
 from forebay_spark.archive.table import EVENT_TIME_PROPERTY, SCHEMA_PROPERTY
 from forebay_spark.errors import OptionError, StorageError
 from forebay_spark.runtime.locations import Location
@@ -110,3 +114,13 @@ def test_rejected_row_has_the_date_of_its_event(tmp_path):
         writer.write(date.min, pa.Table.from_pylist(rows, file_schema(full_schema(columns))))
     delete_rows(str(tmp_path), "date = '2026-03-01'")
     assert rejected(tmp_path) == [1]
+
+
+def test_column_that_was_added_later_is_read_from_the_bodies_of_rejected_rows(table, tmp_path):
+    target = Target(table.arrow_files(), QueueLayout(table.root, "orders").rejected, by_date=False)
+    rows = [row(6, body=b'{"id": 42}'), row(7, body=b'{"id": 43}'), row(8, body=None)]
+    with FileWriter(target) as writer:
+        writer.write(date.min, pa.Table.from_pylist(rows, file_schema(TABLE_SCHEMA)))
+    apply_options(table, DeltaLog(table), TableOptions(BodySchema(parse_schema("id INT"))), ["orders"])
+    assert delete_rows(table.root, "id = 42") == 1
+    assert rejected(tmp_path) == [2, 3, 4, 5, 7, 8]

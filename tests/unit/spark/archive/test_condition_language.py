@@ -1,0 +1,182 @@
+"""Conditions in the checked language delete exactly their rows. All others are corrected, refused or warned of."""
+
+import re
+import shutil
+from datetime import UTC, datetime, timedelta
+
+import pyarrow as pa
+import pytest
+
+from forebay.api.table_schema import parse_schema
+from forebay_spark.archive import delete_rows
+from forebay_spark.archive.columns import full_schema
+from forebay_spark.archive.conditions.evaluation import logged_deletion, remaining_rows
+from forebay_spark.archive.delta.actions import ENGINE, add_action
+from forebay_spark.archive.delta.log import Change, DeltaLog
+from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.schemas.changes import apply_options
+from forebay_spark.archive.schemas.history import BodySchema
+from forebay_spark.archive.schemas.settings import TableOptions
+from forebay_spark.runtime.locations import Location
+from support.common.environment import CHECKOUT, SEED, examples
+from support.spark.archive_files import START, create_with_rows, row, write_rows
+from support.spark.archives import delta_table, table_rows
+from support.spark.random_conditions import ADDED_COLUMNS, FIRST_COLUMNS, QUEUES, Generator
+
+pytestmark = pytest.mark.usefixtures("without_syncs")
+
+UNCHECKED = "does not check"
+
+
+def with_floats(rows):
+    return [each | {name: float(each[name]) for name in ("share", "weight") if each[name] is not None} for each in rows]
+
+
+def create_random_table(path, generator):
+    """Write eight files, of which three are older than two columns. Return their rows."""
+    table = Destination.open(Location.of(path), None)
+    files = [generator.file(range(first, first + 5)) for first in range(0, 40, 5)]
+    for rows in files[:3]:
+        for each in rows:
+            del each["added"], each["note"]
+    create_with_rows(table, *map(with_floats, files[:3]), columns=parse_schema(FIRST_COLUMNS))
+    columns = parse_schema(f"{FIRST_COLUMNS}, {ADDED_COLUMNS}")
+    apply_options(table, DeltaLog(table), TableOptions(BodySchema(columns)), QUEUES)
+    schema = full_schema(columns)
+    written = [(rows[0]["queue"], write_rows(table, with_floats(rows), schema)) for rows in files[3:]]
+    DeltaLog(table).commit(lambda _: Change([add_action(table.root, *each, schema) for each in written]))
+    return [each for rows in files for each in rows]
+
+
+@pytest.mark.parametrize("seed", [0, *(pytest.param(each, marks=pytest.mark.slow) for each in range(1, examples(10)))])
+def test_random_condition_leaves_the_rows_that_an_independent_evaluation_leaves(tmp_path, caplog, seed):
+    generator = Generator(f"{SEED}/{seed}")
+    rows = create_random_table(tmp_path / "table", generator)
+    for number in range(15):
+        condition = generator.condition()
+        copy = shutil.copytree(tmp_path / "table", tmp_path / str(number))
+        expected = [(each["position"],) for each in rows if not condition.meaning(each)]
+        deleted = delete_rows(str(copy), condition.text)
+        assert (sorted(table_rows(copy, "position")), deleted) == (expected, len(rows) - len(expected)), condition.text
+        assert UNCHECKED not in caplog.text, condition.text
+
+
+@pytest.fixture(scope="module")
+def orders(tmp_path_factory):
+    """Four orders that are 0, 10, 45 and 400 days old, and a row of nulls. Each has a file of its own."""
+    root = tmp_path_factory.mktemp("orders")
+    rows = [
+        row(
+            number,
+            n=number,
+            placed=datetime.now(UTC) - timedelta(days, hours=1),
+            day=START.date().replace(2024 + number),
+            code=f"{2024 + number}0301",
+            weight=-float(number),
+        )
+        for number, days in enumerate([0, 10, 45, 400])
+    ]
+    files = ([each] for each in (*rows, row(4)))
+    create_with_rows(Destination.open(Location.of(root), None), *files, columns=parse_schema(FIRST_COLUMNS))
+    return str(root)
+
+
+@pytest.mark.parametrize(
+    ("condition", "count", "unchecked"),
+    [
+        ("now() - placed < INTERVAL '1 day'", 1, None),
+        ("INTERVAL '1 year' < (now() - placed)", 1, None),
+        ("now() - placed BETWEEN INTERVAL 2 DAYS AND INTERVAL '2' MONTH", 2, None),
+        ("NOT (n = 1 AND code = '20240301')", 4, None),
+        ("20250000 < code", 3, None),
+        ("n NOT IN (0, 1) OR n NOT IN (2, 3)", 4, None),
+        ("NOT ((n = 0 OR n = 1) AND (n = 2 OR n = 3))", 4, None),
+        ("NOT (n <> 0 AND n <> 1 OR n <> 2 AND n <> 3)", 0, None),
+        ("NOT (NOT (n <> 0 AND n <> 1) AND NOT (n <> 2 AND n <> 3))", 4, None),
+        ("n <> 0 AND n <> 1 OR n <> 2 AND n <> 3", 4, None),
+        ("n IN (1, 2) AND n NOT IN (1, NULL)", 0, None),
+        ("weight IN (0, 5, 6, 7)", 1, None),
+        ("current_date - placed > INTERVAL '30 days'", 2, "current_date - placed"),
+        ("now() - placed + INTERVAL '1 day' > INTERVAL '30' DAY", 2, "now() - placed + INTERVAL '...'"),
+        ("placed - now() > INTERVAL '-1 month'", 2, "placed - now()"),
+        ("n >= 0 AND n / 2 < 0.5", 2, "n / 2"),
+        ("date_format(day, '%Y-%m') >= '2026-03'", 2, "date_format(day, '...')"),
+        ("to_char(day, '%Y%m%dT') = '20260301T'", 1, "to_char(day, '...')"),
+        ("n * 100 = 2000/10/2", 1, "n * 100"),
+        ("left(code, 4) < 2036 - 10", 2, "left(code, 4)"),
+        ("day = 20514 - 1", 1, "20514 - 1"),
+        ("code ILIKE '2026-3-1'", 0, "code ILIKE '...'"),
+        ("day < '2026-03-01T12:00:00'", 2, "the comparison of day with a value of another type"),
+    ],
+)
+def test_condition_selects_its_rows_and_a_warning_names_its_unchecked_part(orders, caplog, condition, count, unchecked):
+    assert delete_rows(orders, condition, dry_run=True) == count
+    named = re.findall(rf"{UNCHECKED}.*?\((.*)\): .*dry_run", caplog.text)
+    assert named == ([unchecked] if unchecked else [])
+
+
+@pytest.mark.parametrize(
+    ("conditions", "remedy", "corrected"),
+    [
+        (
+            ["date_format(day, 'yyyy-MM') >= '2026'", "to_char(day, '%Y-MM') >= '2026'"],
+            "write it as '%Y-%m-%d",
+            "date_format(day, '%Y-%m-%d') >= '2026'",
+        ),
+        (
+            [
+                *(
+                    f"day >= {each}"
+                    for each in ("2026-1-5", "1/5/26", "2026-1", "(2000 - 1 - 5)", "202601", "1767225600")
+                ),
+                *("code >= 2026-01", "code IN (2026 - 1 - 5)", "n >= 2026/1/5", "day >= CAST(5-1-2026 AS DATE)"),
+            ],
+            "write a date as '",
+            "day >= '2026-01-05'",
+        ),
+        (
+            ["current_date - placed > INTERVAL '1 month'", "current_date - placed > INTERVAL '1' YEAR"],
+            "compare two times",
+            "current_date > placed + INTERVAL '1 month'",
+        ),
+    ],
+)
+def test_date_that_the_engine_would_misread_is_refused_with_its_remedy(orders, conditions, remedy, corrected):
+    for condition in conditions:
+        with pytest.raises(OSError, match=remedy):
+            delete_rows(orders, condition)
+    assert delta_table(orders).version() == 0
+    assert delete_rows(orders, corrected, dry_run=True) == 2
+
+
+def test_text_is_ordered_as_a_number_with_a_warning_if_the_textual_order_differs(orders, caplog):
+    for condition, count in ("code >= 20260101", 2), ("code >= '2026'", 2), ("try_cast(code AS DOUBLE) >= 2026", 4):
+        assert delete_rows(orders, condition, dry_run=True) == count
+    assert not caplog.text
+    assert delete_rows(orders, "code >= 2026", dry_run=True) == 4
+    assert "the textual order would differ in 2 rows" in caplog.text
+
+
+@pytest.mark.parametrize("condition", ["now() - t > INTERVAL '1 month'", "t < current_date - 30 AND 'now()' LIKE 'n%'"])
+def test_repeated_deletion_counts_ages_from_its_commit(condition):
+    commit = {"engineInfo": ENGINE, "operationParameters": {"predicate": condition}}
+    rows = pa.table({"t": [START - timedelta(40), START - timedelta(20)]})
+    assert remaining_rows(rows, logged_deletion(commit, START.timestamp()).condition).tolist() == [False, True]
+
+
+def test_each_example_of_the_manual_erases_one_person(tmp_path, caplog):
+    def person(position, name, number):
+        email = f"{name}@example.com"
+        nested = {"customer": {"id": number}, "emails": [email], "owners": [{"id": number}]}
+        return row(
+            position, customer_id=number, headers=[("user", name)], body=f'{{"e": "{email}"}}'.encode(), **nested
+        )
+
+    columns = "customer_id INT, customer STRUCT<id: INT>, emails ARRAY<STRING>, owners ARRAY<STRUCT<id: INT>>"
+    people = [person(0, "ann", 42), person(1, "joann", 142), person(2, "anna", 420)]
+    create_with_rows(Destination.open(Location.of(tmp_path), None), people, columns=parse_schema(columns))
+    page = (CHECKOUT / "docs/reference/tables.md").read_text()
+    conditions = re.findall("`(.+?)`", page.partition("| To select a person by |")[2].partition("\n\n")[0])
+    assert {delete_rows(str(tmp_path), each, dry_run=True) for each in conditions} == {1}
+    assert delete_rows(str(tmp_path), " OR ".join(conditions)) == 1
+    assert (table_rows(tmp_path, "position"), caplog.text) == ([(1,), (2,)], "")

@@ -1,0 +1,90 @@
+"""`delete_rows` reports the rows that are older than a column of its condition."""
+
+import json
+import re
+from pathlib import Path
+
+import pytest
+
+from forebay.api.table_schema import parse_schema
+from forebay_spark.__main__ import build_parser
+from forebay_spark.archive import delete_rows
+from forebay_spark.archive.delta.log import DeltaLog
+from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.schemas.changes import apply_options
+from forebay_spark.archive.schemas.history import BodySchema
+from forebay_spark.archive.schemas.settings import TableOptions
+from forebay_spark.jobs.backfill import backfill
+from forebay_spark.runtime.locations import Location
+from support.spark.archive_files import create_with_rows, row
+from support.spark.archives import committed_files
+from support.spark.shared_tables import maintain
+
+pytestmark = pytest.mark.usefixtures("without_syncs")
+
+FIRST = "n INT, buyer STRUCT<age: INT>, lines ARRAY<STRUCT<sku: INT>>"
+SECOND = "Customer INT, buyer STRUCT<age: INT, id: INT>, lines ARRAY<STRUCT<sku: INT, owner: INT>>"
+
+
+def order(position, customer):
+    document = {
+        "n": 1,
+        "Customer": customer,
+        "buyer": {"age": 1, "id": customer},
+        "lines": [{"sku": 1, "owner": customer}],
+    }
+    return row(position, body=json.dumps(document).encode(), **document)
+
+
+def create(path, rows, first, *later):
+    table = Destination.open(Location.of(path), None)
+    create_with_rows(table, *([each] for each in rows), columns=parse_schema(first) if first else ())
+    for schema in filter(None, (first, *later)):
+        apply_options(table, DeltaLog(table), TableOptions(BodySchema(parse_schema(schema))), ["orders"])
+    return table
+
+
+@pytest.mark.parametrize(
+    ("first", "condition", "is_merged"),
+    [
+        ("", "customer = 42", False),
+        (FIRST, "customer = 42", True),
+        (FIRST, "buyer.id = 42", False),
+        (FIRST, "try_element_at(lines, 1)['owner'] = 42", True),
+    ],
+)
+def test_older_rows_are_counted_until_the_advised_backfill_has_run(tmp_path, caplog, first, condition, is_merged):
+    table = create(tmp_path, [order(0, 42), order(1, 43), order(2, None), order(3, None)], first, SECOND)
+    if is_merged:
+        maintain(table)
+    assert delete_rows(table.root, f"{condition} OR position = 3") == 1
+    [command] = re.findall("cannot examine 2 rows .* run forebay spark (.*), and", caplog.text)
+    assert not backfill(build_parser(["backfill"]).parse_args(command.split()), table).failures
+    caplog.clear()
+    assert delete_rows(table.root, condition) == 1
+    assert not caplog.text
+
+
+def test_condition_on_original_columns_and_members_gives_no_warning(tmp_path, caplog):
+    table = create(tmp_path, [order(0, 42), row(1, body=None), row(2, body=b"{}")], FIRST, SECOND)
+    assert delete_rows(table.root, "n = 1 AND address <> 'customer'", dry_run=True) == 1
+    assert not caplog.text
+    assert delete_rows(table.root, "buyer.age = 1") == 1
+    assert "cannot examine" not in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("first", "added", "body"),
+    [(FIRST, "id INT", None), (FIRST, "n INT, id INT AS (n + 1)", b"{}"), ("", "n INT, id INT AS (n + 1)", b"{}")],
+)
+def test_older_rows_without_a_body_or_a_computed_value_are_counted(tmp_path, caplog, first, added, body):
+    table = create(tmp_path, [row(0, n=1, body=body), row(1, 10**10, body=body)], first, added)
+    assert delete_rows(table.root, "id = 2") == 0
+    assert "finds null in 1 row from before the column id" in caplog.text
+
+
+def test_unreadable_file_that_the_condition_rules_out_does_not_prevent_the_deletion(tmp_path, caplog):
+    table = create(tmp_path, [order(0, 42)], FIRST)
+    Path(committed_files(tmp_path)[0].path).unlink()
+    assert delete_rows(table.root, "n = 2") == 0
+    assert "cannot tell whether the condition misses rows" in caplog.text
