@@ -95,6 +95,10 @@ ON_AN_OUTFEED = {"targetRef": {"kind": "Outfeed", "name": "hub"}}
 FILTERED = {"job": "replay", "replay": {"input": "gs://lake/shop", "where": "priority > 1"}}
 
 
+def test_replay_with_a_condition_needs_no_connector():
+    assert not read_object({**COMPACTION, "spec": ON_A_STORE | FILTERED}).violations
+
+
 @pytest.mark.parametrize("output", ["gs://lake/shop", "abfss://lake@shop.dfs.core.windows.net/shop"])
 @pytest.mark.parametrize(
     ("spec", "problem", "correction"),
@@ -107,8 +111,6 @@ FILTERED = {"job": "replay", "replay": {"input": "gs://lake/shop", "where": "pri
             "set it to delta",
             {"archive": {"queues": ["a"], "format": "delta"}},
         ),
-        (FILTERED, "own connector", {"image": "spark-with-connector"}),
-        (FILTERED, "own connector", {"sparkConf": {"spark.jars": "/mnt/connector.jar"}}),
         ({"job": "backfill", "objectStorage": {}}, "is required", {"objectStorage": {"workloadIdentity": True}}),
     ],
 )

@@ -677,10 +677,6 @@ class CompactionSpec(Model):
             yield "output", f"can hold only Delta tables, and {self.job} needs Parquet files; use S3 or a volume"
         if self.archive and self.archive.format is TableFormat.PARQUET:
             yield "archive.format", "cannot be parquet on Azure or Google Cloud Storage; set it to delta"
-        adds_libraries = self.image or any(key.startswith("spark.jars") for key in self.spark_conf)
-        if self.replay and self.replay.where and not adds_libraries:
-            remedy = "set image to one that has it, add it with spark.jars in sparkConf, or select by time and queue"
-            yield "replay.where", f"needs Spark's own connector for Azure or Google Cloud Storage; {remedy}"
 
     @model_validator(mode="after")
     def check_cloud(self) -> Self:
