@@ -11,6 +11,8 @@ from cryptography import x509
 
 from support.common.certificate_authority import CertificateAuthority
 from support.common.environment import CACHE, CHECKOUT, FOREBAY
+from support.common.link_model import duplex
+from support.common.lossy_proxy import TcpProxy
 from support.common.prerequisites import missing
 from support.conduit.server import ConduitServer
 from support.router.server import RouterServer
@@ -42,6 +44,19 @@ async def run(command, directory):
     return result.stdout
 
 
+async def check_job_outlasts_a_cut(store, directory):
+    """Cut a slow link while the acknowledgement is on its way."""
+    forward, backward = duplex()
+    forward.delay = 0.5
+    async with TcpProxy(("127.0.0.1", store.grpc_port), forward=forward, backward=backward) as proxy:
+        command = ["go", "run", "./store", proxy.address]
+        worker = await asyncio.create_subprocess_exec(*command, cwd=directory, env=ENVIRONMENT, stdout=subprocess.PIPE)
+        assert await worker.stdout.readline() == b"hello from Go\n"
+        proxy.cut()
+        forward.delay = 0
+        assert (await worker.stdout.read(), await worker.wait()) == (b"", 0)
+
+
 @pytest.mark.parametrize("language", LANGUAGES)
 async def test_go_and_node_examples_exchange_a_message_with_each_service(language, tmp_path):
     if not (CACHE / "clients").exists():
@@ -55,6 +70,9 @@ async def test_go_and_node_examples_exchange_a_message_with_each_service(languag
         assert await run(f"{program.format('store')} {store.address}", directory) == f"hello from {language}\n"
         async with store.client() as client:
             assert await client.get("orders") == []
+            if language == "Go":
+                await check_job_outlasts_a_cut(store, directory)
+                assert not (await client.queue("orders")).status.messages
 
     router = RouterServer(tmp_path, "east")
     authority = CertificateAuthority()

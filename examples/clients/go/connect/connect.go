@@ -9,8 +9,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 )
@@ -41,7 +43,10 @@ func Open(args []string) (*grpc.ClientConn, error) {
 }
 
 func newClient(address string, security credentials.TransportCredentials) (*grpc.ClientConn, error) {
-	options := []grpc.DialOption{grpc.WithTransportCredentials(security)}
+	// By default, gRPC waits up to two minutes between attempts, and a worker would miss its reservations.
+	retries := grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: 20 * time.Second}
+	retries.Backoff.MaxDelay = 2 * time.Second
+	options := []grpc.DialOption{grpc.WithTransportCredentials(security), grpc.WithConnectParams(retries)}
 	// gRPC would follow https_proxy even to a Service of the cluster, which a proxy cannot reach.
 	if strings.Contains(address, ".svc:") || strings.Contains(address, ".svc.cluster.local:") {
 		options = append(options, grpc.WithNoProxy())

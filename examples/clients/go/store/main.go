@@ -1,4 +1,4 @@
-// Publishes one message to a Store, then consumes and acknowledges it: go run ./store 127.0.0.1:7672
+// Publishes one message to a Store, then runs it as a job: go run ./store 127.0.0.1:7672
 package main
 
 import (
@@ -22,17 +22,10 @@ func main() {
 		log.Fatal("not stored: ", result)
 	}
 
-	consume := must(store.Consume(ctx))
-	check(consume.Send(&pb.ConsumeRequest{Start: &pb.ConsumeStart{Queue: "orders"}}))
-	for settled := false; !settled; { // A worker would loop forever.
-		response := must(consume.Recv())
-		for _, delivery := range response.Deliveries {
-			fmt.Println(string(delivery.Message.Body))
-			ack := &pb.Settlement{First: delivery.Number, Count: 1, Disposition: pb.Disposition_DISPOSITION_ACK}
-			check(consume.Send(&pb.ConsumeRequest{Settlements: []*pb.Settlement{ack}}))
-		}
-		settled = len(response.Settled) > 0
-	}
+	worker := newWorker(store, "orders")
+	check(worker.runOneJob(ctx, func(message *pb.Message) { // A real worker would loop forever.
+		fmt.Println(string(message.Body))
+	}))
 }
 
 func check(err error) {
