@@ -1,0 +1,45 @@
+"""Today's worker on the last Store that has no reservations, and through its upgrade."""
+
+import pytest
+
+from compat.released_code import extract
+from compat.test_rolling_upgrade import UpgradedServer
+from forebay.client import Store
+from integration.client.test_interrupted_jobs import SETTINGS, LongJobs, cut_and_reconnect
+from integration.client.test_worker import fill, until_empty
+from support.common.eventually import eventually
+from support.common.link_model import duplex
+from support.common.lossy_proxy import TcpProxy
+from support.store.pods import StorePods
+
+pytestmark = pytest.mark.slow
+
+WITHOUT_RESERVATIONS = "22df7d3c"
+
+
+async def test_jobs_outlast_a_cut_and_the_upgrade_of_their_store(tmp_path):
+    released = extract(WITHOUT_RESERVATIONS, tmp_path / "released", "services", "tests/support")
+    pods, handler = StorePods(tmp_path, mirrors=1, server=UpgradedServer), LongJobs()
+    old, new = pods.pods.values()
+    old.code = released
+    pods.queue("jobs")
+    forward, backward = duplex()
+    try:
+        await pods.start()
+        await pods.wait_in_sync()
+        assert pods.primary is old
+        proxy = TcpProxy(("127.0.0.1", old.grpc_port), forward=forward, backward=backward)
+        async with proxy, Store.connect(proxy.address) as store, new.client() as observer:
+            await fill(store, 3)
+            async with store.worker("jobs", handler, concurrency=3, shutdown_timeout=1, settings=SETTINGS) as worker:
+                await eventually(lambda: len(handler.jobs) == 3)
+                await cut_and_reconnect(proxy, worker)
+                await eventually(lambda: not any(job.lost for job in handler.jobs))
+                proxy.target = "127.0.0.1", new.grpc_port
+                await old.stop()
+                await pods.wait_for_failover(pods.names[0])
+                handler.finish.set()
+                await until_empty(observer)
+    finally:
+        await pods.close()
+    assert len(handler.jobs) == 3
