@@ -41,7 +41,7 @@ from forebay.runtime.monitoring.metrics import LoopCollector, make_registry
 from forebay.runtime.monitoring.server import MonitoringServer
 from forebay.runtime.monitoring.tracing import make_tracing
 from forebay.runtime.network.address import parse_address
-from forebay.runtime.python_gc import freeze_after_startup
+from forebay.runtime.python_gc import collect_regularly, freeze_after_startup
 from forebay.runtime.security.access import HEALTH, Authorizer
 from forebay.runtime.security.certificates import AUTHORITIES, CertificateDirectory
 from forebay.runtime.security.peer_certificates import CertificateChecker
@@ -272,6 +272,7 @@ async def serve(
 async def run_until_crash(hosts: Sequence[Host]) -> None:
     """Start the services in order, then wait until one crashes and raise its error."""
     starting = asyncio.ensure_future(start_all(hosts))
+    collecting = asyncio.ensure_future(collect_regularly(asyncio.sleep))
     crashes = {asyncio.ensure_future(host.tasks.crashed()) for host in hosts}
     try:
         done, _ = await asyncio.wait({starting, *crashes}, return_when=asyncio.FIRST_COMPLETED)
@@ -280,7 +281,7 @@ async def run_until_crash(hosts: Sequence[Host]) -> None:
             await asyncio.wait(crashes, return_when=asyncio.FIRST_COMPLETED)
         raise next(crash.result() for crash in crashes if crash.done())
     finally:
-        await cancel_and_wait(starting, *crashes)
+        await cancel_and_wait(starting, collecting, *crashes)
 
 
 async def start_all(hosts: Sequence[Host]) -> None:

@@ -1,12 +1,16 @@
-"""Tunes Python's cyclic garbage collector for start-up, exit and bulk work."""
+"""Tunes Python's cyclic garbage collector for start-up, exit, bulk work and long runs."""
 
 import atexit
 import gc
-from collections.abc import Iterator
+import sys
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 
 COLLECT_AFTER = 50_000
 """Net allocations between collections. Forebay creates few cycles, and a batch of records should not trigger one."""
+COLLECT_SECONDS = 30.0
+MAX_COLLECTED_BLOCKS = 1_000_000
+"""A process with more allocated blocks gets no regular collection, because clients would notice the pause."""
 
 
 def tune_garbage_collector() -> None:
@@ -25,6 +29,14 @@ def freeze_after_startup() -> Iterator[None]:
     yield
     gc.collect()
     gc.set_threshold(COLLECT_AFTER)
+
+
+async def collect_regularly(sleep: Callable[[float], Awaitable[None]]) -> None:
+    """Free the cycles that closed connections leave. With `COLLECT_AFTER` alone, older ones would gather for hours."""
+    while True:
+        await sleep(COLLECT_SECONDS)
+        if gc.isenabled() and sys.getallocatedblocks() <= MAX_COLLECTED_BLOCKS:
+            gc.collect()
 
 
 @contextmanager
