@@ -8,7 +8,7 @@ from datetime import datetime
 
 import structlog
 
-from forebay.api.spill_threshold import SpillWatch
+from forebay.api.spill_threshold import SpillWatch, has_missed_a_service
 from forebay.api.store_names import foreign_namespace
 from forebay.api.v1alpha1 import Compaction, CompactionSpec, Engine, Outfeed, Spill, Store, TargetKind
 from forebay.api.v1alpha1.status import ArchiveProgress
@@ -304,7 +304,7 @@ class CompactionReconciler:
         views = self._views(observed.visible_namespace, spec.target_ref.name)
         observed.watch.observe(combined_usage(view.spill_usage for view in views))
         last = next(iter(newest_first(observed.runs)), None)
-        if last and last.state.is_final and last.state is not State.SUCCEEDED:
+        if last and last.state.is_final and (last.state is not State.SUCCEEDED or has_missed_a_service(last.figures)):
             observed.watch.run_failed()
         size = spec.threshold.size if spec.threshold else None
         return reducible_bytes(views, spec.limits, has_new_entries=observed.watch.has_new_entries(size or 0))

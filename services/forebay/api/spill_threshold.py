@@ -7,9 +7,17 @@
 - What that run has saved counts as new data, since waiting senders can use the room before anyone sees it free.
 """
 
+from collections.abc import Mapping
+from typing import Any
+
 from forebay.util.spill_usage import SpillUsage
 
 WORTHWHILE_SHARE = 1 / 10
+
+
+def has_missed_a_service(figures: Mapping[str, Any]) -> bool:
+    """Return whether a run has left backlogs only because their service was not running, as during a restart."""
+    return bool(figures.get("skipped", {}).get("no-running-service"))
 
 
 class SpillWatch:

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import structlog
 
 from forebay.api import ApiError, Manifests
-from forebay.api.spill_threshold import SpillWatch
+from forebay.api.spill_threshold import SpillWatch, has_missed_a_service
 from forebay.api.v1alpha1 import Compaction, CompactionSpec, Job, Spill
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.hosting.job_runner import COMMAND, JobExit, run_job, spark_options
@@ -78,8 +78,9 @@ class LocalCompaction:
         self.status = {
             "lastRun": {**run, "state": state, "ended": _timestamp(), "message": problem, "figures": figures}
         }
-        if problem:
+        if problem or has_missed_a_service(figures):
             self._watch.run_failed()
+        if problem:
             self._warn_once("the Compaction cannot pack the backlogs", problem)
             return
         self._log.info("the backlogs were packed", bytes_before=figures.get(BEFORE), bytes_after=figures.get(AFTER))

@@ -15,6 +15,7 @@ from support.kube.operator_harness import HUB, NAMESPACE, OperatorHarness, outfe
 NIGHTLY = Key("Compaction", NAMESPACE, "nightly")
 ON_SPILL = {"job": "compact-spill", "targetRef": {"kind": "Spill", "name": "main"}}
 STATS_MESSAGE = '{"job": "compact-spill", "figures": {"entriesIn": 9, "dropped": {"duplicate": 3}}}'
+MISSED_MESSAGE = '{"job": "compact-spill", "figures": {"skipped": {"no-running-service": 9}}}'
 DAY = 86_400
 
 
@@ -641,8 +642,10 @@ async def test_filling_spill_is_packed_without_limits_and_the_scheduled_run_foll
 
 @pytest.mark.slow
 @pytest.mark.parametrize("size", ["1MB", "1GB"])
-@pytest.mark.parametrize(("result", "runs"), [((), 1), (("FAILED", "no route", 1), 2)])
-async def test_entries_that_a_run_leaves_start_another_only_if_it_failed(env, size, result, runs):
+@pytest.mark.parametrize(
+    ("result", "runs"), [((), 1), (("FAILED", "no route", 1), 2), (("COMPLETED", MISSED_MESSAGE), 2)]
+)
+async def test_entries_that_a_run_leaves_start_another_only_if_it_failed_or_missed_them(env, size, result, runs):
     env.backlog_bytes = 70_000_000
     env.usage = SpillUsage(100_000_000, 80_000_000, env.backlog_bytes)
     env.compact(threshold={"size": size, "gap": "1m"})
