@@ -30,6 +30,26 @@ ARTICLE = (
 )
 
 
+def random_articles(source: random.Random, count: int) -> Iterator[bytes]:
+    date = formatdate()
+    for _ in range(count):
+        lines, rest = divmod(round(source.lognormvariate(6.4, 0.8)), 72)
+        body = f"{'x' * 70}\r\n" * lines + "x" * rest
+        yield ARTICLE.format(date=date, id=source.getrandbits(128), body=body).encode()
+
+
+def random_reading(source: random.Random) -> bytes:
+    reading = {
+        "device": f"sensor-{source.randrange(1000):04}",
+        "time": datetime.now(UTC).isoformat(timespec="milliseconds"),
+        "temperature": round(source.gauss(21, 4), 2),
+        "humidity": round(source.uniform(30, 70), 1),
+        "battery": source.randrange(101),
+        "status": "ok",
+    }
+    return json.dumps(reading).encode()
+
+
 class Backlog(Protocol):
     """A service whose only receiver takes nothing until `drain`."""
 
@@ -53,7 +73,7 @@ class Articles:
         self._count = 0
 
     async def fill(self, count: int) -> None:
-        async for verdict in self._client.offer(self._articles(count)):
+        async for verdict in self._client.offer(random_articles(self._random, count)):
             assert verdict.outcome == outfeed_pb2.OUTCOME_ACCEPTED, verdict
         self._count += count
         await eventually(lambda: self._has_backlog(self._count), within=PATIENCE, every=0.5)
@@ -66,13 +86,6 @@ class Articles:
     async def _has_backlog(self, entries: int) -> bool:
         [peer] = await self._client.peers(PEER)
         return peer.backlog.entries == entries
-
-    def _articles(self, count: int) -> Iterator[bytes]:
-        date = formatdate()
-        for _ in range(count):
-            lines, rest = divmod(round(self._random.lognormvariate(6.4, 0.8)), 72)
-            body = f"{'x' * 70}\r\n" * lines + "x" * rest
-            yield ARTICLE.format(date=date, id=self._random.getrandbits(128), body=body).encode()
 
 
 @asynccontextmanager
@@ -101,7 +114,7 @@ class Readings:
 
     async def fill(self, count: int) -> None:
         for first in range(0, count, READINGS_PER_CALL):
-            batch = [self._reading() for _ in range(min(READINGS_PER_CALL, count - first))]
+            batch = [random_reading(self._random) for _ in range(min(READINGS_PER_CALL, count - first))]
             outcome = await self._publisher.publish(batch)
             assert outcome.accepted == len(batch), outcome
         self._count += count
@@ -115,17 +128,6 @@ class Readings:
             if received >= self._count:
                 break
         assert received == self._count
-
-    def _reading(self) -> bytes:
-        reading = {
-            "device": f"sensor-{self._random.randrange(1000):04}",
-            "time": datetime.now(UTC).isoformat(timespec="milliseconds"),
-            "temperature": round(self._random.gauss(21, 4), 2),
-            "humidity": round(self._random.uniform(30, 70), 1),
-            "battery": self._random.randrange(101),
-            "status": "ok",
-        }
-        return json.dumps(reading).encode()
 
 
 @asynccontextmanager

@@ -111,6 +111,14 @@ bench-operator: venv ## Measure the operator: many Peerfeeds, and a Store of man
 bench-spark: venv ## Measure what compact-spill frees, and what it costs (SCALE=10 for the full sizes)
 	$(BENCH) bench.spark_bench $(ARGS)
 
+.PHONY: bench-outage
+bench-outage: venv ## Count the messages that a Spill takes during an outage, with and without a Compaction
+	$(BENCH) bench.outage_bench $(ARGS)
+
+.PHONY: bench-many-backlogs
+bench-many-backlogs: venv ## Compare the CPU time of spilling one item among 10 and among 1,000 backlogs
+	$(BENCH) bench.many_backlogs_bench $(ARGS)
+
 .PHONY: bench-verify
 bench-verify: venv ## Measure verify-messages against a plain read (SCALE=10 for the full size)
 	$(BENCH) bench.verify_bench $(ARGS)
