@@ -7,10 +7,9 @@ another one, which only the node then runs.
 import asyncio
 import os
 import sys
+import time
 from collections.abc import Awaitable
 from typing import NamedTuple
-
-import psutil
 
 from integration.conduit.service.waiting import wait_for_recovery
 from support.conduit.readings import consume, pack_node, readings
@@ -29,18 +28,19 @@ class Case(NamedTuple):
 
 CASES = {
     "one-publisher": Case(1, 2000),
-    "single": Case(50, 400),
-    "single-packed": Case(50, 400, is_packed=True),
-    "batches": Case(4, 1000, 200),
-    "batches-packed": Case(4, 1000, 200, is_packed=True),
-    "10-subscriptions": Case(10, 500, subscriptions=10),
-    "1000-subscriptions": Case(1000, 5, subscriptions=1000),
+    "single": Case(50, 40),
+    "single-packed": Case(50, 40, is_packed=True),
+    "batches": Case(4, 100, 200),
+    "batches-packed": Case(4, 100, 200, is_packed=True),
+    "10-subscriptions": Case(10, 100, subscriptions=10),
+    "500-subscriptions": Case(500, 2, subscriptions=500),
 }
 
 
 async def cpu_seconds(work: Awaitable, *pids: int) -> float:
     def total() -> float:
-        return sum(sum(psutil.Process(pid).cpu_times()[:2]) for pid in pids)
+        # This is the clock of clock_getcpuclockid(3). The times in /proc have steps of 10 ms.
+        return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)
 
     before = total()
     await work
@@ -76,7 +76,7 @@ async def main(names: list[str]) -> None:
     os.environ["PYTHONPATH"] = os.environ.get("NODE_CODE", "")
     for name in names:
         async with run_valkey() as valkey:
-            node = ConduitProcess(valkey.directory, "press", valkey.url, limits={"durableSubscriptions": 1000})
+            node = ConduitProcess(valkey.directory, "press", valkey.url, limits={"durableSubscriptions": 500})
             node._command = True
             try:
                 await node.start()
