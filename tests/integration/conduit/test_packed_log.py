@@ -160,6 +160,13 @@ async def test_a_write_with_an_unknown_outcome_is_stored_once(stored, monkeypatc
     assert sum(row.samples for row in await stored.rows()) == stored.log.samples == stored.log.stored == 1210
 
 
+async def test_a_read_continues_across_blocks(stored, small_blocks):
+    await stored.write(readings(80))
+    await stored.pack()
+    await stored.write(readings(10, 80))
+    assert [sample for each in await stored.log.read(0, 85) for sample in each.samples] == readings(85)
+
+
 async def test_packing_makes_room_in_a_full_redis(stored, valkey):
     used = (await valkey.command("INFO", "memory"))["used_memory"]
     await valkey.command("CONFIG", "SET", "maxmemory", used + 3_000_000)

@@ -9,6 +9,7 @@ A job may replace consecutive batches with a block between any two commands, exc
 
 from __future__ import annotations
 
+from itertools import groupby
 from typing import TYPE_CHECKING
 
 from forebay.spill import Row, SpillAnswerError
@@ -23,8 +24,8 @@ if TYPE_CHECKING:
 
 PAGE = 512
 """Number of keys read at a time."""
-CACHED_BLOCKS = 4
-"""Reading and acknowledging each use up to two."""
+CACHED_BLOCKS = 6
+"""Enough for the largest read, and for the unacknowledged samples of a consumer with the default prefetch."""
 
 
 class BatchTable:
@@ -115,10 +116,14 @@ class BatchTable:
             return [row]
 
     async def values(self, keys: Sequence[BatchKey]) -> list[bytes | None]:
-        """Return the values of batches with the same `block`: None for one that was deleted or packed meanwhile."""
-        if block := keys[0].block:
-            return list(map((await self._block(block)).get, keys))
-        return await self._table.values([key.encode() for key in keys])
+        """Return the values of batches: None for one that was deleted or packed meanwhile."""
+        values: list[bytes | None] = []
+        for block, group in groupby(keys, lambda key: key.block):
+            if block:
+                values += map((await self._block(block)).get, group)
+            else:
+                values += await self._table.values([key.encode() for key in group])
+        return values
 
     async def append(self, batches: Sequence[tuple[BatchKey, bytes]], others: Sequence[Row]) -> None:
         """Store new batches, together with other rows."""

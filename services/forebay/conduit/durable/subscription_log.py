@@ -204,7 +204,7 @@ class SubscriptionLog:
         keys: list[BatchKey] = []
         samples = nbytes = 0
         async for key in self.batches.keys(after, self.end):
-            if keys and (nbytes + key.nbytes > READ_BYTES or key.block != keys[0].block):
+            if keys and nbytes + key.nbytes > READ_BYTES:
                 break
             keys.append(key)
             samples, nbytes = samples + key.after(after), nbytes + key.nbytes
