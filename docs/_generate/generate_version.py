@@ -12,6 +12,8 @@ VERSION = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["versi
 IMAGE = r"/forebay(?:-spark)?:"
 PREFIXES = {
     "services/pyproject.toml": r'^version = "',
+    "services/forebay/__init__.py": r'^__version__ = "',
+    "services/forebay/util/mixed_installation.py": r'^VERSION = "',
     "spark/pyproject.toml": r'^version = "',
     "uv.lock": r'^name = "forebay"\nversion = "',
     "charts/forebay/Chart.yaml": r'^version: |^appVersion: "',

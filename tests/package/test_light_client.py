@@ -4,9 +4,11 @@ import asyncio
 
 import pytest
 
+from compat.released_code import extract
 from package.shell import PROGRAMS, PYTEST, Shell, project
 from support.common.environment import CHECKOUT, FOREBAY
 from support.common.eventually import eventually
+from support.kube.helm_chart import SIXTH_RELEASE
 
 pytestmark = pytest.mark.timeout(900)
 PROJECT = CHECKOUT / "services"
@@ -77,3 +79,19 @@ def test_reinstalling_repairs_an_environment_that_had_both_distributions(shell, 
     shell(f"uv pip install --no-deps {wheel} && uv pip install {client_wheel} && uv pip uninstall forebay")
     shell(f"uv pip install --reinstall-package forebay-client {client_wheel}")
     shell("python -c 'from forebay.client import Store, run_worker'")
+
+
+def test_command_names_an_older_client_package_only_if_that_has_replaced_its_files(installed, wheel, tmp_path):
+    older = extract(SIXTH_RELEASE, tmp_path / "older", "services") / "services"
+    reinstall = f"uv pip install --no-deps --reinstall {wheel}"
+    try:
+        installed(f"uv pip install --no-deps {older}")
+        for command in ("forebay up --help", "kubectl-forebay --help", "forebay-operator --help"):
+            errors = installed(f"{command} || true").stderr
+            assert "pip uninstall forebay-client" in errors
+            assert "Traceback" not in errors
+        installed(reinstall)
+        assert installed("forebay up --help").stderr == ""
+    finally:
+        installed(f"uv pip uninstall forebay-client && {reinstall}")
+    assert installed("forebay up --help").stderr == ""
