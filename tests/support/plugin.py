@@ -29,6 +29,7 @@ pytest_plugins = [
         "completeness",
         "early_failures",
         "process_state",
+        "threads",
     )
 ]
 

@@ -4,6 +4,8 @@ import asyncio
 import heapq
 from itertools import count
 
+from support.common.thread_work import THREAD_WORK
+
 
 class FakeClock:
     """A `forebay.runtime.Clock` whose sleepers wake when `advance` or `run` reaches their deadline."""
@@ -52,6 +54,15 @@ class FakeClock:
 
 
 async def settle(turns: int = 20) -> None:
-    """Let every task that is ready run, and those that it wakes."""
+    """Let every task that is ready run, and those that it wakes, also through work in a thread."""
+    finished = None
+    while finished != THREAD_WORK.finished():
+        finished = THREAD_WORK.finished()
+        await run_ready_tasks(turns)
+        await THREAD_WORK.wait()
+
+
+async def run_ready_tasks(turns: int = 20) -> None:
+    """Like `settle`, without waiting for threads."""
     for _ in range(turns):
         await asyncio.sleep(0)

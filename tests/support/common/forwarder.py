@@ -1,10 +1,11 @@
 """A loopback TCP proxy with a switchable target, which simulates a host name whose address changes."""
 
 import asyncio
+import ssl
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 
-from support.common.fake_clock import settle
+from support.common.fake_clock import run_ready_tasks
 from support.common.servers import stop_server
 
 
@@ -67,13 +68,13 @@ async def pump(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, flowi
 
 
 @asynccontextmanager
-async def forwarder(target: str = "") -> AsyncIterator[Forwarder]:
+async def forwarder(target: str = "", tls: ssl.SSLContext | None = None) -> AsyncIterator[Forwarder]:
     proxy = Forwarder(target)
-    server = await asyncio.start_server(proxy.take, "127.0.0.1", 0)
+    server = await asyncio.start_server(proxy.take, "127.0.0.1", 0, ssl=tls)
     proxy.address = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
     try:
         yield proxy
     finally:
         await stop_server(server, proxy.abort)
         await proxy.close()
-        await settle()
+        await run_ready_tasks()

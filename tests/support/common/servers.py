@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Callable
 
-from support.common.fake_clock import settle
+from support.common.fake_clock import run_ready_tasks
 
 
 async def stop_server(server: asyncio.AbstractServer, abort: Callable[[], object]) -> None:
@@ -17,10 +17,10 @@ async def stop_server(server: asyncio.AbstractServer, abort: Callable[[], object
         # asyncio leaks a socket that it accepted just before `close`, so stop accepting first.
         for listener in server.sockets:
             asyncio.get_running_loop().remove_reader(listener.fileno())
-        await settle()
+        await run_ready_tasks()
     server.close()
     # With uvloop or Python 3.11, `wait_closed` returns while a connection is still on its way.
-    await settle()
+    await run_ready_tasks()
     closed = asyncio.ensure_future(server.wait_closed())
     while not closed.done():
         abort()
