@@ -10,7 +10,7 @@ from grpc.aio import AioRpcError, Channel
 
 from forebay.client.clean_exit import prevent_hang_at_exit
 from forebay.client.failures import explain
-from forebay.client.urls import Destination, parse_destination
+from forebay.client.urls import Destination, is_tls_url, parse_destination
 from forebay.runtime import AddressError, CertificateDirectory, ChannelSettings, ClientChannel, parse_address
 from forebay.runtime.arguments import Directory, as_tls_directory
 from forebay.runtime.grpc.cancellation import cancellable
@@ -60,20 +60,26 @@ def parse_target(address: str, *, has_tls: bool = True) -> tuple[str, str]:
 
 
 def open_channel(
-    address: str, tls: Directory | None = None, limit: int = MESSAGE_LIMIT, metadata: Metadata = ()
+    address: str,
+    tls: Directory | None = None,
+    limit: int = MESSAGE_LIMIT,
+    metadata: Metadata = (),
+    *,
+    secure: bool = False,
 ) -> ClientChannel:
     """Create a channel to `host:port`, `unix:/path` or a URL, which connects on first use.
 
     `name@host:port` verifies the server certificate against `name` instead of the host, as a tunnel requires. `tls` is
     a certificate directory, and `limit` the maximum gRPC message size in bytes. `metadata` is from `login_metadata`.
-    Raises `AddressError` or `CertificateError`.
+    `secure` has the effect of `grpcs://`. Raises `AddressError` or `CertificateError`.
     """
-    target, name = parse_target(address, has_tls=bool(tls))
+    target, name = parse_target(address)
     prevent_hang_at_exit()
     directory = as_tls_directory(tls)
     settings = FastReconnectSettings(server_name=name, receive_limit=limit, send_limit=limit)
     load = AuthorityDirectory if AUTHORIZATION in dict(metadata) else CertificateDirectory
-    return ClientChannel(target, load(directory) if directory else None, settings, metadata=metadata)
+    certificates = load(directory) if directory else None
+    return ClientChannel(target, certificates, settings, metadata=metadata, secure=secure or is_tls_url(address))
 
 
 def refuse_address(argument: object, client: type) -> None:

@@ -36,6 +36,18 @@ CAUSES = (
     ),
 )
 """Patterns in gRPC's description of a connection failure, each with a reason and an explanation."""
+WITHOUT_DIRECTORY = {
+    "TLS_NOT_OFFERED": "the service does not use TLS: use grpc:// instead of grpcs://",
+    "SERVER_CERTIFICATE_UNTRUSTED": (
+        "the service's certificate has expired, or this machine does not trust its CA: "
+        "give a certificate directory with ca.crt as tls or --tls, or set SSL_CERT_FILE"
+    ),
+    "CONNECTION_CLOSED": (
+        "the service closed the connection: check that this port uses TLS; "
+        "if it requires a client certificate, give a certificate directory as tls or --tls"
+    ),
+}
+"""The explanations that differ for a `grpcs://` URL without a certificate directory."""
 HUNG_UP = re.compile(r"last error.*(Socket closed|Connection reset|Broken pipe|End of TCP|TSI_)", re.I | re.S)
 """A TLS server closes the connection without saying why."""
 NOT_GRPC = re.compile(r"Failed parsing HTTP/2.*Expected SETTINGS frame|missing selected ALPN property", re.S)
@@ -105,6 +117,8 @@ def explain(error: AioRpcError, channel: ClientChannel | None) -> ServiceError:
         _set_cause(failure, "METHOD_NOT_FOUND", f"the service at {failure.address} {cause}", failure.message)
     elif error.code() is StatusCode.UNAVAILABLE and not details_of(error).message:
         reason, cause = _connection_cause(failure.message, channel.secure)
+        if channel.uses_machine_cas:
+            cause = WITHOUT_DIRECTORY.get(reason, cause)
         port = failure.address.rpartition(":")[2]
         if port in OTHER_PROTOCOLS and reason in ("NOT_GRPC", "CONNECTION_CLOSED", "TLS_NOT_OFFERED"):
             cause = f"port {port} is normally for {OTHER_PROTOCOLS[port]}: {GRPC_PORT_REMEDY}"

@@ -28,7 +28,8 @@ class ServiceClient(Closing):
         Args:
             address: `host:port`, `unix:/path` or `grpc://host:port`. With `name@host:port`, the server certificate is
                 verified against `name`.
-            tls: directory with `tls.crt`, `tls.key` and `ca.crt`, for mutual TLS.
+            tls: directory with `tls.crt`, `tls.key` and `ca.crt`, for mutual TLS. If None, only `grpcs://` is
+                encrypted, and trusts the machine's CAs.
 
         Returns:
             The client, to be used with `async with`.

@@ -24,28 +24,36 @@ def is_url(address: object) -> bool:
     return isinstance(address, str) and "://" in address and not address.startswith("unix:")
 
 
+def is_tls_url(address: str) -> bool:
+    """Return whether a client's address asks for TLS."""
+    return is_url(address) and address.lower().startswith(f"{TLS_SCHEME}://")
+
+
 def without_login(address: str) -> str:
     """Return an address without the login and the virtual host of a URL. Raises `AddressError`."""
     if not is_url(address):
         return address
-    return f"{address.partition('://')[0]}://{parse_destination(address, has_tls=True).address}"
+    return f"{address.partition('://')[0]}://{parse_destination(address).address}"
 
 
 def parse_destination(
     address: str,
     *,
-    has_tls: bool,
+    has_tls: bool = True,
     username: str | None = None,
     password: str | None = None,
     virtual_host: str | None = None,
 ) -> Destination:
-    """Split a URL, or keep any other address. The arguments replace the parts of a URL. Raises `AddressError`."""
+    """Split a URL, or keep any other address. The arguments replace the parts of a URL. Raises `AddressError`.
+
+    `has_tls` is false for a caller that will not encrypt its connection.
+    """
     if not is_url(address):
         return Destination(address, username, password, virtual_host)
     scheme, _, rest = address.partition("://")
     if scheme.lower() not in (PLAIN_SCHEME, TLS_SCHEME):
         raise AddressError("the URL has an unknown scheme: use grpc://, grpcs://, or host:port with no scheme")
-    if scheme.lower() == TLS_SCHEME and not has_tls:
+    if is_tls_url(address) and not has_tls:
         raise AddressError("a grpcs:// URL needs a certificate directory with at least ca.crt: give it as tls or --tls")
     # Unlike with `urlsplit`, a password that is not percent-encoded cannot be taken for the host.
     login, _, rest = rest.rpartition("@")

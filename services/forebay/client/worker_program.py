@@ -14,13 +14,11 @@ from forebay.client.settings import ConsumeSettings
 from forebay.client.signals import between_callbacks
 from forebay.client.store.client import Store
 from forebay.client.store.worker import ForcedExit, Handler, Worker, is_async
-from forebay.client.sync.background import LOOP
+from forebay.client.sync.background import LOOP, SIGNAL_POLL_SECONDS
 from forebay.runtime.arguments import Directory, Seconds
 from forebay.runtime.grpc.process_checks import check_native_threads
 
 SIGNALS = (signal.SIGINT, signal.SIGTERM)
-SIGNAL_POLL_SECONDS = 0.5
-"""Python handles signals on the main thread, whose wait does not end if another thread receives one."""
 EXIT_SECONDS = 2.0
 """Time that the program gets to exit after a forced stop. Python would wait for threads that a handler has started."""
 
@@ -53,7 +51,7 @@ def run_worker(
         handler: Called with each `Delivery`. A plain function runs in a thread, an async one on an event loop.
         concurrency: Maximum number of handlers that run at a time, 1 to 65535.
         prefetch: Maximum number of unsettled deliveries; at least `concurrency`, which is the default.
-        tls: Directory with tls.crt, tls.key and ca.crt. Default: the Secret's, or else no encryption.
+        tls: Directory with tls.crt, tls.key and ca.crt. Default: the Secret's, or else as in `Store.connect`.
         username: Login name of a StoreUser. With it, `tls` needs only ca.crt.
         password: That user's password.
         virtual_host: The virtual host of all names that do not have the form `HOST::NAME`. Default: the Secret's.
@@ -101,7 +99,8 @@ def _check_context() -> None:
     check_native_threads()
     if threading.current_thread() is not threading.main_thread() or asyncio._get_running_loop() is not None:
         raise ClientError(
-            "run_worker handles signals, so it needs the main thread and no running event loop: use Store.worker here"
+            "run_worker handles signals, so it needs the main thread and no running event loop: "
+            "use Store.worker here, or SyncStore.worker without asyncio"
         )
 
 

@@ -6,10 +6,11 @@ from pathlib import Path
 import grpc
 
 from forebay.client.channels import parse_target
+from forebay.client.urls import is_tls_url
 from forebay.runtime import ChannelSettings
 from forebay.runtime.network.proxy import grpc_proxy_options
 from forebay.runtime.security.certificates import load
-from forebay.runtime.security.tls import channel_credentials
+from forebay.runtime.security.tls import channel_credentials, machine_credentials
 
 
 @dataclass(frozen=True)
@@ -23,8 +24,10 @@ class ServiceEndpoint:
 
     def channel(self) -> grpc.Channel:
         """Open a channel. Raises `AddressError` or `CertificateError`."""
-        target, name = parse_target(self.address, has_tls=self.tls is not None)
+        target, name = parse_target(self.address)
         options = [*ChannelSettings(server_name=name).options(), *grpc_proxy_options(target)]
-        if self.tls is None:
-            return grpc.insecure_channel(target, options)
-        return grpc.secure_channel(target, channel_credentials(load(self.tls)), options)
+        if self.tls is not None:
+            return grpc.secure_channel(target, channel_credentials(load(self.tls)), options)
+        if is_tls_url(self.address):
+            return grpc.secure_channel(target, machine_credentials(), options)
+        return grpc.insecure_channel(target, options)

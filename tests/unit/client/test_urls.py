@@ -34,7 +34,6 @@ def test_arguments_replace_the_parts_of_a_url():
     "address",
     [
         "amqp://app:hunter2@host:5672",
-        "grpcs://app:hunter2@host:1",
         "grpc://app:hunter2@host",
         "grpc://app:hunter2",
         "grpc://host:1/?password=hunter2",

@@ -64,16 +64,16 @@ def connect(address: str, tls: Path | None, **options: Any) -> "Store":
 
 def _login_from_environment(address: str, tls: Path | None) -> dict[str, str]:
     """Return the login of a command that has neither another login nor a certificate, if it needs one."""
-    from forebay.client.urls import parse_destination
+    from forebay.client.urls import parse_destination, without_login
     from forebay.runtime.security.certificates import CHAIN
 
-    given = parse_destination(address, has_tls=bool(tls))
+    given = parse_destination(address, has_tls=True)
     username, password = _variable(USERNAME), _variable(PASSWORD)
     if given.username:
         return {"password": password} if password and not given.password else {}
     if not (username and password) or (_options.get() or {}).get("username"):
         return {}
-    is_needed = not (tls.expanduser() / CHAIN).exists() if tls else not _is_trusted(given.address)
+    is_needed = not (tls.expanduser() / CHAIN).exists() if tls else not _is_trusted(without_login(address))
     return {"username": username, "password": password} if is_needed else {}
 
 
@@ -82,11 +82,14 @@ def _is_trusted(address: str) -> bool:
     import grpc
 
     from forebay.client.channels import parse_target
+    from forebay.client.urls import is_tls_url
     from forebay.pb.store.v1 import store_pb2, store_pb2_grpc
     from forebay.runtime.network.address import parse_address
     from forebay.runtime.network.proxy import grpc_proxy_options
 
-    target, _ = parse_target(address)
+    if is_tls_url(address):
+        return False
+    target, _ = parse_target(address, has_tls=False)
     with grpc.insecure_channel(target, grpc_proxy_options(target)) as channel:
         stub: Any = store_pb2_grpc.StoreServiceStub(cast("grpc.aio.Channel", channel))
         try:

@@ -62,7 +62,7 @@ async def connect(offer: pb.SocketOffer, channel: ClientChannel) -> SocketCall |
     Returns None if the offer has nothing for this process. Raises `OSError` if a connection fails.
     """
     host, port = dialed = _dialed(channel)
-    if port != offer.grpc_port:
+    if port != offer.grpc_port or channel.uses_machine_cas:  # Without a client certificate, a proxy is in between.
         return None
     options: dict[str, Any] = {}
     if channel.socket_tls:

@@ -22,7 +22,7 @@ from forebay.client.store.publisher import Publisher
 from forebay.client.store.replies import Requester, send_reply
 from forebay.client.store.topology import TIMEOUT, TopologyCalls
 from forebay.client.store.worker import Handler, Worker
-from forebay.client.urls import parse_destination
+from forebay.client.urls import is_tls_url, parse_destination
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime import ClientChannel
@@ -103,7 +103,8 @@ class Store(TopologyCalls, Closing):
 
         Args:
             address: `host:port`, `unix:/path`, or a URL such as `grpc://user:password@host:port/vhost`.
-            tls: Directory with tls.crt, tls.key and ca.crt. If None, the connection is not encrypted.
+            tls: Directory with tls.crt, tls.key and ca.crt. If None, only `grpcs://` is encrypted, and trusts
+                the machine's CAs.
             username: Login name of a StoreUser. With it, `tls` needs only ca.crt.
             password: That user's password.
             virtual_host: The virtual host of all names that do not have the form `HOST::NAME`.
@@ -120,9 +121,7 @@ class Store(TopologyCalls, Closing):
             CertificateError: The TLS files are missing or invalid.
         """
         directory = as_tls_directory(tls)
-        to = parse_destination(
-            address, has_tls=bool(directory), username=username, password=password, virtual_host=virtual_host
-        )
+        to = parse_destination(address, username=username, password=password, virtual_host=virtual_host)
         metadata = login_metadata(to.username, to.password, to.virtual_host)
         if retry_timeout is not None:
             seconds = as_seconds("retry_timeout", retry_timeout)
@@ -130,7 +129,7 @@ class Store(TopologyCalls, Closing):
             consume_settings = replace(consume_settings or ConsumeSettings(), retry_timeout=seconds)
 
         def connect(target: str) -> ClientChannel:
-            return open_channel(target, directory, LARGE_MESSAGE_LIMIT, metadata)
+            return open_channel(target, directory, LARGE_MESSAGE_LIMIT, metadata, secure=is_tls_url(address))
 
         store = cls(PrimaryRoute(connect(to.address), connect), publish_settings, consume_settings)
         store._has_chosen_host = bool(to.virtual_host)

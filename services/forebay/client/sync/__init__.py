@@ -2,5 +2,6 @@
 
 from forebay.client.sync.outfeed import SyncOutfeedClient
 from forebay.client.sync.store import SyncConsumer, SyncDelivery, SyncStore
+from forebay.client.sync.worker import SyncWorker
 
-__all__ = ["SyncConsumer", "SyncDelivery", "SyncOutfeedClient", "SyncStore"]
+__all__ = ["SyncConsumer", "SyncDelivery", "SyncOutfeedClient", "SyncStore", "SyncWorker"]

@@ -25,6 +25,8 @@ T = TypeVar("T")
 DEFAULT_TIMEOUT = 30.0
 TIMEOUT_REMEDY = "check that the service is running, or raise the client's timeout"
 PAGE_ITEMS = 100
+SIGNAL_POLL_SECONDS = 0.5
+"""Python handles signals on the main thread, whose wait does not end if another thread receives one."""
 
 
 class BackgroundLoop:
@@ -98,14 +100,15 @@ class SyncClient(ABC, Generic[C]):
         """Create a client. It starts no thread or connection until its first call, so it may be created before a fork.
 
         Args:
-            address: `host:port` or `unix:/path`.
-            tls: Directory with tls.crt, tls.key and ca.crt. If None, the connection is not encrypted.
+            address: `host:port`, `unix:/path`, or a URL such as `grpcs://host:port`.
+            tls: Directory with tls.crt, tls.key and ca.crt. If None, only `grpcs://` is encrypted, and trusts
+                the machine's CAs.
             timeout: Seconds after which a call raises `DeadlineExceededError`. None disables this limit.
 
         Raises:
             AddressError: The address is malformed.
         """
-        parse_target(address, has_tls=bool(tls))
+        parse_target(address)
         self._address = address
         self._tls = as_tls_directory(tls)
         self._timeout = None if timeout is None else as_seconds("timeout", timeout)

@@ -19,9 +19,11 @@ from forebay.client.store.delivery import Delivery, ThreadSafeDelivery
 from forebay.client.store.messages import serialized_chunks
 from forebay.client.store.publisher import Publisher
 from forebay.client.store.topology import Arguments
+from forebay.client.store.worker import Handler, is_async
 from forebay.client.sync.background import DEFAULT_TIMEOUT, LOOP, SyncClient
 from forebay.client.sync.blocking_publish import BlockingPublish
-from forebay.client.urls import parse_destination
+from forebay.client.sync.worker import SyncWorker
+from forebay.client.urls import is_tls_url, parse_destination, without_login
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.arguments import Body, Directory, Seconds, as_seconds
 from forebay.runtime.errors import DeadlineExceededError, ForebayError
@@ -159,7 +161,8 @@ class SyncStore(SyncClient[Store]):
 
         Args:
             address: `host:port`, `unix:/path`, or a URL such as `grpc://user:password@host:port/vhost`.
-            tls: Directory with tls.crt, tls.key and ca.crt. If None, the connection is not encrypted.
+            tls: Directory with tls.crt, tls.key and ca.crt. If None, only `grpcs://` is encrypted, and trusts
+                the machine's CAs.
             username: Login name of a StoreUser. With it, `tls` needs only ca.crt.
             password: That user's password.
             virtual_host: The virtual host of all names that do not have the form `HOST::NAME`.
@@ -171,10 +174,8 @@ class SyncStore(SyncClient[Store]):
         Raises:
             AddressError: The address is malformed.
         """
-        to = parse_destination(
-            address, has_tls=bool(tls), username=username, password=password, virtual_host=virtual_host
-        )
-        super().__init__(to.address, tls, timeout=timeout)
+        to = parse_destination(address, username=username, password=password, virtual_host=virtual_host)
+        super().__init__(without_login(address) if is_tls_url(address) else to.address, tls, timeout=timeout)
         login_metadata(to.username, to.password, to.virtual_host)  # It reports invalid values now.
         self._username = to.username
         self._password = to.password
@@ -376,6 +377,37 @@ class SyncStore(SyncClient[Store]):
             return SyncConsumer(await stream.__aenter__(), self._timeout)
 
         return self._call(start)
+
+    def worker(
+        self,
+        queue: str,
+        handler: Handler,
+        *,
+        concurrency: int = 1,
+        prefetch: int | None = None,
+        consumer: str = "",
+        shutdown_timeout: Seconds | None = None,
+        settings: ConsumeSettings | None = None,
+        strict_order: bool = False,
+    ) -> SyncWorker:
+        """Create a worker that runs a plain handler in threads of its own. See `Store.worker`."""
+        if is_async(handler):  # It would share the event loop of all blocking clients.
+            raise TypeError(f"handler is {handler!r}: use a plain function, or Store.worker for an async one")
+
+        async def create(store: Store) -> SyncWorker:
+            worker = store.worker(
+                queue,
+                handler,
+                concurrency=concurrency,
+                prefetch=prefetch,
+                consumer=consumer,
+                shutdown_timeout=shutdown_timeout,
+                settings=settings,
+                strict_order=strict_order,
+            )
+            return SyncWorker(worker)
+
+        return self._call(create)
 
     def get(self, queue: str, count: int = 1) -> list[pb.Delivery]:
         """Remove and return messages without waiting. See `Store.get`."""

@@ -11,13 +11,14 @@ from weakref import WeakSet
 import grpc
 
 from forebay.runtime.errors import ClientError, ClosedError
+from forebay.runtime.grpc.intercepted_channel import with_plain_streams
 from forebay.runtime.grpc.limits import MESSAGE_LIMIT, MIN_PING_SECONDS, keepalive_options
 from forebay.runtime.grpc.login_metadata import AUTHORIZATION, Metadata
 from forebay.runtime.grpc.metadata_channel import MetadataChannel
 from forebay.runtime.grpc.process_checks import check_native_threads, check_not_forked
 from forebay.runtime.network.proxy import grpc_proxy_options
 from forebay.runtime.security.certificates import CertificateDirectory
-from forebay.runtime.security.tls import SocketTls, channel_credentials
+from forebay.runtime.security.tls import SocketTls, channel_credentials, machine_credentials
 from forebay.util.aliases import renamed
 
 MAX_DNS_CACHE_SECONDS = 30.0
@@ -89,13 +90,16 @@ class ClientChannel:
         settings: ChannelSettings | None = None,
         interceptors: Sequence[grpc.aio.ClientInterceptor] = (),
         metadata: Metadata = (),
+        *,
+        secure: bool = False,
     ) -> None:
-        """`target` is a gRPC target such as `dns:///host:port`. Without certificates (`directory`), TLS is off.
+        """`target` is a gRPC target such as `dns:///host:port`. `metadata` is added to every call.
 
-        `metadata` is added to every call.
+        Without certificates (`directory`), TLS is off, unless `secure` makes the channel trust the machine's CAs.
         """
         self.target = target
-        self.secure = directory is not None
+        self.secure = secure or directory is not None
+        self.uses_machine_cas = secure and directory is None
         self.has_login = AUTHORIZATION in dict(metadata)
         self.problem = ""
         """Why calls currently make no progress, as far as the channel's users know."""
@@ -132,6 +136,7 @@ class ClientChannel:
             self._channel = self._create()
             ClientChannel._in_use_by = os.getpid()
             self._in_use.add(self._channel)
+            self._channel = with_plain_streams(self._channel)
             if self._metadata:
                 self._channel = cast("grpc.aio.Channel", MetadataChannel(self._channel, self._metadata))
         return self._channel
@@ -177,9 +182,9 @@ class ClientChannel:
         if self.target.removeprefix("dns:///").lower().startswith("localhost:"):
             # Both of its addresses lead to the same server, so there is nothing to balance.
             options = [each for each in options if each[0] != "grpc.service_config"]
-        if self._certificates is None:
+        if not self.secure:
             return grpc.aio.insecure_channel(self.target, options, interceptors=self._interceptors)
-        credentials = channel_credentials(self._certificates)
+        credentials = channel_credentials(self._certificates) if self._certificates else machine_credentials()
         return grpc.aio.secure_channel(self.target, credentials, options, interceptors=self._interceptors)
 
     async def close(self) -> None:

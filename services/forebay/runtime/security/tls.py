@@ -1,8 +1,10 @@
 """Builds mutual TLS credentials for gRPC and for plain sockets."""
 
+import os
 import ssl
 from codecs import BOM_UTF8
-from contextlib import closing
+from contextlib import closing, suppress
+from pathlib import Path
 
 import grpc
 
@@ -40,6 +42,23 @@ def server_configuration(certificates: Certificates) -> grpc.ServerCertificateCo
 def channel_credentials(certificates: Certificates) -> grpc.ChannelCredentials:
     """Convert certificates to gRPC client credentials."""
     return grpc.ssl_channel_credentials(certificates.authorities, certificates.key or None, certificates.chain or None)
+
+
+def machine_credentials() -> grpc.ChannelCredentials:
+    """Return gRPC client credentials that trust the same CAs as Python's `ssl`, unless gRPC's variable names others.
+
+    gRPC's default is a list in its own package, which lacks a company's CAs. It applies if the machine has none.
+    """
+    if os.environ.get("GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"):
+        return grpc.ssl_channel_credentials()
+    paths = ssl.get_default_verify_paths()
+    files = [Path(paths.cafile)] if paths.cafile else []
+    files += Path(paths.capath).glob("????????.[0-9]") if paths.capath else []  # OpenSSL's hashed names
+    authorities = []
+    for file in files:
+        with suppress(OSError):  # OpenSSL also skips a link to a certificate that has been removed.
+            authorities.append(file.read_bytes().removeprefix(BOM_UTF8))
+    return grpc.ssl_channel_credentials(b"\n".join(authorities) or None)
 
 
 def listener_context(pem: bytes, authorities: bytes = b"") -> ssl.SSLContext:
