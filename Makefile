@@ -34,18 +34,43 @@ SPARK_BUILD = --target spark $(if $(SPARK_BASE),--build-arg SPARK_BASE=$(SPARK_B
 help: ## List the targets
 	@grep -hE '^[a-z][a-z0-9-]*:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-16s %s\n", $$1, $$2}'
 
-$(VENV)/.ready: pyproject.toml uv.lock
-	@echo "Installing the dependencies into $(VENV)"
+$(VENV)/.created:
+	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' \
+		|| { echo "Forebay needs Python 3.11 or later: name one, as in make PYTHON=python3.13" >&2; exit 1; }
+	@echo "Creating $(VENV)"
 	@$(PYTHON) -m venv $(VENV)
-	@$(BIN)/pip --quiet --disable-pip-version-check install 'uv==0.13.9'
-	@UV_PROJECT_ENVIRONMENT=$(VENV) $(BIN)/uv sync --quiet --frozen --extra dev
+	@$(BIN)/python -m pip --quiet --disable-pip-version-check install 'uv==0.13.9'
+	@# PySpark is published without a wheel, and building one would compress 400 MB of jars again.
+	@printf '[bdist_wheel]\ncompression = stored\n' > $(VENV)/setuptools.cfg
 	@touch $@
 
+# With --inexact, no target removes the packages of another.
+SYNC = DIST_EXTRA_CONFIG="$(abspath $(VENV))/setuptools.cfg" UV_PROJECT_ENVIRONMENT=$(VENV) $(BIN)/uv sync --frozen --inexact
+$(VENV)/.ready: PACKAGES := --extra dev
+$(VENV)/.ready-demo: PACKAGES := --group demo
+$(VENV)/.ready-commands: PACKAGES :=
+$(VENV)/.ready $(VENV)/.ready-demo $(VENV)/.ready-commands: pyproject.toml uv.lock | $(VENV)/.created
+	@echo "Installing the dependencies into $(VENV)"
+	@$(SYNC) $(PACKAGES) --dry-run --no-build --no-install-project --no-install-package pyspark 2>&1 \
+		| sed -n 's/.*Distribution .\([^ ]*\) .*no binary distribution.*/\1 $(NO_WHEEL)/p' >&2
+	@$(SYNC) $(PACKAGES)
+	@touch $@
+
+NO_WHEEL := has no wheel for this Python and platform, so it is compiled. That takes minutes, and needs C and C++ compilers, \
+	the Python headers and, for some packages, Rust and OpenSSL. To use another Python, run make clean, and then \
+	make with PYTHON=python3.13.
+
 .PHONY: venv
-venv: $(VENV)/.ready ## Create the virtual environment from uv.lock
+venv: $(VENV)/.ready ## Install all dependencies from uv.lock into the virtual environment
+
+.PHONY: venv-commands
+venv-commands: $(VENV)/.ready-commands ## Install only what `forebay` and `kubectl forebay` need
+
+.PHONY: venv-demo
+venv-demo: $(VENV)/.ready-demo
 
 .PHONY: run
-run: venv ## Send orders over gRPC, AMQP and MQTT to a worker, a table and a query; then call all five services, and compact a backlog
+run: venv-demo ## Send orders over gRPC, AMQP and MQTT to a worker, a table and a query; then call all five services, and compact a backlog
 	@$(BIN)/python examples/pipeline/demo.py
 
 # Only from the command line, because many shells export a NAMESPACE or a REGISTRY for other purposes.
@@ -54,11 +79,11 @@ TOUR_REGISTRY = $(if $(filter command,$(origin REGISTRY)),$(filter-out localhost
 TOUR = PATH="$(abspath $(BIN)):$$PATH" python examples/tour/runner --namespace '$(NAMESPACE)'
 
 .PHONY: tour
-tour: venv ## Build the images, and run docs/tour.md on the current cluster: kind, minikube, k3d, or any other with REGISTRY
+tour: venv-commands ## Build the images, and run docs/tour.md on the current cluster: kind, minikube, k3d, or any other with REGISTRY
 	@$(TOUR) --builder '$(BUILDER)' --registry '$(TOUR_REGISTRY)' $(ARGS)
 
 .PHONY: tour-clean
-tour-clean: venv ## Remove what `make tour` created in that cluster
+tour-clean: venv-commands ## Remove what `make tour` created in that cluster
 	@$(TOUR) --clean $(ARGS)
 
 ALL_TESTS = $(BIN)/pytest --numprocesses $(WORKERS) $(if $(AREA),--area='$(AREA)') $(ARGS)
@@ -68,6 +93,10 @@ QUICK_TESTS = FEW_EXAMPLES=1 $(ALL_TESTS) -m 'not slow and not external'
 .PHONY: test
 test: venv ## Run the quick tests, which need no other program and no root; AREA=router runs all tests of one area instead
 	$(if $(AREA),$(ALL_TESTS),$(QUICK_TESTS))
+
+.PHONY: test-quick
+test-quick: venv ## Run only the quick tests in the files of one area, such as AREA=router
+	$(QUICK_TESTS) --by-path
 
 .PHONY: test-unit
 test-unit: venv ## Run only the quick unit tests
@@ -81,7 +110,7 @@ test-all: venv ## Run the slow tests and those against external programs too (SC
 test-slow: venv ## Run only the tests that `make test` leaves out
 	$(ALL_TESTS) -m 'slow or external'
 
-EXTENDED := test-explore test-schedules test-workloads fuzz conformance test-delta-spark soak test-released test-peers test-upgrades
+EXTENDED := test-explore test-threads test-schedules test-workloads fuzz conformance test-delta-spark soak test-released test-peers test-upgrades
 
 .PHONY: test-extended
 test-extended: ## Run everything that a release requires besides .ci/run; takes hours (root)
@@ -130,6 +159,10 @@ test-explore: venv ## Run the property tests with new random examples, ten times
 	EXPLORE=1 PYTEST_TIMEOUT=3000 $(BIN)/pytest --numprocesses $(WORKERS) -m 'hypothesis and not external' \
 		-o faulthandler_timeout=0
 
+.PHONY: test-threads
+test-threads: venv ## Run the quick tests with a delay before each call in a thread, which reveals a test that does not wait for one
+	$(QUICK_TESTS) --delay-threads=0.02
+
 .PHONY: test-package
 test-package: venv ## Install the distributions from wheels and git URLs outside the checkout, without the lock file, and run them
 	$(BIN)/pytest tests/package
@@ -145,7 +178,7 @@ conformance: venv ## Run the test suites of AMQP clients against a Store (root);
 
 .PHONY: fuzz
 fuzz: venv ## Fuzz each parser with INPUTS inputs (default a million); TARGETS selects from tests/fuzz/targets.py
-	@UV_PROJECT_ENVIRONMENT=$(VENV) $(BIN)/uv sync --quiet --frozen --inexact --extra dev --group fuzz
+	@$(SYNC) --quiet --extra dev --group fuzz
 	cd tests && ../$(BIN)/python -m fuzz $(or $(INPUTS),1000000) $(TARGETS)
 
 .PHONY: format

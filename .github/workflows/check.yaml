@@ -14,13 +14,17 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [tests, package, cluster]
+        part: [tests, python, package, cluster]
     uses: ./.github/workflows/debian.yaml
     with:
       command: .ci/run ${{ matrix.part }}
 
-  # .ci/run has the quick tests only with Python 3.11.
+  # .ci/run has the quick tests only with Python 3.11 and 3.14.
   quick:
+    strategy:
+      fail-fast: false
+      matrix:
+        python: ["3.12", "3.13"]
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
@@ -30,5 +34,5 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          python-version: ${{ matrix.python }}
       - run: make check test

@@ -18,6 +18,7 @@ jobs:
       matrix:
         target:
           - test-explore
+          - test-threads
           - test-schedules
           - test-workloads AREA=store
           - test-workloads AREA=outfeed

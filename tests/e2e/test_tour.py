@@ -67,7 +67,7 @@ def tour(namespace: ClusterNamespace, printed: str) -> ClusterNamespace:
 
 def make(namespace: ClusterNamespace, target: str, arguments: str = "") -> str:
     # Otherwise it would install a second virtual environment, unless the tests run in `.venv`.
-    command = ["make", "-C", str(CHECKOUT), f"VENV={sys.prefix}", "--old-file=venv"]
+    command = ["make", "-C", str(CHECKOUT), f"VENV={sys.prefix}", "--old-file=venv-commands"]
     command += [target, f"NAMESPACE={NAMESPACE}", f"ARGS=--yes {arguments}"]
     result = run_script(namespace, shlex.join(command))
     assert "Warning" not in result.stderr, result.stderr

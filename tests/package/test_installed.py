@@ -5,7 +5,6 @@ These tests need a package index, and use the default ports of the examples.
 
 import re
 from contextlib import AsyncExitStack, closing
-from importlib.metadata import version
 
 import aiohttp
 import pytest
@@ -14,7 +13,7 @@ from forebay.runtime.grpc.accepts import SUPPORTED_RELEASES
 from integration.backup.test_s3_access import KEYS, LOCATION, FakeCloud
 from integration.store_mqtt.clients import Paho
 from package.imports import missing_libraries
-from package.shell import ASYNCIO, LONG_TIMEOUT, PYTEST
+from package.shell import ASYNCIO, LONG_TIMEOUT, PYTEST, Shell
 from support.peers.s3_proxy import serving
 
 pytestmark = pytest.mark.timeout(1800)
@@ -31,6 +30,10 @@ def test_commands_show_their_help_without_a_warning(installed):
 
 
 async def test_the_steps_that_init_prints_work_for_all_five_services(installed):
+    await follow_the_steps_of_init(installed)
+
+
+async def follow_the_steps_of_init(installed):
     up, *steps = (line.strip() for line in installed("forebay init demo").stdout.splitlines() if line.startswith("  "))
     output = ""
     async with installed.serving(up, "ConduitNode oven"), AsyncExitStack() as background:
@@ -73,9 +76,17 @@ def test_worker_example_passes_its_tests_and_the_newest_grpcio_starves_no_call(i
     installed("uv pip install pytest pytest-asyncio && forebay init worker demo")
     installed(f"cd demo && python -m pytest {ASYNCIO}")
     installed(f"{PYTEST} integration/runtime/test_accepts.py unit/runtime/test_grpc_options.py")
-    # The other tiers run those with the lock file's release.
-    tested = version("grpcio"), installed.packages()["grpcio"]
-    assert {each.rpartition(".")[0] for each in tested} == set(SUPPORTED_RELEASES)
+    assert installed.packages()["grpcio"].startswith(f"{SUPPORTED_RELEASES[-1]}.")
+
+
+async def test_all_five_services_work_with_the_minimum_dependencies(tmp_path, wheel):
+    shell = Shell(tmp_path)
+    shell('uv venv --python "$PYTHON" venv')
+    shell('uv pip install --resolution lowest-direct --only-binary :all: -r "$CHECKOUT/pyproject.toml"')
+    shell(f"uv pip install {wheel} pytest pytest-asyncio")
+    assert shell.packages()["grpcio"].startswith(f"{SUPPORTED_RELEASES[0]}.")
+    await follow_the_steps_of_init(shell)
+    shell(f"{PYTEST} integration/runtime/test_accepts.py unit/runtime/test_grpc_options.py")
 
 
 def files(shell):

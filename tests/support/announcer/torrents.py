@@ -5,9 +5,13 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-import libtorrent
-
 from support.common.ports import free_port
+from support.common.prerequisites import missing
+
+try:
+    import libtorrent
+except ModuleNotFoundError:
+    libtorrent = None
 
 SIZE = 300_000
 
@@ -29,6 +33,8 @@ class Torrent:
 
 def make_torrent(directory: Path, name: str, tracker: str) -> Torrent:
     """Create a file of random bytes and its torrent."""
+    if libtorrent is None:
+        missing("needs libtorrent, which has wheels only up to Python 3.13")
     file = directory / name
     file.write_bytes(random.Random(name).randbytes(SIZE))
     files = libtorrent.list_files(str(file))

@@ -60,6 +60,7 @@ def may_have_quick_tests(name: str, source: str) -> bool:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--area", help="run only the tests with this area in their path or name, such as router")
+    parser.addoption("--by-path", action="store_true", help="import only the files with the area in their path")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -69,10 +70,12 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """In the quick tier, skip importing a module that has no quick tests."""
+    """Skip importing a module that has none of the selected tests."""
     if not is_quick_tier(config) or not collection_path.match("test_*.py"):
         return None
     name = collection_path.relative_to(config.rootpath).as_posix()
+    if config.option.by_path and config.option.area and not mentions(name, config.option.area):
+        return True
     return None if may_have_quick_tests(name, collection_path.read_text()) else True
 
 
