@@ -4,8 +4,6 @@ from abc import ABC, abstractmethod
 from types import TracebackType
 from typing import Self
 
-from forebay.util.misuse import NEEDS_ASYNC_WITH
-
 
 class Closing(ABC):
     """An async context manager that calls `close` on exit."""
@@ -13,8 +11,6 @@ class Closing(ABC):
     @abstractmethod
     async def close(self) -> None:
         """Release all resources."""
-
-    __enter__ = NEEDS_ASYNC_WITH
 
     async def __aenter__(self) -> Self:
         return self

@@ -1,7 +1,7 @@
 """Errors that name the remedy for common mistakes with the clients, where Python's own would not."""
 
 from collections.abc import Iterable
-from typing import Any, TypeVar
+from typing import TypeVar
 
 T = TypeVar("T")
 
@@ -12,38 +12,6 @@ _LISTS = (list, tuple, set, frozenset)
 
 class MisuseError(TypeError, AttributeError):
     """A client was used in the wrong way. It has both types that Python raises for such mistakes."""
-
-
-class Absent:
-    """An attribute that a class lacks on purpose. Reading it raises `MisuseError` with the remedy.
-
-    Frameworks choose between `with` and `async with` by means of `hasattr` or `isinstance`. A method that only raises
-    would mislead them, and this does not.
-    """
-
-    def __init__(self, problem: str) -> None:
-        """`{name}` in `problem` stands for the name of the class."""
-        self._problem = problem
-
-    def __set_name__(self, owner: type, name: str) -> None:
-        self._name = name
-
-    def __get__(self, instance: object, owner: type) -> Any:
-        # An application's subclass may get the attribute from a mixin that comes after the client in its bases.
-        for base in owner.__mro__:
-            value = vars(base).get(self._name, self)
-            if not isinstance(value, Absent):
-                return value.__get__(instance, owner)
-        raise MisuseError(self._problem.format(name=owner.__name__))
-
-
-NEEDS_ASYNC_WITH = Absent(
-    "{name} needs `async with`, inside an `async def`. For programs without asyncio, "
-    "forebay.client.sync has SyncStore and SyncOutfeedClient"
-)
-"""The `__enter__` of an asyncio client."""
-NEEDS_WITH = Absent("{name} blocks: use `with`. For `async with`, use the asyncio clients of forebay.client")
-"""The `__aenter__` of a blocking client."""
 
 
 def not_bytes(name: str, value: object, conversion: str = "str.encode") -> TypeError:

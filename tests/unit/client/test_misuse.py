@@ -26,19 +26,6 @@ ASYNCIO = (*SERVICE_CLIENTS, Process, Node, Publisher, Consumer, Worker, Attachm
 BLOCKING = (SyncStore, SyncOutfeedClient, SyncConsumer)
 
 
-@pytest.mark.parametrize("kind", ASYNCIO)
-def test_with_on_an_asyncio_client_suggests_async_with(kind):
-    with pytest.raises(TypeError, match=f"{kind.__name__} needs `async with`"), object.__new__(kind):
-        pass
-
-
-@pytest.mark.parametrize("kind", BLOCKING)
-async def test_async_with_on_a_blocking_client_suggests_with(kind):
-    with pytest.raises(TypeError, match=f"{kind.__name__} blocks: use `with`"):
-        async with object.__new__(kind):
-            pass
-
-
 @pytest.mark.parametrize("kind", [*ASYNCIO, *BLOCKING])
 def test_frameworks_detect_only_the_protocol_that_works(kind):
     assert issubclass(kind, AbstractContextManager) == hasattr(kind, "__enter__") == (kind in BLOCKING)
@@ -46,8 +33,8 @@ def test_frameworks_detect_only_the_protocol_that_works(kind):
 
 
 @pytest.mark.parametrize("kind", [*ASYNCIO, *BLOCKING])
-def test_wrappers_can_read_every_public_attribute(kind):
-    assert all(hasattr(kind, name) for name in dir(kind) if not name.startswith("_"))
+def test_wrappers_can_read_every_attribute(kind):
+    assert all(hasattr(kind, name) for name in dir(kind))
 
 
 async def test_subclass_gets_the_other_protocol_from_a_mixin():

@@ -30,7 +30,7 @@ from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 from forebay.protocols.conduit.unmatched import UnmatchedWarning
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.protocols.conduit.wire.properties import DEFAULT_NUMBER_BITS
-from forebay.util.misuse import NEEDS_ASYNC_WITH, MisuseError
+from forebay.util.misuse import MisuseError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Sequence
@@ -97,8 +97,6 @@ class Node:
         self._subscriptions: set[Subscription] = set()
         self._tasks: set[asyncio.Task[None]] = set()
         self._open = False
-
-    __enter__ = NEEDS_ASYNC_WITH
 
     async def __aenter__(self) -> Self:
         """Open the sockets and start scouting.

@@ -22,7 +22,6 @@ from forebay.runtime import NotFoundError, ServiceError
 from forebay.runtime.arguments import Seconds, as_seconds
 from forebay.util.aliases import renamed
 from forebay.util.library_log import LibraryLogger
-from forebay.util.misuse import NEEDS_ASYNC_WITH
 
 DeclaredId = pb.DeclareSelectionResponse | pb.DeclareBindingResponse
 
@@ -45,8 +44,6 @@ class Attachment:
         self._handles = count(1)
         self._rids: dict[int, int] = {}
         """Current selection and binding IDs, by the ID first returned to the application."""
-
-    __enter__ = NEEDS_ASYNC_WITH
 
     async def __aenter__(self) -> Self:
         await self._stream.begin()

@@ -24,7 +24,6 @@ from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import SystemClock, from_rpc_error
 from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
-from forebay.util.misuse import NEEDS_ASYNC_WITH
 
 T = TypeVar("T")
 
@@ -75,8 +74,6 @@ class Consumer:
         self._waiting: deque[DurableDelivery] = deque()
         self._reading: asyncio.Task[None] | None = None
         self._stopped = False
-
-    __enter__ = NEEDS_ASYNC_WITH
 
     async def __aenter__(self) -> Self:
         """Open the stream. Raises `ServiceError` if the subscription does not exist or has a consumer."""

@@ -42,7 +42,7 @@ from forebay.runtime.errors import ForebayError
 from forebay.runtime.grpc.cancellation import is_cancelled
 from forebay.runtime.grpc.status import is_from_service
 from forebay.util.library_log import LibraryLogger
-from forebay.util.misuse import NEEDS_ASYNC_WITH, check_payloads
+from forebay.util.misuse import check_payloads
 
 M = TypeVar("M")
 PUBLISH = f"/{pb.DESCRIPTOR.services_by_name['StoreService'].full_name}/Publish"
@@ -118,8 +118,6 @@ class Publisher:
         self._ending = False
         self._error: Exception = ClosedError("the publisher has not been started: use `async with`")
         self._running: asyncio.Task[None] | None = None
-
-    __enter__ = NEEDS_ASYNC_WITH
 
     async def __aenter__(self) -> Self:
         self.start()

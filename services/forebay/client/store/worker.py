@@ -27,7 +27,6 @@ from forebay.client.store.job_series import JobSeries
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc.cancellation import is_cancelled
 from forebay.util.library_log import LibraryLogger
-from forebay.util.misuse import NEEDS_ASYNC_WITH
 
 Handler = Callable[[Delivery], object]
 """A plain or async function that processes one delivery."""
@@ -85,8 +84,6 @@ class Worker:
         """Before Python 3.13, a `TaskGroup` that fails leaves a cancellation request on its task."""
         self._ended = False
         self._background: asyncio.Task[None]
-
-    __enter__ = NEEDS_ASYNC_WITH
 
     async def __aenter__(self) -> Self:
         self._background = asyncio.get_running_loop().create_task(self._run_logged(), name="worker")

@@ -17,7 +17,6 @@ from forebay.runtime import DeadlineExceededError
 from forebay.runtime.arguments import Directory, Seconds, as_seconds, as_tls_directory
 from forebay.runtime.closing import Closing
 from forebay.runtime.grpc.process_checks import check_native_threads, check_not_forked
-from forebay.util.misuse import NEEDS_WITH
 
 C = TypeVar("C", bound=Closing)
 T = TypeVar("T")
@@ -139,8 +138,6 @@ class SyncClient(ABC, Generic[C]):
 
     def __getstate__(self) -> dict[str, object]:
         return vars(self) | {"_client": None}
-
-    __aenter__ = NEEDS_WITH
 
     def __enter__(self) -> Self:
         return self

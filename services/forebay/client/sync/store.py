@@ -28,7 +28,6 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.arguments import Body, Directory, Seconds, as_seconds
 from forebay.runtime.errors import DeadlineExceededError, ForebayError
 from forebay.runtime.grpc.login_metadata import login_metadata
-from forebay.util.misuse import NEEDS_WITH
 
 _OPEN_CONSUMERS: set["SyncConsumer"] = set()
 
@@ -58,8 +57,6 @@ class SyncConsumer:
         self._failed_flushes = 0
         self._thread = threading.local()
         _OPEN_CONSUMERS.add(self)
-
-    __aenter__ = NEEDS_WITH
 
     def __enter__(self) -> Self:
         return self

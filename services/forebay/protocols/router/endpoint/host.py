@@ -25,7 +25,6 @@ from forebay.protocols.router.thread_queue import QueueLimits
 from forebay.runtime import Clock, ServiceError
 from forebay.runtime.errors import ArgumentError
 from forebay.util.library_log import LibraryLogger
-from forebay.util.misuse import NEEDS_ASYNC_WITH
 
 TICK_SECONDS = 0.5
 """Interval of the checks for overdue receipts and idle recipients."""
@@ -86,8 +85,6 @@ class BaseProcess:
         self._unknown = 0
         """Messages with an unknown outcome that have not been logged yet."""
         self._running: asyncio.Task[None]
-
-    __enter__ = NEEDS_ASYNC_WITH
 
     async def __aenter__(self) -> Self:
         """Attach to a router.
