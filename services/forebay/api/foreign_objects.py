@@ -63,5 +63,17 @@ def is_foreign(value: object) -> bool:
     return kind not in KINDS
 
 
+def is_mistyped_list(value: object) -> bool:
+    """Return whether a document that is no List would be skipped together with resources or Secrets in its `items`."""
+    if not isinstance(value, dict) or not is_foreign(value):
+        return False
+    items = value.get("items")
+    if not isinstance(items, list):
+        return False
+    if "." in str(value.get("apiVersion")) and not _resembles(value["kind"], ["List"]):
+        return False  # A custom resource may embed manifests.
+    return any(isinstance(each, dict) and "kind" in each and not is_foreign(each) for each in items)
+
+
 def _resembles(word: str, others: Iterable[str]) -> bool:
     return bool(get_close_matches(word[:100].lower(), [other.lower() for other in others], cutoff=0.75))

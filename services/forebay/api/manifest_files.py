@@ -12,7 +12,7 @@ from pathlib import Path
 
 from forebay.api.document import Document, parse_documents
 from forebay.api.errors import ManifestError, SecretError
-from forebay.api.foreign_objects import SHARED_KINDS, is_foreign
+from forebay.api.foreign_objects import SHARED_KINDS, is_foreign, is_mistyped_list
 from forebay.api.kubectl_forms import adopt_kubectl_forms
 from forebay.api.secrets import is_secret, read_secret
 from forebay.api.text_file import MAX_TEXT_BYTES, decode_text, read_standard_input, read_text
@@ -202,6 +202,8 @@ def _check_kustomization(document: Document, directory: Path) -> None:
 def _manifests(document: Document, namespace: str) -> Iterator[Document]:
     """Yield the document or, for a list, its items. A non-empty `namespace` replaces theirs."""
     if _kind(document) not in LIST_KINDS:
+        if is_mistyped_list(document.value):
+            raise document.error(("kind",), f"{_kind(document)!r:.60} has Forebay's resources as items; use List")
         if namespace and _kind(document) and isinstance(metadata := document.value.get("metadata"), dict):
             metadata["namespace"] = namespace
         yield document

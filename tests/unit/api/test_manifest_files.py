@@ -44,6 +44,19 @@ def test_an_error_in_a_list_has_the_line_of_its_field(tmp_path):
     assert "all.yaml:12: Spill/B: metadata.name:" in problems(tmp_path)
 
 
+@pytest.mark.parametrize("file", ["all.yaml", "all.json"])
+@pytest.mark.parametrize("kind", ["list", "LIST", "Lsit", "Items", "ConfigMapList"])
+def test_a_mistyped_list_of_resources_is_an_error(tmp_path, file, kind):
+    (tmp_path / file).write_text(json.dumps({"apiVersion": "v1", "kind": kind, "items": [spill("a")]}))
+    assert f"kind: '{kind}' has Forebay's resources as items; use List" in problems(tmp_path)
+
+
+def test_a_list_of_other_objects_is_skipped(tmp_path):
+    pods = {"apiVersion": "v1", "kind": "PodList", "items": [{"kind": "Pod"}, {"metadata": {"name": "web"}}]}
+    write(tmp_path, {"pods.yaml": pods, "spill.yaml": spill("a")})
+    assert len(read_files([tmp_path]).resources) == 1
+
+
 def test_a_kustomization_selects_the_files_and_the_outermost_namespace_applies(tmp_path):
     files = {
         "base/kustomization.yaml": {"resources": ["a.yaml"], "namespace": "inner"},
