@@ -626,3 +626,47 @@ def test_threads_that_all_wait_for_each_other_go_on_with_few_probes(probes):
         await network.until(lambda: len(handled) == size * (size - 1) * HIGH, limit=10 * BLOCK_LIMIT)
 
     run(scenario, "process")
+
+
+@everywhere
+@pytest.mark.parametrize("caller", ["producer", "handler"])
+def test_timeout_around_drain_fires_only_with_until_room(place, caller, caplog):
+    async def scenario(network):
+        async def send(thread, _message=None):
+            fill(thread, billing, HIGH + 1)
+            await thread.drain()
+            assert thread.gate.paused
+            with pytest.raises(TimeoutError):
+                async with asyncio.timeout(2 * HANDLER_LIMIT):
+                    await thread.drain(until_room=True)
+            inbox.open.set()
+            await thread.drain(until_room=True)
+            was_paused.set_result(thread.gate.paused)
+
+        inbox, was_paused = Inbox(stalled=True), asyncio.Future()
+        billing, shop = await network.thread("billing", inbox), await network.thread("shop", send)
+        if caller == "handler":
+            shop.send(shop.address, "start")
+        else:
+            await send(shop)
+        async with asyncio.timeout(4 * HANDLER_LIMIT):
+            assert not await was_paused
+
+    run(scenario, place)
+    assert caplog.text.count("until_room=True") == 1
+
+
+def test_handlers_that_drain_until_room_still_end_a_cycle():
+    async def scenario(network):
+        async def answer(thread, message):
+            if message.name == "job":
+                thread.send(message.sender, "done")
+                await thread.drain(until_room=True)
+
+        one, two = await network.thread("one", answer), await network.thread("two", answer)
+        fill(one, two, 2 * HIGH)
+        fill(two, one, 2 * HIGH)
+        await asyncio.sleep(HANDLER_LIMIT)
+        assert (len(one.queue), len(two.queue)) == (0, 0)
+
+    run(scenario)

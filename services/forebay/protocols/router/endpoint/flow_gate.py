@@ -9,6 +9,8 @@ During a wait, the thread can get an allowance: it goes on until it has sent tha
 - The wait is part of a cycle: one message for the handler, so a handler that does not add to the queue keeps running.
 - The cycle closes again: a larger allowance each time. Senders outside the cycle pause, or they would refill it.
 - The recipient does not answer for the block limit: the wait ends. A full window stays, because it bounds memory.
+
+While a caller drains `until_room`, only a cycle gives an allowance, and no wait ends for lack of an answer.
 """
 
 import asyncio
@@ -21,6 +23,7 @@ from forebay.protocols.router.endpoint.turn import CURRENT_TURN, Destination, cu
 from forebay.protocols.router.flow_control import FlowSettings
 from forebay.protocols.router.thread_queue import QueueLimits
 from forebay.runtime import Clock
+from forebay.util.library_log import LibraryLogger
 
 ROUTER = ""
 """Stands for the router among the senders that wait for a thread's xon."""
@@ -32,6 +35,8 @@ STEP_FACTOR = 4
 """Each allowance in a cycle is this multiple of the last, up to this fraction of a queue."""
 RECOVERY_INTERVALS = 2
 """Block limits without a stall after which an alarm ends. With fewer, each message of a slow handler would renew it."""
+
+log = LibraryLogger(__name__)
 
 
 class SendWindow(Protocol):
@@ -112,6 +117,9 @@ class FlowGate:
         self._producers: list[asyncio.Future[bool]] = []
         """Calls of `drain`. The result is whether the call returns even if another caller has sent since."""
         self._handlers: list[asyncio.Future[bool]] = []
+        self._room_waiters = 0
+        """Number of the calls of `drain_until_room`."""
+        self._has_named_option = False
         self._sleeping: asyncio.Future[None] | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._closed = False
@@ -173,12 +181,14 @@ class FlowGate:
             wait.may_be_stalled = is_stalled or stalled_seconds is None
             if is_stalled:
                 wait.interval = limit
-            if wait.may_be_stalled and now >= wait.allowed_at + wait.interval:
+            if wait.may_be_stalled and now >= wait.allowed_at + wait.interval and not self._room_waiters:
                 wait.allowed_at = now
                 if not (is_stalled or wait.allowance):
                     wait.interval *= 2
                 wait.allowance = max(wait.allowance, 1)
                 wait.stops_producers &= not is_stalled
+                if is_stalled:
+                    self._name_option(recipient)
                 self._update()
 
     def found_cycle(self, wait: Wait, probe_round: int, sender: str, queued: int) -> None:
@@ -238,6 +248,25 @@ class FlowGate:
                     waiters.remove(waiter)
                 raise
 
+    async def drain_until_room(self, thread: Destination) -> None:
+        """Like `drain`, without the allowances for a recipient that has stalled or does not answer."""
+        for wait in self.waits.values():
+            wait.stops_producers = True
+            if not wait.step:
+                wait.allowance = 0
+                self.held = True
+        self._room_waiters += 1
+        try:
+            await self.drain(thread)
+        finally:
+            self._room_waiters -= 1
+
+    def _name_option(self, recipient: str) -> None:
+        if (self._producers or self._handlers) and not self._has_named_option:
+            self._has_named_option = True
+            remedy = "to let a timeout around it fire, call drain(until_room=True)"
+            log.warning("drain returns although a stalled recipient is full", recipient=recipient, remedy=remedy)
+
     def _stops_caller(self) -> bool:
         return self.paused and not self._closed and (self.held if current_turn() else self._stops_producers())
 
@@ -277,7 +306,8 @@ class FlowGate:
         """Repeat ntf-xon and the probes, and stop waiting for recipients that do not answer."""
         self._timer = None
         for blocker in self.blockers:
-            if self.waits[blocker].overdue_at <= self._clock.monotonic():
+            if self.waits[blocker].overdue_at <= self._clock.monotonic() and not self._room_waiters:
+                self._name_option(blocker)
                 self._on_overdue(blocker)
                 self.resume(blocker)
             else:

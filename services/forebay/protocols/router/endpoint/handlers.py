@@ -195,10 +195,10 @@ class BlockingThread:
         self._calls.clear()
         self._calls.append(partial(self._thread.fail, message, reason))
 
-    def drain(self) -> None:
-        """Block until no recipient is full and no send window is exhausted."""
+    def drain(self, *, until_room: bool = False) -> None:
+        """Block until the thread may send again. See `Thread.drain`."""
         self.flush()
-        self._wait(self._thread.drain())
+        self._wait(self._thread.drain(until_room=until_room))
 
     def stop(self) -> None:
         """End the thread after the current message."""

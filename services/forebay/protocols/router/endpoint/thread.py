@@ -389,9 +389,13 @@ class Thread:
         """
         self.settlements.settle(message, Failure(DROP_REJECTED, reason[:MAX_REASON_LENGTH]))
 
-    async def drain(self) -> None:
-        """Wait until no recipient is full and no send window is exhausted, or until a full recipient stalls."""
-        await self.gate.drain(self)
+    async def drain(self, *, until_room: bool = False) -> None:
+        """Wait until no recipient is full and no send window is exhausted, or until a full recipient stalls.
+
+        Args:
+            until_room: Keep this thread paused even if the recipient stalls, so that a timeout around the call fires.
+        """
+        await (self.gate.drain_until_room(self) if until_room else self.gate.drain(self))
 
     def _emit(
         self,
