@@ -61,13 +61,67 @@ async def test_slow_job_holds_up_only_one_other_key(queues):
     assert (slow.held, other.held) == (2, 0)
 
 
-async def test_consumer_that_has_worked_at_its_bound_gets_no_more_while_others_go_on(queues):
+async def test_consumer_that_has_worked_at_its_bound_lets_others_go_first_for_some_seconds(queues):
     await queues.start()
-    await queues.send(range(60))
+    await queues.send(range(100))
     slow = queues.client()
     await queues.work(slow, 3, 0.3)
-    await queues.work(queues.client(), 30, 0.3)
+    other = queues.client()
+    await queues.work(other, 15, 0.3)
     assert slow.held == 2
+    await queues.work(other, 4, 0.3)
+    assert slow.held == 50
+
+
+@pytest.mark.parametrize("warm_up", [0, 3])
+async def test_workers_that_start_one_after_another_leave_few_keys_behind_a_slow_job(queues, warm_up):
+    await queues.start()
+    await queues.send(range(100))
+    slow = queues.client()
+    await queues.work(slow, warm_up, 0.05)
+    await queues.pass_time(0.3)
+    await queues.work(queues.client(), 98 - warm_up, 0.04)
+    assert slow.held == 2
+
+
+async def test_consumer_with_long_concurrent_jobs_gets_its_prefetch_after_the_first(queues):
+    await queues.start()
+    await queues.send(range(200))
+    pool, other = queues.client(), queues.client()
+    for _ in range(2):
+        await queues.work(other, 10, 0.3)
+        await pool.finish(pool.held)
+        assert pool.held == 50
+
+
+async def test_earlier_quick_job_does_not_hide_that_handlers_overlap(queues):
+    await queues.start()
+    pool = queues.client()
+    await queues.send(["quick"])
+    await queues.work(pool, 1, 0)
+    await queues.send(range(20))
+    await queues.work(pool, 1, 0.4)
+    await queues.work(pool, 1, 0.05)
+    assert pool.held > 2
+
+
+@pytest.mark.parametrize("first", [1, 2], ids=["together", "out of order"])
+async def test_subscribing_again_keeps_what_a_consumer_has_earned(queues, first):
+    await queues.start()
+    await queues.send(range(200))
+    client = queues.client()
+    await queues.pass_time(1)
+    client.settle(first, client.held - 1)
+    client.session.close()
+    await settle()
+    assert (queues.client().held, queues.client().held) == (50, 2)
+
+
+def test_only_the_latest_connections_are_remembered_and_each_has_its_own_bounds():
+    shares = key_share.FormerShares()
+    for peer in range(key_share.MAX_CONNECTIONS + 1):
+        shares.keep(str(peer), None)
+    assert [shares.take(peer) is None for peer in ("0", "1", "other")] == [False, True, False]
 
 
 async def test_consumer_with_long_jobs_is_tried_with_its_prefetch_only_once(queues):

@@ -19,7 +19,7 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.errors import FailedPreconditionError, ServiceError
 from forebay.runtime.grpc.response_size import receive_limit
 from forebay.store.backing.run import Run
-from forebay.store.queueing.delivery.key_share import KeyShare
+from forebay.store.queueing.delivery.key_share import FormerShares, KeyShare
 from forebay.store.queueing.delivery.outstanding import OutstandingDeliveries
 from forebay.store.queueing.delivery.shared_prefetch import SharedPrefetch
 
@@ -257,6 +257,7 @@ class ConsumerSet:
         """Negated priority and order. An entry that `_able` does not match is outdated."""
         self._order = count()
         self._shares_keys = False
+        self._former_shares: FormerShares | None = None
         self._is_bounded = False
         self._sending: dict[int, dict[Consumer, float]] = {}
         """By priority, the consumers that are about to ask for a batch, with the time since when."""
@@ -298,6 +299,8 @@ class ConsumerSet:
             del self._all[consumer]
             self._sending[consumer.priority].pop(consumer, None)
             self._count_priority(consumer, -1)
+            if self._former_shares and not consumer.knows_its_handlers:
+                self._former_shares.keep(consumer.peer, consumer.share)
         self._set_active(consumer, False)
         if self._yielding in (None, consumer):
             self._activate_next()
@@ -344,6 +347,7 @@ class ConsumerSet:
     def share_keys(self, shares_keys: bool) -> None:
         """Give the consumers bounds and serve the lowest `load` first, or else the one that has waited longest."""
         self._shares_keys = shares_keys
+        self._former_shares = FormerShares() if shares_keys else None
         self._is_bounded = False
         for consumer in self._all:
             self._equip(consumer)
@@ -352,7 +356,8 @@ class ConsumerSet:
             self.refresh(consumer)
 
     def _equip(self, consumer: Consumer) -> None:
-        consumer.share = KeyShare() if self._shares_keys and not consumer.knows_its_handlers else None
+        shares = self._former_shares
+        consumer.share = shares.take(consumer.peer) if shares and not consumer.knows_its_handlers else None
         consumer.is_bounded = self._is_bounded
 
     def set_bounded(self, is_bounded: bool) -> None:

@@ -51,10 +51,11 @@ class KeyScheduler:
     def note_settlement(self, consumer: Consumer, numbers: range) -> None:
         """Call it after these deliveries have been taken from a consumer."""
         self._progress_at = self._core.clock.monotonic()
-        if numbers.start > consumer.outstanding.oldest:
-            consumer.share = None
-        elif consumer.share:
-            consumer.share.note_settlement(numbers, consumer.outstanding.count + len(numbers), self._progress_at)
+        if share := consumer.share:
+            share.note_settlement(numbers, consumer.outstanding.count + len(numbers), self._progress_at)
+            share.has_ended |= numbers.start > consumer.outstanding.oldest
+            if share.has_ended:
+                consumer.share = None
 
     def next(self) -> Consumer | None:
         """Like `ConsumerSet.next`. It applies or suspends the bounds, and puts late consumers behind the others."""
