@@ -23,8 +23,8 @@ class ArticleTooLargeError(ClientError):
 class NotStoredError(ClientError):
     """Published messages were refused, or no queue is bound to their routing key."""
 
-    def __init__(self, count: int, confirm: store_pb2.Confirm, message_address: str = "") -> None:
-        """`count` is the number of such messages. `confirm` and `message_address` describe the first."""
+    def __init__(self, count: int, confirm: store_pb2.Confirm, message_address: str = "", held: int = 0) -> None:
+        """`count` includes the `held` messages. `confirm` and `message_address` describe the first message."""
         reason = confirm.reason
         if confirm.outcome == store_pb2.OUTCOME_UNROUTED:
             named = f" {message_address!r}" if message_address else ""
@@ -32,9 +32,17 @@ class NotStoredError(ClientError):
             reason = f"no queue is bound to its address{named} (the routing key): {reason or remedy}"
         if confirm.forwarded:
             reason = f"connected MQTT subscribers got it, but {reason}"
-        others = f" (and {count - 1} more like it)" if count > 1 else ""
+        if held:
+            reason += (
+                f". Messages held back behind a refused one with their ordering key: {held}. "
+                "To store such messages anyway, pass keep_key_order=False"
+            )
+        others = f" (and {count - held - 1} more like it)" if count - held > 1 else ""
         super().__init__(f"message {confirm.first} was not stored{others}: {reason}")
         self.count = count
+        """Number of messages that were not stored."""
+        self.held = held
+        """How many of those were refused only to keep the order of their key."""
         self.confirm = confirm
         self.message_address = message_address
         self.forwarded = confirm.forwarded
@@ -48,8 +56,8 @@ NotKeptError = NotStoredError
 class InvalidMessageError(NotStoredError, InvalidArgumentError):
     """A message has an invalid field."""
 
-    def __init__(self, count: int, confirm: store_pb2.Confirm, message_address: str = "") -> None:
-        super().__init__(count, confirm, message_address)
+    def __init__(self, count: int, confirm: store_pb2.Confirm, message_address: str = "", held: int = 0) -> None:
+        super().__init__(count, confirm, message_address, held)
         self.violations = (FieldViolation("messages", confirm.reason),)
 
 
@@ -64,8 +72,8 @@ class MissingExchangeError(NotStoredError, NotFoundError):
 class PublishDeniedError(NotStoredError, PermissionDeniedError):
     """The caller may not publish to a message's exchange or topic."""
 
-    def __init__(self, count: int, confirm: store_pb2.Confirm, message_address: str = "") -> None:
-        super().__init__(count, confirm, message_address)
+    def __init__(self, count: int, confirm: store_pb2.Confirm, message_address: str = "", held: int = 0) -> None:
+        super().__init__(count, confirm, message_address, held)
         self.reason = "ACCESS_DENIED"
 
 
@@ -75,10 +83,10 @@ MESSAGE_FAULTS: dict[int, type[NotStoredError]] = {
 """The error for each `Confirm.code`."""
 
 
-def not_stored(count: int, confirm: store_pb2.Confirm, message_address: str = "") -> NotStoredError:
+def not_stored(count: int, confirm: store_pb2.Confirm, message_address: str = "", held: int = 0) -> NotStoredError:
     """Return the error for messages that were not stored, given the outcome and routing key of the first."""
     kind = OversizedError if confirm.too_large else MESSAGE_FAULTS.get(confirm.code, NotStoredError)
-    return kind(count, confirm, message_address)
+    return kind(count, confirm, message_address, held)
 
 
 def with_fate(error: Exception, *, may_arrive: bool) -> Exception:

@@ -107,7 +107,7 @@ class BatchPublisher:
             pending.result()
 
     async def _send(self, name: str, first: int, contents: list[bytes], store: Store) -> None:
-        async with store._ordered_publisher(name, first, settings=self._settings, exclusive=False) as publisher:
+        async with store.publisher(name, first, self._settings, exclusive=False, keep_key_order=True) as publisher:
             if (limit := self._limit) is None:
                 await publisher.send_serialized(contents)
                 return

@@ -250,7 +250,13 @@ class Store(TopologyCalls, Closing):
         await self._shared_publisher()._publish(message, timeout)
 
     async def publish_many(
-        self, messages: Iterable[pb.Message], name: str = "", first: int = 1, settings: PublishSettings | None = None
+        self,
+        messages: Iterable[pb.Message],
+        name: str = "",
+        first: int = 1,
+        settings: PublishSettings | None = None,
+        *,
+        keep_key_order: bool = True,
     ) -> None:
         """Publish messages in order, and wait until all are stored.
 
@@ -262,13 +268,14 @@ class Store(TopologyCalls, Closing):
             name: Publisher name. Repeating a failed call with the same name, `first` and messages adds no duplicates.
             first: Sequence number of the first message. To resume, pass `last_number(name) + 1`.
             settings: Batch, window and retry settings.
+            keep_key_order: Pass False to store the later messages of a refused one's ordering key too.
 
         Raises:
-            NotStoredError: A message was unrouted or refused. The other messages are stored. Only a message above
-                64 MiB ends the call at once.
+            NotStoredError: A message was unrouted or refused. The others are stored, except for those that its `held`
+                counts. Only a message above 64 MiB ends the call at once.
             UnavailableError: The store stayed unavailable for the whole retry timeout.
         """
-        publisher = self._ordered_publisher(name, first, settings)
+        publisher = self.publisher(name, first, settings, keep_key_order=keep_key_order)
         try:
             async with publisher:
                 for chunk in serialized_chunks(messages):
@@ -276,13 +283,6 @@ class Store(TopologyCalls, Closing):
         except ForebayError as error:
             error.may_arrive |= publisher._has_unconfirmed
             raise
-
-    def _ordered_publisher(
-        self, name: str, first: int, settings: PublishSettings | None, *, exclusive: bool = True
-    ) -> Publisher:
-        """Like `publisher`, for a finite sequence that is repeated after a refusal. See `publish_many`."""
-        settings = settings or self._publish_settings
-        return Publisher(self._route, name, first, settings, exclusive=exclusive, keeps_key_order=True)
 
     def _shared_publisher(self) -> Publisher:
         if self._publisher is None or not self._publisher._is_usable():
@@ -478,6 +478,7 @@ class Store(TopologyCalls, Closing):
         settings: PublishSettings | None = None,
         *,
         exclusive: bool = True,
+        keep_key_order: bool = False,
     ) -> Publisher:
         """Create a publisher, which pipelines many messages over one stream.
 
@@ -489,11 +490,14 @@ class Store(TopologyCalls, Closing):
             settings: Batch, window and retry settings.
             exclusive: Pass False if all publishers with this name send the same message under each number. They may
                 then run at the same time, and the store compares only the numbers.
+            keep_key_order: After a refusal, hold back this publisher's later messages with the same ordering key, as
+                `publish_many` does. Send them all again with a new publisher.
 
         Returns:
             The publisher, to be used with `async with`.
         """
-        return Publisher(self._route, name, first, settings or self._publish_settings, exclusive=exclusive)
+        settings = settings or self._publish_settings
+        return Publisher(self._route, name, first, settings, exclusive=exclusive, keeps_key_order=keep_key_order)
 
     async def last_number(self, name: str) -> int:
         """Return the highest sequence number that any queue has stored from a named publisher.

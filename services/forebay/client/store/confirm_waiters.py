@@ -7,6 +7,7 @@ from typing import Any, Protocol
 
 from forebay.client.errors import not_stored
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.protocols.held_messages import HELD_BACK
 
 STORED_OUTCOMES = frozenset({pb.OUTCOME_CONFIRMED, pb.OUTCOME_DUPLICATE})
 
@@ -35,6 +36,7 @@ class ConfirmWaiters:
         """Number of messages that were not stored and whose outcome no waiter claimed."""
         self._first: pb.Confirm | None = None
         """The confirm of the first such message."""
+        self._held = 0
         self._first_address = ""
         self._may_arrive = False
 
@@ -64,6 +66,8 @@ class ConfirmWaiters:
                 waiter.set_result(confirm if claims else None)
         if confirm.outcome not in STORED_OUTCOMES and claimed < confirm.count:
             self._failed += confirm.count - claimed
+            if confirm.reason == HELD_BACK:
+                self._held += confirm.count - claimed
             self._may_arrive |= may_arrive
             if self._first is None:
                 self._first, self._first_address = confirm, address
@@ -79,9 +83,9 @@ class ConfirmWaiters:
         """Raise `NotStoredError` if any unclaimed message has failed since the last call."""
         if self._first is None:
             return
-        error = not_stored(self._failed, self._first, self._first_address)
+        error = not_stored(self._failed, self._first, self._first_address, self._held)
         error.may_arrive = self._may_arrive
-        self._failed = 0
+        self._failed = self._held = 0
         self._first = None
         self._may_arrive = False
         raise error

@@ -36,6 +36,7 @@ from forebay.client.store.primary_discovery import Endpoint, PrimaryRoute, Redir
 from forebay.client.store.publish_window import MAX_MESSAGE_BYTES, PublishWindow, oversized
 from forebay.client.store.publisher_name import PublisherName
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.protocols.held_messages import HELD_BACK
 from forebay.runtime import Clock, DeadlineExceededError, SystemClock, from_rpc_error
 from forebay.runtime.arguments import MAX_UINT64, Seconds, as_integer, as_name, as_seconds
 from forebay.runtime.errors import ForebayError
@@ -71,7 +72,8 @@ class Publisher:
     """A stream of numbered messages. Create it with `Store.publisher` and use it with `async with`.
 
     After a lost connection, unconfirmed messages are resent with the same name and numbers, so the store deduplicates
-    them. A refusal affects only its own message. Leaving the context calls `flush`, unless an exception is propagating.
+    them. Without `keep_key_order`, a refusal affects only its own message. Leaving the context calls `flush`, unless an
+    exception is propagating.
     """
 
     def __init__(
@@ -85,7 +87,7 @@ class Publisher:
         exclusive: bool = True,
         keeps_key_order: bool = False,
     ) -> None:
-        """See `Store.publisher` for the arguments, and `Store.publish_many` for the order of keys."""
+        """See `Store.publisher` for the arguments."""
         self._name = PublisherName(as_name("name", name or ""), exclusive=exclusive)
         self.name = self._name.text
         self.counts = PublishCounts()
@@ -287,7 +289,7 @@ class Publisher:
         """Return the confirm of a stored message, or raise `NotStoredError`."""
         if confirm.outcome in STORED_OUTCOMES:
             return confirm
-        error = not_stored(1, confirm, address)
+        error = not_stored(1, confirm, address, held=int(confirm.reason == HELD_BACK))
         error.may_arrive = confirm.first < self._doubtful_end
         raise error
 

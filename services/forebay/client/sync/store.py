@@ -314,7 +314,13 @@ class SyncStore(SyncClient[Store]):
             raise
 
     def publish_many(
-        self, messages: Iterable[pb.Message], name: str = "", first: int = 1, settings: PublishSettings | None = None
+        self,
+        messages: Iterable[pb.Message],
+        name: str = "",
+        first: int = 1,
+        settings: PublishSettings | None = None,
+        *,
+        keep_key_order: bool = True,
     ) -> None:
         """Publish messages in order, and wait until all are stored. The timeout applies to each chunk of up to 1,024.
 
@@ -325,12 +331,15 @@ class SyncStore(SyncClient[Store]):
             name: Publisher name. Repeating a failed call with the same name, `first` and messages adds no duplicates.
             first: Sequence number of the first message. To resume, pass `last_number(name) + 1`.
             settings: Batch, window and retry settings.
+            keep_key_order: Pass False to store the later messages of a refused one's ordering key too.
 
         Raises:
-            NotStoredError: A message was unrouted or refused. The other messages are stored. Only a message above
-                64 MiB ends the call at once.
+            NotStoredError: A message was unrouted or refused. The others are stored, except for those that its `held`
+                counts. Only a message above 64 MiB ends the call at once.
         """
-        publisher = self._call(lambda store: store._ordered_publisher(name, first, settings).__aenter__())
+        publisher = self._call(
+            lambda store: store.publisher(name, first, settings, keep_key_order=keep_key_order).__aenter__()
+        )
         try:
             for chunk in serialized_chunks(messages):
                 self._run(partial(Publisher.send_serialized, publisher, chunk))

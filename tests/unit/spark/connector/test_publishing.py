@@ -34,7 +34,7 @@ class FakeStore:
         self._numbers = defaultdict(set)
 
     @asynccontextmanager
-    async def _ordered_publisher(self, name, first, settings, exclusive):
+    async def publisher(self, name, first, settings, exclusive, keep_key_order):
         assert not exclusive  # Two attempts of a task may run at once.
         yield SimpleNamespace(send_serialized=partial(self._store, name, first))
 

@@ -14,6 +14,7 @@ It applies to streams with `keep_key_order`, and to each queue with an ordering 
 
 from collections.abc import Mapping, Sequence
 
+from forebay.protocols.held_messages import HELD_BACK
 from forebay.store.queueing.delivery.ordering_keys import find_conflict, key_reader
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.held_keys import HeldKeys
@@ -21,8 +22,6 @@ from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.pending_confirm import REFUSED, PendingConfirm
 from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
-
-HELD_BACK = "it would overtake a refused message with the same ordering key: publish both again, in their order"
 
 
 def hold_back(
