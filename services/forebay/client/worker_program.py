@@ -39,6 +39,7 @@ def run_worker(
     retry_timeout: Seconds | None = None,
     settings: ConsumeSettings | None = None,
     strict_order: bool = False,
+    ack_frees_key: bool = False,
 ) -> None:
     """Run a handler on a queue until SIGTERM or Ctrl-C. Call it from the main thread, outside any event loop.
 
@@ -60,6 +61,7 @@ def run_worker(
         retry_timeout: Seconds to wait for an unavailable store. Default: that of `settings`, or 300.
         settings: Buffer and retry settings.
         strict_order: Retry a failed job before the later ones, instead of after a growing delay. See `Store.worker`.
+        ack_frees_key: Start the next job of an ordering key as soon as a handler calls `ack` or `reject`.
 
     Raises:
         ServiceError: The queue does not exist, access is denied, or the store stayed unavailable.
@@ -88,6 +90,7 @@ def run_worker(
         consumer=consumer,
         shutdown_timeout=shutdown_timeout,
         strict_order=strict_order,
+        ack_frees_key=ack_frees_key,
     )
     with _stopped_by_signals(worker):
         error = asyncio.run(_run(store, worker)) if is_async(handler) else _run_in_background(store, worker)

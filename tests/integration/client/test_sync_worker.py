@@ -3,11 +3,13 @@
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from inspect import signature
 from queue import SimpleQueue
 
 import pytest
 
-from forebay.client import ClientError, ClosedError, NotFoundError
+from forebay.client import ClientError, ClosedError, NotFoundError, Store, run_worker
+from forebay.client.sync import SyncStore
 
 pytestmark = pytest.mark.slow
 
@@ -74,3 +76,9 @@ def test_async_handler_is_refused(store):
 
     with pytest.raises(TypeError, match=r"Store\.worker"):
         store.worker("jobs", handle)
+
+
+def test_every_way_to_run_a_worker_has_all_its_options():
+    options = signature(Store.worker).parameters.keys()
+    assert signature(SyncStore.worker).parameters.keys() == options
+    assert signature(run_worker).parameters.keys() >= options - {"self"}

@@ -395,6 +395,7 @@ class SyncStore(SyncClient[Store]):
         shutdown_timeout: Seconds | None = None,
         settings: ConsumeSettings | None = None,
         strict_order: bool = False,
+        ack_frees_key: bool = False,
     ) -> SyncWorker:
         """Create a worker that runs a plain handler in threads of its own. See `Store.worker`."""
         if is_async(handler):  # It would share the event loop of all blocking clients.
@@ -410,6 +411,7 @@ class SyncStore(SyncClient[Store]):
                 shutdown_timeout=shutdown_timeout,
                 settings=settings,
                 strict_order=strict_order,
+                ack_frees_key=ack_frees_key,
             )
             return SyncWorker(worker)
 
