@@ -117,16 +117,18 @@ test-extended: ## Run everything that a release requires besides .ci/run; takes 
 	$(MAKE) --jobs=1 --keep-going $(EXTENDED)
 
 RELEASED_PROGRAMS := tests/compat/test_released_programs.py
+PATTERNS := tests/compat/test_patterns.py
 
 .PHONY: test-released
-test-released: venv ## Run the examples and the client and command tests of earlier releases against this code (root)
+test-released: venv ## Run the examples and the client and command tests of earlier releases against this code, and application patterns on both (root)
+	$(BIN)/pytest -m 'extended or slow' $(PATTERNS)
 	$(BIN)/pytest -m extended --capture=no -o faulthandler_timeout=0 $(RELEASED_PROGRAMS) $(ARGS)
 
 .PHONY: test-peers
 test-peers: venv ## Run the tests marked `extended`: against older releases, Traefik, Envoy, rabbitmqadmin and Telegraf
 	tests/support/peers/scripts/install-monitors.sh
 	tests/support/peers/scripts/install-ingresses.sh
-	$(ALL_TESTS) -m extended --ignore=$(RELEASED_PROGRAMS)
+	$(ALL_TESTS) -m extended --ignore=$(RELEASED_PROGRAMS) --ignore=$(PATTERNS)
 
 .PHONY: test-upgrades
 test-upgrades: cluster cluster-images ## Upgrade from the releases before the last one, on a test cluster that it starts and deletes (root)

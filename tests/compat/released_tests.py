@@ -67,7 +67,13 @@ CORRECTED = {
         ],
     },
     "0.6.0": {},
-    "0.7.0": {},
+    "0.7.0": {
+        "A cut that the worker mended at once made `job.lost` true, so a handler gave up at every cut.": [
+            "client/test_interrupted_jobs.py::test_job_is_retried_if_its_handler_gives_up_on_a_lost_message",
+            "client/test_interrupted_jobs.py::test_thread_that_gives_up_on_a_lost_message_does_not_acknowledge_it",
+            "client/test_interrupted_jobs.py::test_job_outlasts_a_failover",
+        ],
+    },
 }
 """Wrong results of each release, with the tests that expect them."""
 
