@@ -19,12 +19,12 @@ jobs:
     with:
       command: .ci/run ${{ matrix.part }}
 
-  # .ci/run has the quick tests only with Python 3.11 and 3.14.
+  # .ci/run has all quick tests only with Python 3.11.
   quick:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.12", "3.13"]
+        python: ["3.12", "3.13", "3.14"]
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:

@@ -12,7 +12,7 @@ from unittest.mock import patch
 import pytest
 import redis.utils
 import structlog
-from hypothesis import HealthCheck, settings
+from hypothesis import HealthCheck, given, settings, strategies
 from hypothesis.internal.conjecture import providers
 
 from support.common.environment import EXPLORE, SEED, examples
@@ -76,6 +76,8 @@ def pytest_report_header() -> str:
 @pytest.hookimpl(wrapper=True)
 def pytest_collection():
     """Keep the garbage collector from scanning the modules and the collected tests, which live until the end."""
+    # On its first run, Hypothesis looks for a reference to its generator, and would miss one in a frozen object.
+    given(strategies.none())(lambda _: None)()
     gc.disable()
     try:
         return (yield)

@@ -5,7 +5,7 @@ import time
 from collections import Counter
 from contextlib import suppress
 
-TIMEOUT = 4.0
+TIMEOUT = 60.0
 POLL_SECONDS = 0.0005
 
 

@@ -1,7 +1,9 @@
 """Selects tests by tier and by area."""
 
 import re
+from collections import defaultdict
 from collections.abc import Callable
+from itertools import count
 from pathlib import Path
 
 import pytest
@@ -61,6 +63,7 @@ def may_have_quick_tests(name: str, source: str) -> bool:
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--area", help="run only the tests with this area in their path or name, such as router")
     parser.addoption("--by-path", action="store_true", help="import only the files with the area in their path")
+    parser.addoption("--every", type=int, metavar="N", help="run only the first and every Nth test of each file")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -90,3 +93,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         deselect(config, items, lambda item: not mentions(item.nodeid, area))
     if EXTENDED not in config.option.markexpr:
         deselect(config, items, is_extended)
+    if step := config.option.every:
+        numbers = defaultdict(count)
+        omitted = {item for item in items if next(numbers[item.path]) % step}
+        deselect(config, items, omitted.__contains__)

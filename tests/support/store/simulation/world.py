@@ -347,16 +347,16 @@ def _captured(loop, log):
 class _Task(asyncio.Task):
     """Hashes by creation order instead of by address, so that a set of tasks iterates alike in every run."""
 
-    def __init__(self, coroutine, *, loop, context):
+    def __init__(self, coroutine, *, loop, **options):
         self._number = next(loop.task_numbers)  # the base class hashes the task when it registers it
-        super().__init__(coroutine, loop=loop, context=context)
+        super().__init__(coroutine, loop=loop, **options)
 
     def __hash__(self):
         return self._number
 
 
-def _create_task(loop, coroutine, context=None):
-    task = _Task(coroutine, loop=loop, context=context)
+def _create_task(loop, coroutine, context=None, **options):
+    task = _Task(coroutine, loop=loop, context=context, **options)
     if process := (context.get(PROCESS) if context else PROCESS.get()):
         process.tasks[task] = None
         task.add_done_callback(process.tasks.pop, context=Context())
