@@ -14,6 +14,7 @@ from forebay.runtime.grpc.refusals import DEGRADATIONS
 from forebay.store.listeners.connections import DEGRADATIONS as LISTENER_REASONS
 from forebay.store.replication import minimum_replicas
 from forebay.store.service_metrics import KINDS
+from forebay.util.spill_usage import FILLING_REASON
 from forebay_operator.conditions.common import to_reason
 from forebay_operator.reconcile.config_publisher import TOO_LARGE
 from support.common.environment import CHECKOUT
@@ -56,7 +57,8 @@ def test_every_condition_reason_is_documented():
         reason for each in (DEGRADATIONS, switch.DEGRADATIONS, tracker.DEGRADATIONS) for reason in each.values()
     }
     refusals |= set(LISTENER_REASONS.values())
-    assert set(documented) == reasons_in_code() | conduit | refusals | KUBERNETES_OWN | LOSSES | ALARMS | CAUSES
+    constants = KUBERNETES_OWN | LOSSES | ALARMS | CAUSES | {FILLING_REASON}
+    assert set(documented) == reasons_in_code() | conduit | refusals | constants
 
 
 def test_every_alert_is_documented_with_its_severity():
