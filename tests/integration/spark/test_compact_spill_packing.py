@@ -8,8 +8,10 @@ import pytest
 from forebay.outfeed.token import HEADER_BYTES
 from forebay.spill import EntryLayout, Kind
 from forebay_spark.sources.spill import SpillSource
+from integration.conduit.test_packed_log import Stored
 from integration.spark.test_compact_spill import run
 from integration.spill.conftest import connect, drain
+from support.conduit.readings import readings
 from support.spill.contents import SERVICE, UID, token
 
 pytestmark = pytest.mark.slow
@@ -64,3 +66,16 @@ async def test_data_source_reads_packed_entries(spark, valkey, spool, options, m
     rows = spark.read.format("forebay.spill").options(url=valkey.url, service=SERVICE, uid=UID).load()
     summary = rows.selectExpr("count(*)", "min(seq)", "max(arrival)", "count(message_id)")
     assert tuple(await asyncio.to_thread(summary.first)) == (COUNT - 5, 5, NOW + COUNT - 1, message_ids)
+
+
+async def test_a_subscription_is_packed_and_reported_beside_a_spool(spark, valkey, spool):
+    async with Stored(valkey.url, valkey.url) as stored:
+        await stored.write(readings(1500))
+        before = stored.table.memory + spool.memory
+        figures = await compact(spark, valkey, spool, "--service", SERVICE, "--service", "conduitnode", "--uid", "uid")
+        await stored.table.verify()
+        assert (figures["storedBytesBefore"], figures["storedBytesAfter"]) == (
+            before,
+            stored.table.memory + spool.memory,
+        )
+        assert (len(await stored.rows()), await stored.samples()) == (2, readings(1500))
