@@ -158,7 +158,8 @@ class SubscriptionLog:
 
     async def trim(self) -> int:
         """Drop the oldest samples beyond the limits, and return how many. The newest batch stays, however large."""
-        state, done = self.state, []
+        state = self.state
+        done: list[BatchKey] = []
         position, samples, nbytes = state.acknowledged, self.samples, self.nbytes
         max_samples = state.max_samples or samples
         if samples <= max_samples and not self._is_too_large(nbytes, 0):
