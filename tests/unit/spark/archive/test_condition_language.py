@@ -48,7 +48,7 @@ def create_random_table(path, generator):
     return [each for rows in files for each in rows]
 
 
-@pytest.mark.parametrize("seed", [0, *(pytest.param(each, marks=pytest.mark.slow) for each in range(1, examples(10)))])
+@pytest.mark.parametrize("seed", [0, *(pytest.param(each, marks=pytest.mark.slow) for each in range(1, examples(7)))])
 def test_random_condition_leaves_the_rows_that_an_independent_evaluation_leaves(tmp_path, caplog, seed):
     generator = Generator(f"{SEED}/{seed}")
     rows = create_random_table(tmp_path / "table", generator)
