@@ -61,16 +61,39 @@ async def test_slow_job_holds_up_only_one_other_key(queues):
     assert (slow.held, other.held) == (2, 0)
 
 
-async def test_consumer_that_has_worked_at_its_bound_lets_others_go_first_for_some_seconds(queues):
+async def test_consumer_that_may_have_more_handlers_lets_others_go_first_for_some_seconds(queues):
     await queues.start()
     await queues.send(range(100))
     slow = queues.client()
-    await queues.work(slow, 3, 0.3)
+    await queues.work(slow, 2, 0.3)
     other = queues.client()
     await queues.work(other, 15, 0.3)
     assert slow.held == 2
     await queues.work(other, 4, 0.3)
     assert slow.held == 50
+
+
+async def test_consumer_with_one_handler_lets_others_go_first_for_a_minute(queues):
+    await queues.start()
+    await queues.send(range(150))
+    slow = queues.client()
+    await queues.work(slow, 3, 0.4)
+    other = queues.client(prefetch=1)
+    await queues.work(other, 58, 1)
+    assert slow.held == 2
+    await queues.work(other, 4, 1)
+    assert slow.held == 50
+
+
+async def test_slow_job_after_a_break_earns_a_consumer_with_one_handler_nothing(queues):
+    await queues.start()
+    client = queues.client()
+    await queues.send(range(5))
+    await queues.work(client, 5, 0.3)
+    await queues.send(range(60))
+    await queues.work(client, 1, 0.9)
+    await queues.work(client, 1, 0.3)
+    assert client.held == 2
 
 
 @pytest.mark.parametrize("warm_up", [0, 3])

@@ -33,6 +33,9 @@ WAIT_SECONDS = 5.0
 PACE_FACTOR = 2
 """A consumer that has settled one by one gets this many times its pace instead, if that is longer."""
 MAX_WAIT_SECONDS = 60.0
+"""The limit of that time. A consumer with one handler always gets it, because it has no idle capacity."""
+SERIAL_SETTLEMENTS = 3
+"""A consumer has one handler if it settles this many deliveries in a row one by one, while it holds others."""
 LONG_FACTOR = 4
 """A job is unusually long after this many times the usual."""
 MAX_CONNECTIONS = 1000
@@ -48,6 +51,7 @@ class KeyShare:
         "_fewest",
         "_has_new",
         "_has_waited",
+        "_one_by_one",
         "_pace",
         "_quickest",
         "_timed",
@@ -84,9 +88,14 @@ class KeyShare:
         self._timed: tuple[int, float, bool] | None = None
         """The number and time of the delivery that is being timed, and whether it found the consumer idle."""
         self._quickest = inf
-        """The duration of its quickest job since it was last idle."""
+        """The duration of its quickest job since it was last idle, or of all its jobs if it has one handler."""
+        self._one_by_one = 0
         self._together = 0
         self._together_at = -inf
+
+    @property
+    def _has_one_handler(self) -> bool:
+        return self._one_by_one >= SERIAL_SETTLEMENTS
 
     def note_delivery(self, number: int, held: int, now: float) -> None:
         """Note a batch that begins with this delivery number. The consumer `held` others before."""
@@ -100,7 +109,9 @@ class KeyShare:
         """Note that the consumer has settled the oldest of the deliveries that it `held`."""
         if self._timed and self._timed[0] < numbers.stop:
             _, delivered_at, was_idle = self._timed
-            self._quickest = min(inf if was_idle else self._quickest, now - delivered_at)
+            if was_idle and not self._has_one_handler:
+                self._quickest = inf
+            self._quickest = min(self._quickest, now - delivered_at)
             self._timed = None
         if now - self._together_at > max(TOGETHER_SECONDS, TOGETHER_FRACTION * self._quickest):
             self._together_at = now
@@ -108,6 +119,10 @@ class KeyShare:
             if self._has_new:
                 self._fewest = min(self._fewest, held)
         self._together += len(numbers)
+        if self._together > 1:
+            self._one_by_one = 0
+        elif held > 1:
+            self._one_by_one += 1
         earned = GROWTH * (self._together - 1)
         # Step by step, a consumer with long jobs would take many of them to earn its prefetch.
         self.is_lifted = earned > self._earned and self._quickest >= STANDSTILL_SECONDS
@@ -154,9 +169,9 @@ class KeyShare:
             return self._active_at + WAIT_SECONDS if self._pace is None else inf
         since = max(self._active_at, waiting_since)
         pace = self._pace or 0
-        wait = min(max(WAIT_SECONDS, PACE_FACTOR * pace), MAX_WAIT_SECONDS)
+        wait = inf if self._has_one_handler else max(WAIT_SECONDS, PACE_FACTOR * pace)
         standstill = max(STANDSTILL_SECONDS, LONG_FACTOR * pace)
-        return min(since + wait, max(since, progress_at) + standstill)
+        return min(since + min(wait, MAX_WAIT_SECONDS), max(since, progress_at) + standstill)
 
 
 class FormerShares:
