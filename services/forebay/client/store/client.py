@@ -284,6 +284,10 @@ class Store(TopologyCalls, Closing):
             error.may_arrive |= publisher._has_unconfirmed
             raise
 
+    def _ordered_publisher(self, name: str, first: int, **options: Any) -> Publisher:
+        """`forebay-spark` 0.7.0 calls this, and does not pin the version of the client beside it."""
+        return self.publisher(name, first, keep_key_order=True, **options)
+
     def _shared_publisher(self) -> Publisher:
         if self._publisher is None or not self._publisher._is_usable():
             self._route.endpoint()  # Raises at once if the client is closed or cannot work on this loop.
