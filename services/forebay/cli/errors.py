@@ -15,6 +15,7 @@ from forebay.util.command_errors import (
     UnreachableError,
     ValkeyError,
 )
+from forebay.util.mixed_installation import is_mixed_installation
 
 __all__ = [
     "FAILED",
@@ -92,7 +93,8 @@ def _describe_os_error(error: Exception) -> ErrorReport | None:
 
 
 def _unexpected(error: Exception) -> ErrorReport:
-    return ErrorReport(
-        f"unexpected {type(error).__name__}: {error}",
-        f"This is a bug in Forebay. Run the command again with {TRACEBACK}=1 and report the traceback.",
-    )
+    if is_mixed_installation():
+        remedy = "The likely cause is another version of forebay-client: see the warning above."
+    else:
+        remedy = f"This is a bug in Forebay. Run the command again with {TRACEBACK}=1 and report the traceback."
+    return ErrorReport(f"unexpected {type(error).__name__}: {error}", remedy)

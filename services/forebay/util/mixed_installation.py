@@ -17,10 +17,15 @@ PROBLEM = (
 )
 
 
+def is_mixed_installation() -> bool:
+    """Return whether the clients' files have another version."""
+    return getattr(forebay, "__version__", None) != VERSION
+
+
 @cache
 def report_mixed_installation() -> None:
-    """Warn once if the clients' files have another version. It is no error, because some mixtures work."""
-    if getattr(forebay, "__version__", None) != VERSION:
+    """Warn once of a mixed installation. It is no error, because some mixtures work."""
+    if is_mixed_installation():
         sys.stderr.write(f"{PROBLEM}\n")
         sys.excepthook = _report_without_traceback
 

@@ -52,3 +52,10 @@ def test_forebay_traceback_variable_reraises_unexpected_errors(monkeypatch):
     monkeypatch.setenv("FOREBAY_TRACEBACK", "1")
     with pytest.raises(KeyError):
         report_error(KeyError("x"))
+
+
+def test_unexpected_error_in_a_mixed_installation_is_not_called_a_bug(capsys, monkeypatch):
+    monkeypatch.delenv("FOREBAY_TRACEBACK", raising=False)
+    monkeypatch.delattr("forebay.__version__")
+    assert report_error(AttributeError("x")) == 1
+    assert "forebay-client" in capsys.readouterr().err
