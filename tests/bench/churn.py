@@ -1,6 +1,6 @@
 """Runs a Store whose clients keep reconnecting, and prints its memory each minute.
 
-    python -m bench.churn [--minutes 60] [--clients workers,grpc,amqp,mqtt]
+    python -m bench.churn [--minutes 60] [--clients workers,grpc,amqp,mqtt,publishers]
 
 The last line compares the growth in each third of the run. It uses each minute's minimum, which a leak raises.
 """
@@ -21,6 +21,7 @@ import uvloop
 from bench import soak_clients
 from bench.common import MIB
 from forebay.client import Store, make_message
+from forebay.msgstore.queue_index.marks import MAX_MARKS
 from support.common.link_model import duplex
 from support.common.lossy_proxy import TcpProxy
 from support.peers.mqtt_client import connect_mqtt
@@ -28,6 +29,7 @@ from support.store.server import StoreServer
 
 WORKERS, JOBS_PER_SECOND, KEYS = 3, 10, 50
 CUTS_PER_WORKER = 10
+PUBLISHERS, PUBLISHERS_AT_ONCE = MAX_MARKS * 11 // 10, 50
 
 
 async def cut_workers(server: StoreServer, end: float) -> None:
@@ -81,7 +83,24 @@ async def visit_mqtt(server: StoreServer, end: float) -> None:
         await asyncio.sleep(0.3)
 
 
-CLIENTS = {"workers": cut_workers, "grpc": visit_grpc, "amqp": visit_amqp, "mqtt": visit_mqtt}
+async def add_publishers(server: StoreServer, end: float) -> None:
+    """Fill each queue's history of publishers in about 20 minutes. Until then, its growth looks like a leak."""
+    messages = [make_message(address, b"", ttl=0.001) for address in ("keyed.0", "visits")]
+    async with server.client() as store:
+        for _ in range(PUBLISHERS // PUBLISHERS_AT_ONCE):
+            if time.monotonic() >= end:
+                return
+            await asyncio.gather(asyncio.sleep(6), *(store.publish_many(messages) for _ in range(PUBLISHERS_AT_ONCE)))
+    print(f"each queue has had {PUBLISHERS} publishers", flush=True)
+
+
+CLIENTS = {
+    "workers": cut_workers,
+    "grpc": visit_grpc,
+    "amqp": visit_amqp,
+    "mqtt": visit_mqtt,
+    "publishers": add_publishers,
+}
 
 
 async def watch(process: psutil.Process, minutes: int) -> None:

@@ -32,7 +32,10 @@ def freeze_after_startup() -> Iterator[None]:
 
 
 async def collect_regularly(sleep: Callable[[float], Awaitable[None]]) -> None:
-    """Free the cycles that closed connections leave. With `COLLECT_AFTER` alone, older ones would gather for hours."""
+    """Free the cycles that closed connections leave. With `COLLECT_AFTER` alone, older ones would gather for hours.
+
+    Not all of them can be avoided: grpcio leaves one for each call.
+    """
     while True:
         await sleep(COLLECT_SECONDS)
         if gc.isenabled() and sys.getallocatedblocks() <= MAX_COLLECTED_BLOCKS:
