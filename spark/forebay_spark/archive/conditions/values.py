@@ -102,7 +102,8 @@ class Side:
         if pa.types.is_floating(self.kind) and _is_zero(other.text):
             return f"(({self.text}) + CAST(0 AS FLOAT))"  # turns -0.0 into 0.0
         if self.is_span and other.is_span:
-            check_fixed_length(self.text)
+            if pa.types.is_interval(self.kind):  # a difference of two times always has a fixed length
+                check_fixed_length(self.text)
             return f"({_EPOCH} + ({self.text}))"
         if self.is_number and other.kind == pa.date32():
             check_number_beside_date(self.text)

@@ -99,6 +99,7 @@ def orders(tmp_path_factory):
         ("current_date - placed > INTERVAL '30 days'", 2, "current_date - placed"),
         ("now() - placed + INTERVAL '1 day' > INTERVAL '30' DAY", 2, "now() - placed + INTERVAL '...'"),
         ("placed - now() > INTERVAL '-1 month'", 2, "placed - now()"),
+        ("placed + INTERVAL '1 month' - now() < INTERVAL '1 hour'", 2, "placed + INTERVAL '...' - now()"),
         ("n >= 0 AND n / 2 < 0.5", 2, "n / 2"),
         ("date_format(day, '%Y-%m') >= '2026-03'", 2, "date_format(day, '...')"),
         ("to_char(day, '%Y%m%dT') = '20260301T'", 1, "to_char(day, '...')"),
