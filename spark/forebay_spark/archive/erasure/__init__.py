@@ -39,7 +39,7 @@ def delete_rows(
     from forebay_spark.archive.destination import Destination
     from forebay_spark.archive.erasure.deletion import TableDeletion
     from forebay_spark.archive.erasure.rejected_rows import RejectedRows
-    from forebay_spark.archive.erasure.review import review_condition
+    from forebay_spark.archive.erasure.review import review_condition, review_older_rows
 
     condition = condition.rstrip().removesuffix(";")
     if not condition.strip():
@@ -53,8 +53,12 @@ def delete_rows(
         review_condition(destination, latest, condition)
     deletion = TableDeletion(destination, delta_log, condition)
     if dry_run:
-        return deletion.count()
-    deleted = deletion.run()
-    audit.repeat_lost_commits(thorough=True)  # no job may be running that would notice it
+        count = deletion.count()
+    else:
+        count = deletion.run()
+        audit.repeat_lost_commits(thorough=True)  # no job may be running that would notice it
     with delta_log.latest() as latest:
-        return deleted + RejectedRows(destination.storage, destination.root).delete(latest, Deletion(condition))
+        if not dry_run:
+            count += RejectedRows(destination.storage, destination.root).delete(latest, Deletion(condition))
+        review_older_rows(destination, latest, condition)
+    return count

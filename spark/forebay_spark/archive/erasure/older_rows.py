@@ -25,8 +25,9 @@ from forebay_spark.archive.schemas.rows import TableRows
 from forebay_spark.archive.table import TableFile
 from forebay_spark.storage import ArrowFiles
 
-MAX_COUNTED = 1_000_000
-"""The search for a column ends with the file in which it has found this many rows."""
+MAX_PARSED_ROWS = 1_000_000
+MAX_PARSED_BYTES = 512 << 20
+"""After the file in which a column reaches one of these limits, only its nulls are counted."""
 CLOCK_MARGIN = timedelta(hours=1)
 """A Store's clock may be ahead of the one that has dated a schema."""
 
@@ -37,7 +38,7 @@ class OlderRows(NamedTuple):
     unfilled: Counter[str]
     """Their bodies have a value that the column lacks."""
     undecided: Counter[str]
-    """Their null may be right: they have no body, or only Spark can compute the column."""
+    """Their null may be right: they have no body, are beyond the limits, or only Spark can compute the column."""
 
 
 def count_older_rows(
@@ -47,12 +48,19 @@ def count_older_rows(
     found = OlderRows(Counter(), Counter())
     file_system = access.open()
     searches = cache(partial(_searches, history, names))
+    parsed_rows = Counter[str]()
+    parsed_bytes = Counter[str]()
     for file in files:
         for search in searches(file.queue):
-            if found.unfilled[search.name] >= MAX_COUNTED or not search.concerns(file):
+            if not search.concerns(file):
                 continue
             with open_parquet(access, file_system, file.location) as parquet:
+                if parsed_rows[search.name] >= MAX_PARSED_ROWS or parsed_bytes[search.name] >= MAX_PARSED_BYTES:
+                    found.undecided[search.name] += search.count_older_nulls(parquet)
+                    continue
                 for rows in search.candidates(parquet):
+                    parsed_rows[search.name] += len(rows)
+                    parsed_bytes[search.name] += rows.nbytes
                     found.unfilled[search.name] += search.count_unfilled(rows)
                     found.undecided[search.name] += search.count_undecided(rows)
     return OlderRows(+found.unfilled, +found.undecided)
@@ -104,7 +112,7 @@ class _Search:
 
     def count_undecided(self, rows: pa.RecordBatch) -> int:
         """Count the candidates from before the column whose value cannot be derived here."""
-        tests = [_mask(pc.less(rows["timestamp"], self._defined)), self._has_null(rows)]
+        tests = [self._is_older(rows), self._has_null(rows)]
         if not self._column.expression:
             if self._is_in_first_schema:  # bodies are dropped only once there is a schema
                 return 0
@@ -112,6 +120,14 @@ class _Search:
         elif self._is_in_first_schema:  # a row from before any schema has neither values nor errors
             tests += (_mask(rows[name].is_null()) for name in (*self._typed.names, "body_error"))
         return int(np.all(tests, axis=0).sum())
+
+    def count_older_nulls(self, file: pq.ParquetFile) -> int:
+        """Count the rows from before the column that may lack a value, without reading their bodies."""
+        batches = _read(file, typed_schema([self._column]))
+        return sum(int((self._is_older(rows) & self._may_lack_value(rows)).sum()) for rows in batches)
+
+    def _is_older(self, rows: pa.RecordBatch) -> NDArray[np.bool_]:
+        return _mask(pc.less(rows["timestamp"], self._defined))
 
     def _may_lack_value(self, rows: pa.RecordBatch) -> NDArray[np.bool_]:
         is_nested = any(pa.types.is_nested(part.type) for part in self._named_parts(rows[self.name]))

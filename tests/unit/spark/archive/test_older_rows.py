@@ -11,13 +11,15 @@ from forebay_spark.__main__ import build_parser
 from forebay_spark.archive import delete_rows
 from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.erasure import older_rows
 from forebay_spark.archive.schemas.changes import apply_options
 from forebay_spark.archive.schemas.history import BodySchema
+from forebay_spark.archive.schemas.rows import TableRows
 from forebay_spark.archive.schemas.settings import TableOptions
 from forebay_spark.jobs.backfill import backfill
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import create_with_rows, row
-from support.spark.archives import committed_files
+from support.spark.archives import committed_files, table_rows
 from support.spark.shared_tables import maintain
 
 pytestmark = pytest.mark.usefixtures("without_syncs")
@@ -81,6 +83,28 @@ def test_older_rows_without_a_body_or_a_computed_value_are_counted(tmp_path, cap
     table = create(tmp_path, [row(0, n=1, body=body), row(1, 10**10, body=body)], first, added)
     assert delete_rows(table.root, "id = 2") == 0
     assert "finds null in 1 row from before the column id" in caplog.text
+
+
+@pytest.mark.parametrize("limit", ["MAX_PARSED_ROWS", "MAX_PARSED_BYTES"])
+def test_nulls_beyond_the_limit_are_counted_without_their_bodies(tmp_path, caplog, monkeypatch, limit):
+    monkeypatch.setattr(older_rows, limit, 1)
+    table = create(tmp_path, [order(position, None) for position in range(3)], FIRST, SECOND)
+    assert delete_rows(table.root, "customer = 42") == 0
+    assert "finds null in 2 rows from before the column Customer" in caplog.text
+
+
+def test_bodies_are_parsed_after_the_deletion_and_a_failure_is_a_warning(tmp_path, caplog, monkeypatch):
+    remaining = []
+
+    def fail(*_):
+        remaining.extend(table_rows(tmp_path, "position"))
+        raise MemoryError
+
+    table = create(tmp_path, [order(0, 42), order(1, 42)], FIRST, SECOND)
+    monkeypatch.setattr(TableRows, "read_column", fail)
+    assert delete_rows(table.root, "customer = 42 OR position = 1") == 1
+    assert remaining == [(0,)]
+    assert "cannot tell whether the condition misses rows: MemoryError" in caplog.text
 
 
 def test_unreadable_file_that_the_condition_rules_out_does_not_prevent_the_deletion(tmp_path, caplog):
