@@ -8,7 +8,7 @@ with flow control. SCALE=10 sends ten times as many.
 
 Both sides use their Python clients, which limit the rates: nats-server itself is mostly idle. Core NATS delivers at
 most once, whereas the router's clients retain each message until its receipt arrives. The row `request` measures the
-default Unix socket, and also TCP and gRPC. Clients inherit GRPC_EXPERIMENTS; see `forebay.cli.grpc_tuning`.
+default Unix socket, and also TCP and gRPC.
 """
 
 import argparse

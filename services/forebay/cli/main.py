@@ -11,7 +11,6 @@ import typer
 from forebay.cli.backup import commands as backup
 from forebay.cli.channel.command import channel
 from forebay.cli.errors import INTERRUPTED, report_error
-from forebay.cli.grpc_tuning import tune_grpc
 from forebay.cli.help_panels import in_panels
 from forebay.cli.hosting.commands import serve, up
 from forebay.cli.manifests.commands import apply, import_, init, validate
@@ -60,7 +59,6 @@ class Application(typer.Typer):
         """Run the command selected by the arguments and exit."""
         try:
             tune_garbage_collector()
-            tune_grpc()
             words = args[0] if args else kwargs.get("args")
             return typer.Typer.__call__(self._narrowed(sys.argv[1:] if words is None else words), *args, **kwargs)
         except KeyboardInterrupt:
