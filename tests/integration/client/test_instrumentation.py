@@ -4,6 +4,7 @@ import asyncio
 import gc
 import logging
 
+import grpc
 import pytest
 from opentelemetry import propagate
 from opentelemetry.instrumentation.grpc import GrpcAioInstrumentorClient
@@ -13,6 +14,7 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 
 from forebay.client import Store, UnavailableError
 from forebay.client.router import Process, ProcessSettings
+from forebay.runtime import ClientChannel
 from integration.client.five_services import APPLICATIONS, run_service
 from support.common.fake_clock import run_ready_tasks
 from support.common.forwarder import forwarder
@@ -58,6 +60,17 @@ async def test_failed_stream_still_names_its_cause(provider):
     with pytest.raises(UnavailableError, match="connection refused"):
         async with Process.connect(f"127.0.0.1:{free_port()}", "one", settings=settings):
             pass
+
+
+async def test_closing_a_stream_that_cannot_connect_does_not_hide_its_error(provider):
+    channel = ClientChannel(f"127.0.0.1:{free_port()}")
+    try:
+        for _ in range(20):  # The later calls fail at once.
+            call = channel.get().stream_stream("/service/Method")()
+            await call.done_writing()
+            assert await call.code() is grpc.StatusCode.UNAVAILABLE
+    finally:
+        await channel.close()
 
 
 async def test_trace_continues_in_a_handler_through_the_headers(provider, tmp_path):

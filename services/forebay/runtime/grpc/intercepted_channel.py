@@ -10,6 +10,7 @@ through a queue to a task of its own, with these effects:
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
+from contextlib import suppress
 from functools import partial
 from typing import Any, cast
 
@@ -117,6 +118,10 @@ class _Stream:
             await self._raise_for_status()
 
     async def done_writing(self) -> None:
+        if not self._requests.has_ended:
+            # If closing fails for lack of a connection, gRPC cancels the call, and its reader never gets the error.
+            with suppress(AioRpcError):
+                await self._call.wait_for_connection()
         self._requests.end()
 
     async def _raise_for_status(self) -> None:
