@@ -16,6 +16,7 @@ from numpy.typing import NDArray
 from forebay_spark.archive.conditions.syntax import DATE, MALFORMED
 from forebay_spark.archive.conditions.text import find_unchecked, prepare
 from forebay_spark.archive.conditions.times import at_time
+from forebay_spark.archive.conditions.values import NOT_DAYS
 from forebay_spark.archive.delta.actions import ENGINE
 from forebay_spark.archive.table import delta_errors
 from forebay_spark.errors import StorageError
@@ -115,6 +116,8 @@ def _engine(rows: pa.Table) -> Iterator[QueryBuilder]:
         try:
             yield engine
         except StorageError as error:
+            if f"string '{NOT_DAYS}'" in str(error):
+                raise ConditionError(f"cannot apply the condition: {NOT_DAYS}") from None
             is_malformed = "ParserError" in str(error)  # its message points at the words around the condition
             raise ConditionError(f"cannot apply the condition: {MALFORMED}" if is_malformed else str(error)) from None
         except ValueError as error:

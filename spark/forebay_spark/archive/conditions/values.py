@@ -7,6 +7,7 @@ deltalake's queries convert both sides to a common type instead, which selects w
 - They read a time in nanoseconds, which cover only the years 1678 to 2261.
 - They compare no boolean with a number or a text, and no time or date with its number of microseconds or days.
   A number that looks like a year, a date or another unit is refused, because `>` would match every row.
+- They take an integer column beside a date for days. That is refused if it holds Unix times or dates such as 20260301.
 - They compare intervals by months, then days, then the rest, and a difference of times has only the rest. So any age
   would be less than one day. Here both are added to a time first.
 - They convert a text to a number, and fail if it is none. Here a number equals only the same text, and
@@ -32,6 +33,8 @@ from forebay_spark.archive.conditions.times import (
 
 ORDERINGS = {"<", "<=", ">", ">="}
 TEXT_TYPES = pa.string(), pa.large_string(), pa.string_view()
+NOT_DAYS = "a number beside a date would count days: convert it, as in to_timestamp_millis(FIELD)"
+"""The engine quotes this text in its error if it meets such a number."""
 
 _NUMBER = re.compile(rf"[-+]?{UNSIGNED}")
 _VALUE = re.compile(rf"(?:DATE|TIMESTAMP)?{TEXT}|{_NUMBER.pattern}|NULL|TRUE|FALSE", re.IGNORECASE)
@@ -40,6 +43,8 @@ _YEAR_OR_DAY = r"(?:19|20)\d\d(?:\d\d){0,2}"
 _COMPACT_TIME = r"(?:19|20)\d{10}(?:\d\d)?"
 _SECONDS_OR_MILLISECONDS = r"\d{10}|\d{13}"
 _MAX_DIGITS = 38
+_MAX_DAYS = 10_000_000
+_NEVER = 2**31 - 1, 2**63 - 1
 _TIME = pa.timestamp("us", "UTC")
 _EPOCH = "to_timestamp_micros(0)"
 _BOOLEANS = {"false": "0", "true": "1"}
@@ -85,6 +90,11 @@ class Side:
     def is_time(self) -> bool:
         """Whether it is a TIMESTAMP literal, or an expression that yields a time."""
         return self.text.upper().startswith("TIMESTAMP") if self.is_value else bool(pa.types.is_timestamp(self.kind))
+
+    @property
+    def is_date(self) -> bool:
+        """Whether it is a DATE literal, or an expression that yields a date."""
+        return self.text.upper().startswith("DATE") if self.is_value else bool(self.kind == pa.date32())
 
     @property
     def is_span(self) -> bool:
@@ -137,7 +147,12 @@ def comparison(left: Side, operator: str, right: Side, *, textual_order: bool = 
         return ordered(left.text, operator, right)
     if operator in ORDERINGS and left.is_number and right.is_text:
         return ordered(right.text, mirrored(operator), left)
-    return f" {operator} ".join(equal_sides(left, right))
+    first, second = equal_sides(left, right)
+    if pa.types.is_integer(left.kind) and right.is_date:
+        first = _checked_days(first)
+    if left.is_date and pa.types.is_integer(right.kind):
+        second = _checked_days(second)
+    return f"{first} {operator} {second}"
 
 
 def mirrored(operator: str) -> str:
@@ -151,6 +166,12 @@ def alternatives(sides: Sequence[Side]) -> list[str]:
         if leader.is_text or leader.kind in (pa.float32(), pa.date32()) or pa.types.is_timestamp(leader.kind):
             return [side.beside(leader) for side in sides]
     return [side.text for side in sides]
+
+
+def _checked_days(number: str) -> str:
+    """Return an integer that fails with `NOT_DAYS` if it is too large. Only a cast can raise an error in this SQL."""
+    is_too_large = f"({number}) > {_MAX_DAYS} AND ({number}) NOT IN {_NEVER}"
+    return f"CAST(CASE WHEN {is_too_large} THEN '{NOT_DAYS}' ELSE CAST({number} AS STRING) END AS BIGINT)"
 
 
 def _is_zero(text: str) -> bool:

@@ -150,6 +150,22 @@ def test_date_that_the_engine_would_misread_is_refused_with_its_remedy(orders, c
     assert delete_rows(orders, corrected, dry_run=True) == 2
 
 
+def test_integer_beside_a_date_is_refused_unless_it_can_be_a_number_of_days(tmp_path):
+    rows = [row(0, ms=1_700_000_000_000, days=19_675), row(1, ms=1_800_000_000_000, days=20_833), row(2)]
+    table = Destination.open(Location.of(tmp_path), None)
+    create_with_rows(table, rows, columns=parse_schema("ms BIGINT, days INT"))
+    for condition in "ms >= DATE '2026-01-01'", "current_date - INTERVAL '1 day' < ms / 1000":
+        with pytest.raises(OSError, match=r"condition: a number beside a date .* to_timestamp_millis"):
+            delete_rows(table.root, condition)
+    assert delete_rows(table.root, "to_timestamp_millis(ms) >= DATE '2026-01-01'") == 1
+    assert delete_rows(table.root, "days = DATE '2023-11-14'") == 1
+
+
+def test_largest_integer_is_later_than_every_date():
+    rows = pa.table({"days": pa.array([19_675, 2**31 - 1], pa.int32())})
+    assert remaining_rows(rows, "days > DATE '2026-01-01'").tolist() == [True, False]
+
+
 def test_text_is_ordered_as_a_number_with_a_warning_if_the_textual_order_differs(orders, caplog):
     for condition, count in ("code >= 20260101", 2), ("code >= '2026'", 2), ("try_cast(code AS DOUBLE) >= 2026", 4):
         assert delete_rows(orders, condition, dry_run=True) == count
