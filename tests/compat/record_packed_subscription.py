@@ -22,6 +22,9 @@ for _, key in ipairs(redis.call('KEYS', 'forebay:{conduitnode/*')) do
   for _, member in ipairs(kind == 'zset' and redis.call('ZRANGE', key, 0, -1) or {}) do
     table.insert(commands, {'ZADD', key, redis.call('ZSCORE', key, member), member})
   end
+  for _, entry in ipairs(kind == 'stream' and redis.call('XRANGE', key, '-', '+') or {}) do
+    table.insert(commands, {'XADD', key, entry[1], unpack(entry[2])})
+  end
 end
 return commands
 """
@@ -50,6 +53,10 @@ async def record() -> dict:
     return {"uid": node.uids["ConduitNode/press"], "samples": samples, "commands": commands}
 
 
-if __name__ == "__main__":
-    text = json.dumps(asyncio.run(record()), indent=1, default=lambda data: data.decode("latin-1"))
+def write_fixture(contents: dict) -> None:
+    text = json.dumps(contents, indent=1, default=lambda data: data.decode("latin-1"))
     Path(sys.argv[1]).write_text(f"{text}\n")
+
+
+if __name__ == "__main__":
+    write_fixture(asyncio.run(record()))

@@ -1,18 +1,21 @@
 """The ways back to an older release that the manual describes, with that release's own code."""
 
 import asyncio
+import json
 import subprocess
 import sys
 
 import pytest
 
 from compat import released_code
+from compat.record_packing_hints import ENTRIES
 from forebay.client.conduitservice import ServiceError
 from forebay.runtime.errors import UnimplementedError
+from forebay_spark.compaction.spill_location import SpillLocation
 from integration.conduit.service.waiting import wait_for_recovery
 from integration.outfeed_service.test_packed_backlogs import COUNT, pack_backlog
 from integration.outfeed_service.waiting import ids
-from support.common.environment import FOREBAY
+from support.common.environment import CHECKOUT, FOREBAY
 from support.common.eventually import eventually
 from support.conduit.readings import consume, pack_node, readings
 from support.conduit.server import ConduitProcess
@@ -33,6 +36,23 @@ assert owners.__file__.startswith(code)
 location = spill_location.SpillLocation("conduitnode", uid, url)
 task = rewriter.CompactionTask(location, compaction.CompactionLimits(max_bytes=1), 10_000_000)
 assert not any(stats.failed for stats in owners.compact_owners(task, owners.seal_owners(task)))
+"""
+READER = """
+import asyncio, sys
+from forebay import spill
+code, url = sys.argv[1:]
+assert spill.__file__.startswith(code)
+async def main():
+    client = spill.Spill(spill.SpillSettings(url), "conduitnode", "new", "press")
+    await client.ready()
+    [predecessor] = await client.predecessors()
+    await predecessor.ready()
+    spool = predecessor.spool("noise")
+    await spool.load()
+    await spool.promote(0)
+    print(*(entry.data.hex() for entry in await spool.read(100)))
+    await client.close()
+asyncio.run(main())
 """
 
 
@@ -121,6 +141,20 @@ async def test_the_job_does_not_pack_for_a_node_that_has_returned_to_release_0_7
         await publish(client, readings(300))
         assert (await pack_node(node, valkey.url)).skipped == {"no-running-service": 300}
         assert await consume(client, 300) == readings(300)
+
+
+async def test_release_0_7_ignores_the_hints_for_packing(tmp_path, valkey, monkeypatch):
+    for command in json.loads((CHECKOUT / "tests/data/packing-hints-v1.json").read_text())["commands"]:
+        await valkey.command(*(each.encode("latin-1") for each in command))
+    with SpillLocation("conduitnode", "new", valkey.url).connect() as compactor:
+        assert compactor.adopted_uids() == ["old"]
+        assert [each.incompressible for each in compactor.with_uid("old").metadata("noise").segments()] == [True]
+
+    code = released_code.extract(RELEASE_0_7, tmp_path / RELEASE_0_7, "services", "spark")
+    monkeypatch.setenv("PYTHONPATH", f"{code / 'services'}:{code / 'spark'}")
+    await run(sys.executable, "-c", JOB, code, "old", valkey.url)
+    output = await asyncio.to_thread(subprocess.check_output, [sys.executable, "-c", READER, code, valkey.url])
+    assert " ".join(each.hex() for each in ENTRIES) in output.decode().splitlines()
 
 
 async def test_release_0_6_delivers_an_outfeeds_packed_backlog_after_a_purge(tmp_path, valkey, start_release):
