@@ -54,7 +54,7 @@ class PlanInput:
     waiting: Container[str] = ()
     """The names of the active runs that have not started."""
     needs_room: bool = False
-    """Whether the Spill is filling, and packing is expected to help."""
+    """Whether the Spill or a limited backlog is filling, and packing is expected to help."""
 
     @property
     def active(self) -> list[Run]:

@@ -1,7 +1,7 @@
 """Decides when the threshold of `compact-spill` asks for a run, for the operator and for `forebay up`.
 
 - A run is wanted when one backlog has `threshold.size` to pack, or when the Spill is filling and a worthwhile part of
-  its memory can be packed.
+  its memory can be packed. A backlog with its own limit on memory is judged against that limit in the same way.
 - A run may leave entries as they are, because they do not shrink or the job may not pack them. After a run that has
   succeeded, the same data therefore starts no other: there must be as much new data as a run is worth.
 - What that run has saved counts as new data, since waiting senders can use the room before anyone sees it free.
@@ -10,9 +10,7 @@
 from collections.abc import Mapping
 from typing import Any
 
-from forebay.util.spill_usage import SpillUsage
-
-WORTHWHILE_SHARE = 1 / 10
+from forebay.util.spill_usage import WORTHWHILE_SHARE, SpillUsage
 
 
 def has_missed_a_service(figures: Mapping[str, Any]) -> bool:
@@ -50,12 +48,17 @@ class SpillWatch:
 
     @property
     def needs_room(self) -> bool:
-        """Whether the Spill is filling, and a run is expected to free a worthwhile part of it."""
-        worthwhile = self._usage.limit_bytes * WORTHWHILE_SHARE
-        if not self._usage.is_filling or self._usage.packable_bytes < worthwhile:
-            return False
-        growth = self._growth()
-        return growth is None or min(growth.used_bytes, growth.packable_bytes) + growth.saved_bytes >= worthwhile
+        """Whether the Spill or a limited backlog is filling, and a run is expected to free a worthwhile part of it."""
+        usage, growth = self._usage, self._growth()
+        if growth is None:
+            return usage.is_worth_packing or usage.pressing_limit_bytes > 0
+
+        def has_grown(added: int, limit: int) -> bool:
+            return min(added, growth.packable_bytes) + growth.saved_bytes >= limit * WORTHWHILE_SHARE
+
+        if usage.is_worth_packing and has_grown(growth.used_bytes, usage.limit_bytes):
+            return True
+        return usage.pressing_limit_bytes > 0 and has_grown(growth.limited_bytes, usage.pressing_limit_bytes)
 
     def _growth(self) -> SpillUsage | None:
         if self._lowest is None:

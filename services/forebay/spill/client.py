@@ -36,7 +36,7 @@ from forebay.spill.sharing.fill_monitor import FillMonitor
 from forebay.spill.spool.context import SpoolContext
 from forebay.spill.spool.spool import Spool
 from forebay.spill.timetable import Timetable
-from forebay.util.spill_usage import SpillUsage
+from forebay.util.spill_usage import SpillUsage, combined_usage, limited_usage
 
 
 class Spill:
@@ -114,8 +114,14 @@ class Spill:
     @property
     def usage(self) -> SpillUsage:
         """How full Redis is, and what packing can do for this service's backlogs."""
-        states = [each.packing_state for each in self._packable()]
-        return self._fill.reading._replace(
+        backlogs = self._packable()
+        states = [each.packing_state for each in backlogs]
+        limited = [
+            limited_usage(each.memory_limit(), each.memory, each.packable_bytes)
+            for each in backlogs
+            if isinstance(each, Timetable) and each.memory_limit()
+        ]
+        return combined_usage([self._fill.reading, *limited])._replace(
             packable_bytes=sum(each.packable for each in states), saved_bytes=sum(each.saved for each in states)
         )
 

@@ -85,6 +85,8 @@ class Timetable:
         """Returns the approximate size of all values, given the number of rows. Set by the owner, which knows them."""
         self.contents: PackableRows | None = None
         """Set instead of `value_bytes` by an owner that allows packing."""
+        self.memory_limit: Callable[[], int] = lambda: 0
+        """Returns the limit that the owner applies to `memory`, or 0."""
         self.packing = PackingCounts()
         """The counts at the last load or verification."""
         self.on_packed: Callable[[], None] = lambda: None

@@ -6,6 +6,7 @@ from typing import NamedTuple
 from forebay.util.sizes import MEBIBYTE
 
 FILLING_PERCENT = 75
+WORTHWHILE_SHARE = 1 / 10
 FILLING_REASON = "SpillFilling"
 REMEDY = "restore the receivers, pack the backlogs with a Compaction that has a threshold, or give Redis more memory"
 NAMED_BACKLOGS = 3
@@ -22,6 +23,10 @@ class SpillUsage(NamedTuple):
     """Memory of the entries that a compaction could pack."""
     saved_bytes: int = 0
     """Additional memory that the packed entries would take unpacked."""
+    limited_bytes: int = 0
+    """Memory of the backlogs that have a limit of their own on it."""
+    pressing_limit_bytes: int = 0
+    """The smallest such limit of a backlog that is worth packing; 0 if there is none."""
 
     @property
     def percent(self) -> int | None:
@@ -33,6 +38,17 @@ class SpillUsage(NamedTuple):
         """Whether so much memory is in use that something should be done."""
         return (self.percent or 0) >= FILLING_PERCENT
 
+    @property
+    def is_worth_packing(self) -> bool:
+        """Whether the memory is filling, and a worthwhile part of it can be packed."""
+        return self.is_filling and self.packable_bytes >= self.limit_bytes * WORTHWHILE_SHARE
+
+
+def limited_usage(limit: int, memory: int, packable: int) -> SpillUsage:
+    """Return what the limit of one backlog adds to the usage of its Spill."""
+    is_pressing = SpillUsage(limit, memory, packable).is_worth_packing
+    return SpillUsage(limited_bytes=memory, pressing_limit_bytes=limit if is_pressing else 0)
+
 
 def combined_usage(reports: Iterable[SpillUsage | None]) -> SpillUsage:
     """Return the usage of a Spill, given what each of its services or servers reports."""
@@ -40,7 +56,10 @@ def combined_usage(reports: Iterable[SpillUsage | None]) -> SpillUsage:
     limited = [each for each in known if each.limit_bytes]
     fullest = max(limited, key=lambda each: each.used_bytes / each.limit_bytes, default=SpillUsage())
     return fullest._replace(
-        packable_bytes=sum(each.packable_bytes for each in known), saved_bytes=sum(each.saved_bytes for each in known)
+        packable_bytes=sum(each.packable_bytes for each in known),
+        saved_bytes=sum(each.saved_bytes for each in known),
+        limited_bytes=sum(each.limited_bytes for each in known),
+        pressing_limit_bytes=min((each.pressing_limit_bytes for each in known if each.pressing_limit_bytes), default=0),
     )
 
 

@@ -1,7 +1,7 @@
 import pytest
 
 from forebay.api.spill_threshold import SpillWatch
-from forebay.util.spill_usage import SpillUsage, combined_usage
+from forebay.util.spill_usage import SpillUsage, combined_usage, limited_usage
 
 
 def watch_after_run(*readings):
@@ -39,6 +39,20 @@ def test_another_run_needs_new_data(readings, expected):
     assert watch_after_run(*readings).needs_room is expected
 
 
+@pytest.mark.parametrize(("readings", "expected"), STORIES.values(), ids=STORIES)
+def test_another_run_for_a_limited_backlog_needs_new_data(readings, expected):
+    def usage(used, packable, saved):
+        return combined_usage([SpillUsage(10_000, 500, packable, saved), limited_usage(100, used, packable)])
+
+    watch = SpillWatch()
+    watch.observe(usage(*readings[0]))
+    assert watch.needs_room
+    watch.run_started()
+    for reading in readings[1:]:
+        watch.observe(usage(*reading) if reading else SpillUsage())
+    assert watch.needs_room is expected
+
+
 def test_entries_that_a_run_has_left_are_new_only_if_it_failed():
     watch = watch_after_run((80, 70, 0))
     assert not watch.has_new_entries(5)
@@ -49,4 +63,4 @@ def test_entries_that_a_run_has_left_are_new_only_if_it_failed():
 
 def test_fullest_reading_counts_and_the_backlogs_add_up():
     usage = combined_usage([SpillUsage(1000, 500, 1, 2), None, SpillUsage(100, 103, 10, 20), SpillUsage()])
-    assert (usage, usage.percent) == ((100, 103, 11, 22), 100)
+    assert (usage, usage.percent) == (SpillUsage(100, 103, 11, 22), 100)

@@ -50,6 +50,7 @@ class SubscriptionLog:
         self.end = 0
         """No stored sample has a higher position, and all future ones will."""
         self.batches = table.contents = BatchTable(table)
+        table.memory_limit = lambda: self.state.max_stored_bytes
         self._table = table
         self._unwritten: list[tuple[BatchKey, bytes]] = []
         self._saved = b""

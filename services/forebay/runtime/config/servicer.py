@@ -84,8 +84,7 @@ def reported_spill_usage(status: pb.GetStatusResponse) -> SpillUsage | None:
     """Return the usage in a status; None if the service has no Spill, or is of a release that reports none."""
     if not status.HasField("spill_usage"):
         return None
-    usage = status.spill_usage
-    return SpillUsage(usage.limit_bytes, usage.used_bytes, usage.packable_bytes, usage.saved_bytes)
+    return SpillUsage(*(getattr(status.spill_usage, name) for name in SpillUsage._fields))
 
 
 def result_message(result: ResourceResult) -> pb.ResourceResult:

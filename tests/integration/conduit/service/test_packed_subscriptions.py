@@ -4,6 +4,8 @@ import asyncio
 
 import pytest
 
+from forebay.api.spill_threshold import SpillWatch
+from forebay.runtime.config.servicer import reported_spill_usage
 from support.common.eventually import eventually
 from support.conduit.readings import consume, pack_node, readings
 
@@ -47,6 +49,16 @@ async def test_packing_unblocks_a_subscription_at_its_limit_in_redis(press, clie
     status = await client.subscription("archive")
     assert status.stored_bytes < 50_000 < status.payload_bytes
     assert await consume(client, 1500) == readings(1500)
+
+
+async def test_a_subscription_near_its_limit_asks_for_a_run_although_redis_has_room(press, client, attach):
+    await client.create_subscription("archive", URI, max_stored_bytes=50_000)
+    publisher = await (await attach(press)).publisher(URI)
+    watch = SpillWatch()
+    for expected in (False, True):
+        await publisher.deliver(readings(400), durable=True)
+        watch.observe(reported_spill_usage(await press.status()))
+        assert watch.needs_room is expected
 
 
 async def test_an_adopted_subscription_is_packed(press, client, attach, valkey):
