@@ -26,7 +26,7 @@ from forebay_spark.compaction.rewriter import (
     shortage,
 )
 from forebay_spark.compaction.stats import NO_GAIN, CompactionStats, backlog_name
-from forebay_spark.compaction.survey import examine_articles
+from forebay_spark.compaction.survey import examine_articles, needs_rewriting
 from forebay_spark.compaction.tokens import append_times
 
 
@@ -48,7 +48,7 @@ def seal_owners(task: CompactionTask) -> dict[str, Backlog]:
         for owner in compactor.owners():
             # An owner with damaged metadata must not stop the others. Its own compaction reports it.
             with suppress(SpillAnswerError):
-                if _is_too_small(task, compactor.metadata(owner)):
+                if _is_too_small(compactor, owner, task, compactor.metadata(owner)):
                     continue
                 compactor.seal(owner)
                 sealed.append(owner)
@@ -57,11 +57,16 @@ def seal_owners(task: CompactionTask) -> dict[str, Backlog]:
     return measure_owners(task)
 
 
-def _is_too_small(task: CompactionTask, metadata: SpoolMetadata) -> bool:
+def _is_too_small(compactor: Compactor, owner: str, task: CompactionTask, metadata: SpoolMetadata) -> bool:
     """Return whether a run has nothing to do for a spool. Closing its segment would only add a stream."""
-    if task.has_articles or metadata.staged:
+    if metadata.staged or not metadata.packable or spool_packing_state(metadata).packable:
         return False
-    return bool(metadata.packable) and not spool_packing_state(metadata).packable
+    if not task.has_articles:
+        return True
+    # Limits, sorting and the removal of duplicates apply to articles however few they are.
+    if metadata.state().segments > 1 or metadata.dead.entries or not compactor.reader(owner):
+        return False
+    return not needs_rewriting(compactor, [compactor.as_input(owner, each) for each in metadata.packable], task.limits)
 
 
 def measure_owners(task: CompactionTask) -> dict[str, Backlog]:
@@ -94,7 +99,7 @@ def compact_owners(task: CompactionTask, owners: Iterable[str]) -> Iterator[Comp
 def _skip_if_too_small(compactor: Compactor, owner: str, task: CompactionTask) -> CompactionStats | None:
     # The owner's compaction reports any error.
     with suppress(SpillError):
-        if not task.has_articles and _is_too_small(task, metadata := compactor.metadata(owner)):
+        if _is_too_small(compactor, owner, task, metadata := compactor.metadata(owner)):
             entries, size = sum(each.entries for each in metadata.packable), metadata.packable_bytes
             skipped = Counter({NO_GAIN: entries})
             return CompactionStats(1, entries, size, entries, size, streams_in=1, streams_out=1, skipped=skipped)

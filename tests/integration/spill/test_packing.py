@@ -130,6 +130,17 @@ async def test_a_small_backlog_keeps_its_one_stream_through_many_runs(valkey, ba
     assert (backlog.state.segments, backlog.packing_state) == (1, (0, 0))
 
 
+async def test_a_few_articles_keep_their_one_stream_until_some_have_to_be_dropped(valkey, articles):
+    await articles.append(Kind.BACKLOG, tokens(5))
+    for count, limits in ((5, CompactionLimits()), (10, CompactionLimits(oldest=EPOCH))):
+        assert (await pack(valkey, articles, "outfeed", limits=limits)).skipped == {"no-gain": count}
+        await articles.append(Kind.BACKLOG, tokens(5, count))
+        assert articles.state.segments == 1
+    stats = await pack(valkey, articles, "outfeed", limits=CompactionLimits(oldest=EPOCH + 3))
+    assert stats.dropped["limit-age"] == 3
+    assert await drain(articles) == tokens(12, 3)
+
+
 @pytest.mark.parametrize("rotate_bytes", [30_000, 1_000_000])
 async def test_entries_that_do_not_shrink_are_left_alone_between_those_that_do(valkey, backlog, rotate_bytes):
     noise = [Random(seed).randbytes(1000) for seed in range(100)]

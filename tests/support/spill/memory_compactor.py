@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from forebay.spill import SpillUnavailableError
 from forebay.spill.compaction.plan import Batch, Commit, Input, Output, Plan, Remainder
 from forebay.spill.keys import Kind
+from forebay.spill.spool.metadata import SpoolMetadata
 from support.spill.contents import Contents
 
 Rows = list[tuple[bytes, bytes]]
@@ -50,6 +51,10 @@ class MemoryCompactor:
 
     def is_current(self, owner: str, item: Input) -> bool:
         return item.stream in self.lists[item.kind]
+
+    def metadata(self, owner: str) -> SpoolMetadata:
+        """Report nothing to pack, since this fake has no blocks."""
+        return SpoolMetadata()
 
     def plan(self, owner: str) -> Plan:
         inputs = [

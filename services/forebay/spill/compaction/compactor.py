@@ -186,6 +186,10 @@ class Compactor:
         last = self._client.run("XREVRANGE", stream, "+", "-", "COUNT", 1)
         return item._replace(first=first[0][0] if first else b"", last=last[0][0] if last else b"")
 
+    def as_input(self, owner: str, segment: Segment) -> Input:
+        """Return a segment for reading its present entries. Unlike the inputs of a plan, it may still be open."""
+        return self._input(self._keys(owner), segment)
+
     def mark_incompressible(self, owner: str, item: Input) -> None:
         """Record that packing an input frees too little."""
         self._client.run_script(scripts.INCOMPRESSIBLE.call([self._keys(owner).meta], [item.segment, item.opened]))
