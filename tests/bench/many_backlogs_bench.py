@@ -1,6 +1,6 @@
 """The CPU time that a service needs to spill one item, with 10 and with 1,000 receivers that take nothing.
 
-    cd tests && ../.venv/bin/python -m bench.many_backlogs_bench [--only NAME] [--program FOREBAY]
+    cd tests && ../.venv/bin/python -m bench.many_backlogs_bench [--only NAME] [--backlogs COUNT...] [--program FOREBAY]
 
 The items go to all receivers in turn. The time that the service needs while it is idle, mostly to renew and verify its
 backlogs, is measured separately and subtracted.
@@ -27,6 +27,7 @@ from forebay.client.conduitservice import ConduitClient
 from forebay.client.router import Process, ProcessSettings, QueueLimits
 from forebay.pb.conduit.v1.conduit_pb2 import CONGESTION_SPILL
 from forebay.runtime import configure_logs
+from support.common.eventually import eventually
 from support.common.local_group import grpc_address, manifest, spilling_service, write_manifests
 from support.common.ports import free_port
 from support.peers.valkey import Valkey, run_valkey
@@ -34,6 +35,7 @@ from support.router.threads import Inbox
 
 ITEMS = 1000
 IDLE_SECONDS = 10
+SPILL_SECONDS = 400
 PAYLOAD = bytes(1000)
 
 Send = Callable[[], Awaitable[None]]
@@ -70,8 +72,11 @@ class Installation:
         return tuple(last - first for first, last in zip(before, after, strict=True))
 
     async def _totals(self) -> tuple[float, float, int]:
-        appends = (await self._redis.command("INFO", "commandstats")).get("cmdstat_xadd", {"calls": 0})
-        return sum(self._process.cpu_times()[:2]), time.monotonic(), appends["calls"]
+        return sum(self._process.cpu_times()[:2]), time.monotonic(), await self.appended()
+
+    async def appended(self) -> int:
+        """Return the number of entries that Redis has received."""
+        return (await self._redis.command("INFO", "commandstats")).get("cmdstat_xadd", {"calls": 0})["calls"]
 
 
 async def outfeed(installation: Installation, count: int) -> Send:
@@ -83,9 +88,17 @@ async def outfeed(installation: Installation, count: int) -> Send:
     source = random.Random(0)
 
     async def send() -> None:
-        for _ in range(ITEMS // count):
+        rounds = max(1, ITEMS // count)
+        expected = await installation.appended() + rounds * 100 * count
+        for _ in range(rounds):
             async for _ in client.offer(random_articles(source, 100)):
                 pass
+
+        async def has_spilled() -> bool:
+            return await installation.appended() >= expected
+
+        # An Outfeed accepts articles while it is still loading its backlogs.
+        await eventually(has_spilled, within=SPILL_SECONDS, every=1)
 
     return send
 
@@ -153,11 +166,12 @@ async def measure(name: str, count: int, program: Path) -> None:
 async def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", choices=SERVICES)
+    parser.add_argument("--backlogs", type=int, nargs="+", default=[10, 1000], metavar="COUNT")
     parser.add_argument("--program", type=Path, default=Path(sys.executable).with_name("forebay"))
     options = parser.parse_args()
     configure_logs("error")
     for name in [options.only] if options.only else SERVICES:
-        for count in (10, 1000):
+        for count in options.backlogs:
             await measure(name, count, options.program)
 
 
