@@ -361,3 +361,37 @@ async def test_message_that_expires_while_it_waits_for_a_retry_ends_the_turn_of_
     await fleet.run(0.6)
     assert (fleet.status("jobs").counters.expired, fleet.status("jobs").delayed) == (1, 1)
     await consumer.expect("a2")
+
+
+async def test_retry_that_expires_while_it_yields_to_ready_messages_ends_the_turn_of_its_key(fleet):
+    await fleet.open(jobs())
+    await fleet.send("a1", ttl_ms=100_000)
+    worker = await fleet.add(1)
+    worker.finish("a1", has_failed=True)
+    await fleet.run(1)
+    await fleet.send("a2 b1 c1 d1")
+    await fleet.run(90)
+    worker.finish("a1", has_failed=True)
+    await fleet.run(5)
+    assert (fleet.status("jobs").counters.expired, fleet.status("jobs").delayed) == (0, 1)
+    await fleet.run(6)
+    assert (fleet.status("jobs").counters.expired, fleet.status("jobs").delayed) == (1, 0)
+    worker.finish("b1")
+    await fleet.run()
+    assert worker.names == "a1 a1 b1 a2"
+
+
+async def test_message_that_expires_while_it_is_held_back_as_oversized_ends_the_turn_of_its_key(fleet):
+    await fleet.open(jobs())
+    await fleet.send("a1", ttl_ms=500)
+    await fleet.send("b1 a2 b2")
+    worker = fleet.worker()
+    await worker.expect("a1 b1")
+    live = fleet.jobs.live
+    (consumer,) = live.dispatcher.consumers.all()
+    for run in live.core.backing.held(consumer.outstanding.take_all()):
+        for at in range(len(run)):
+            live.dispatcher.redelivery.too_large(run.part(at, at + 1), hold_back=True)
+    await fleet.run(0.6)
+    assert (fleet.status("jobs").counters.expired, fleet.status("jobs").delayed) == (1, 1)
+    await worker.expect("a2")

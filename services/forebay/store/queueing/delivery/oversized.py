@@ -22,27 +22,40 @@ class OversizedMessages:
     Each attempt can break a stream. So all share one growing delay, in which the other messages proceed.
     """
 
-    __slots__ = ("_delay", "due", "sizes")
+    __slots__ = ("_delay", "_expiries", "due", "sizes")
 
     def __init__(self) -> None:
         self.sizes: dict[Span, int] = {}
+        self._expiries: dict[Span, float] = {}
         self._delay = 0.0
         self.due = -inf
         """The monotonic time at which they are offered again."""
 
-    def add(self, message: Run, now: float) -> None:
-        """Hold a message back, and restart the delay of all."""
+    def add(self, message: Run, now: float, expires_at: float) -> None:
+        """Hold a message back, and restart the delay of all. The times are monotonic."""
         is_repeated = now < self.due + MAX_DELAY
         self._delay = min(2 * self._delay, MAX_DELAY) if is_repeated else FIRST_DELAY
         self.due = now + self._delay
         self.sizes[message.span] = message.size_bytes
+        self._expiries[message.span] = expires_at
+
+    @property
+    def next_due(self) -> float:
+        """The monotonic time at which `take_due` first returns a message."""
+        return min([self.due, *self._expiries.values()])
 
     def take(self, receive_limit: float) -> dict[Span, int]:
         """Remove and return the messages that fit a limit, with their sizes."""
-        taken = {span: size for span, size in self.sizes.items() if fits(size, receive_limit)}
-        for span in taken:
-            del self.sizes[span]
-        return taken
+        return self._remove([span for span, size in self.sizes.items() if fits(size, receive_limit)])
+
+    def take_due(self, until: float) -> dict[Span, int]:
+        """Like `take`, for the messages whose delay or TTL ends by a monotonic time."""
+        return self._remove([span for span, at in self._expiries.items() if min(self.due, at) <= until])
+
+    def _remove(self, spans: list[Span]) -> dict[Span, int]:
+        for span in spans:
+            del self._expiries[span]
+        return {span: self.sizes.pop(span) for span in spans}
 
     @property
     def problem(self) -> str:

@@ -85,6 +85,8 @@ class Redelivery:
         """A heap of due time, messages and their bytes."""
         self._backing_off: list[tuple[float, Span, int]] = []
         """The same for the delays of `backoff`, which do not depend on the queue's settings."""
+        self._yielding: list[tuple[float, Span, int]] = []
+        """Those of them that are due but wait for the ready messages, by the end of their TTL."""
         self._postponed: list[tuple[float, Span, int]] = []
         """The same for the stored delays, and for those that end with an expiry."""
         self.stored: StoredDelays | None = None
@@ -198,16 +200,15 @@ class Redelivery:
         if not hold_back:
             self._requeue([message.span])
             return
-        self.oversized.add(message, self._core.clock.monotonic())
+        self.oversized.add(message, self._core.clock.monotonic(), self._first_expiry(message.span))
         self._count_delayed(message)
 
     def offer_oversized(self, receive_limit: int) -> None:
         """Make the messages ready that were held back, and that a client with this limit can receive."""
         if self.oversized.sizes:
-            self._requeue(self._take_oversized(receive_limit))
+            self._requeue(self._end_hold(self.oversized.take(receive_limit)))
 
-    def _take_oversized(self, receive_limit: float) -> list[Span]:
-        taken = self.oversized.take(receive_limit)
+    def _end_hold(self, taken: dict[Span, int]) -> list[Span]:
         self.delayed -= len(taken)
         self.delayed_bytes -= sum(taken.values())
         return list(taken)
@@ -257,18 +258,19 @@ class Redelivery:
         """Return the seconds until the next delay ends, or None if no message is delayed."""
         times = [heap[0][0] for heap in (self._schedule, self._postponed) if heap]
         now = self._core.clock.monotonic()
-        if self._backing_off:
+        if self._backing_off or self._yielding:
             next_check = now + YIELD_CHECK_SECONDS if self._retries_yield(now) else -inf
-            times.append(max(self._backing_off[0][0], next_check))
+            times.append(max(now if self._yielding else self._backing_off[0][0], next_check))
         if self.oversized.sizes:
-            times.append(self.oversized.due)
+            times.append(self.oversized.next_due)
         if self._core.back.count and not len(self._core.backing):
             times.append(now)
         return min(times) - now if times else None
 
     def delayed_spans(self) -> list[Span]:
         """Return the messages that count as `delayed`."""
-        scheduled = [span for heap in (self._schedule, self._backing_off, self._postponed) for _, span, _ in heap]
+        heaps = self._schedule, self._backing_off, self._yielding, self._postponed
+        scheduled = [span for heap in heaps for _, span, _ in heap]
         return [*scheduled, *self.oversized.sizes]
 
     def release(self, until: float) -> bool:
@@ -282,15 +284,20 @@ class Redelivery:
         postponed = self._pop(self._postponed, until)
         if postponed and self.stored:
             self.stored.forget(postponed)
-        oversized = self._take_oversized(inf) if self.oversized.sizes and self.oversized.due <= until else []
+        oversized = self._end_hold(self.oversized.take_due(until)) if self.oversized.sizes else []
         scheduled = self._pop(self._schedule, until if self._core.spec.redelivery_delay_ms else inf)
         from_back = self._take_from_back(entirely=until == inf) if self._core.back.count else []
         return scheduled + self._take_retries(until) + postponed + oversized + from_back
 
     def _take_retries(self, until: float) -> list[Span]:
-        if not self._backing_off or (until < inf and self._retries_yield(until)):
+        if not (self._backing_off or self._yielding):
             return []
-        if spans := self._pop(self._backing_off, until):
+        if until < inf and self._retries_yield(until):
+            while self._backing_off and self._backing_off[0][0] <= until:
+                _, span, size = heapq.heappop(self._backing_off)
+                heapq.heappush(self._yielding, (self._first_expiry(span), span, size))
+            return self._pop(self._yielding, until)
+        if spans := self._pop(self._yielding, inf) + self._pop(self._backing_off, until):
             count = sum(span.count for span in spans)
             self.backoff.note_released(count, self._core.clock.monotonic(), self._core.counters.delivered)
         return spans
@@ -308,13 +315,18 @@ class Redelivery:
         return spans
 
     def _delay(self, run: Run, seconds: float, heap: list[tuple[float, Span, int]]) -> None:
-        now, now_ms = self._core.clock.monotonic(), self._core.now_ms
-        lifetimes = ((expiry + EXPIRY_MARGIN_MS - now_ms) / 1000 if expiry else inf for expiry in _expiries(run))
+        now = self._core.clock.monotonic()
         at = 0
-        for wait, group in groupby(min(seconds, lifetime) for lifetime in lifetimes):
+        for wait, group in groupby(min(seconds, lifetime) for lifetime in _lifetimes(run, self._core.now_ms)):
             part = run.part(at, at := at + len(list(group)))
             heapq.heappush(heap if wait == seconds else self._postponed, (now + wait, part.span, part.size_bytes))
         self._count_delayed(run)
+
+    def _first_expiry(self, span: Span) -> float:
+        """Return the monotonic time at which the first of some held messages has expired; infinite without a TTL."""
+        core = self._core
+        lifetimes = (lifetime for run in core.backing.held([span]) for lifetime in _lifetimes(run, core.now_ms))
+        return core.clock.monotonic() + min(lifetimes, default=inf)
 
     def _count_delayed(self, run: Run) -> None:
         self.delayed += len(run)
@@ -339,8 +351,10 @@ def delay_seconds(spec: QueueSpec, earlier_deliveries: int) -> float:
     return min(spec.redelivery_delay_ms << min(earlier_deliveries, MAX_DOUBLINGS), spec.max_redelivery_delay_ms) / 1000
 
 
-def _expiries(run: Run) -> Sequence[int]:
-    return run.expiries or bytes(len(run))
+def _lifetimes(run: Run, now_ms: int) -> Iterator[float]:
+    """Return the seconds until each message has expired."""
+    expiries = run.expiries or bytes(len(run))
+    return ((expiry + EXPIRY_MARGIN_MS - now_ms) / 1000 if expiry else inf for expiry in expiries)
 
 
 def _by_count(runs: Sequence[Run]) -> Iterator[tuple[Run, int]]:
