@@ -18,8 +18,8 @@ from support.common.eventually import eventually
 from support.common.link_model import duplex
 from support.common.lossy_proxy import TcpProxy
 from support.common.ports import free_port
+from support.store.long_reservations import LongReservationServer
 from support.store.pods import StorePods
-from support.store.server import StoreServer
 
 SETTINGS = ConsumeSettings(backoff=BackoffSettings(0.01, 0.05))
 
@@ -32,7 +32,7 @@ async def stack():
 
 @pytest.fixture
 async def server(tmp_path, stack):
-    server = StoreServer(tmp_path)
+    server = LongReservationServer(tmp_path)
     server.queue("jobs")
     server.queue("limited", deliveryLimit=2)
     server.queue("ordered", orderingKey="header:account")

@@ -23,6 +23,7 @@ from support.common.eventually import eventually
 from support.common.link_model import duplex
 from support.common.lossy_proxy import TcpProxy
 from support.store.pods import StorePods
+from support.store.server import StoreServer
 
 WORKERS, CONCURRENCY, KEYS = 5, 4, 60
 FAULTS = ("roll out workers", "roll out pods", "kill primary")
@@ -43,10 +44,10 @@ def make_workers_plan(seed: int) -> WorkersPlan:
     return WorkersPlan(seed, tuple(Random(seed).choices([*FAULTS, "restore"], k=4)))
 
 
-async def run_workers(plan: WorkersPlan) -> str:
+async def run_workers(plan: WorkersPlan, server: type[StoreServer] = StoreServer) -> str:
     """Run a workload, and return a summary. Raises `AssertionError` if a job is missed, repeated or out of order."""
     with TemporaryDirectory(prefix="workers-") as directory:
-        pods = StorePods(Path(directory), 2, LEASE_SECONDS)
+        pods = StorePods(Path(directory), 2, LEASE_SECONDS, server)
         pods.user("worker", "secret")
         pods.queue("jobs", bindings=["jobs.*"], orderingKey="address", deliveryLimit=1)
         async with AsyncExitStack() as stack:
