@@ -111,6 +111,10 @@ bench-operator: venv ## Measure the operator: many Peerfeeds, and a Store of man
 bench-spark: venv ## Measure what compact-spill frees, and what it costs (SCALE=10 for the full sizes)
 	$(BENCH) bench.spark_bench $(ARGS)
 
+.PHONY: bench-durable
+bench-durable: venv ## Measure the CPU time of publishing and consuming durable samples
+	$(BENCH) bench.durable_bench $(ARGS)
+
 .PHONY: bench-outage
 bench-outage: venv ## Count the messages that a Spill takes during an outage, with and without a Compaction
 	$(BENCH) bench.outage_bench $(ARGS)

@@ -45,7 +45,7 @@ def test_an_error_in_a_list_has_the_line_of_its_field(tmp_path):
 
 
 @pytest.mark.parametrize("file", ["all.yaml", "all.json"])
-@pytest.mark.parametrize("kind", ["list", "LIST", "Lsit", "Items", "ConfigMapList"])
+@pytest.mark.parametrize("kind", ["list", "LIST", "Lists", "Items", "ConfigMapList"])
 def test_a_mistyped_list_of_resources_is_an_error(tmp_path, file, kind):
     (tmp_path / file).write_text(json.dumps({"apiVersion": "v1", "kind": kind, "items": [spill("a")]}))
     assert f"kind: '{kind}' has Forebay's resources as items; use List" in problems(tmp_path)

@@ -25,6 +25,7 @@ ERRORS = {
 }
 ARGUMENTS = {
     "count": 2,
+    "held": 1,
     "confirm": Confirm(first=3, count=2, outcome=OUTCOME_UNROUTED),
     "registration": Registration(name="alice", problem="taken"),
     "dropped": Dropped("unknown", Marker("alice", 1, 2), "bob", "extra"),

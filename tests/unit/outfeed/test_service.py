@@ -64,6 +64,9 @@ class FakeSpill(MemorySpill):
         self.address = parse_url(settings.url)
         self.closed = False
 
+    def on_filling(self, listener):
+        """This Redis never fills."""
+
     def authenticate(self, url):
         if parse_url(url).location != self.address.location:
             raise SpillSettingsError("another place")
