@@ -17,7 +17,7 @@ pytestmark = pytest.mark.slow
 
 TASKS = [
     "daemon",
-    *(f"archive.{name}" for name in ("tasks", "expressions", "backfill_task", "row_filter")),
+    *(f"archive.{name}" for name in ("tasks", "schemas.expressions", "schemas.backfill_task", "erasure.row_filter")),
     *(f"connector.{name}" for name in ("readers", "stream_reader", "writers")),
     "replay.tasks",
 ]

@@ -395,17 +395,20 @@ class DeliveryDispatcher:
         if self.reservations.awaited and self.leads:
             self.reservations.search(self.order)
         held_up: list[Consumer] = []
-        is_able = self._serve_in_turns(held_up, has_turn=has_turn)
+        is_able, ready = self._serve_in_turns(held_up, has_turn=has_turn)
         for consumer in held_up:
             self.consumers.want(consumer)
         if self.capacity.available is not is_able:
             self.capacity.record(is_able)
         if self._keys:
             self._keys.after_serving(is_waiting=not is_able and self.deliverable > 0)
-        return len(self._core.backing)
+        return ready if self.order is None else len(self._core.backing)
 
-    def _serve_in_turns(self, held_up: list[Consumer], *, has_turn: bool) -> bool:
-        """Return whether a consumer could take more. Those that wait for a reservation move to `held_up`."""
+    def _serve_in_turns(self, held_up: list[Consumer], *, has_turn: bool) -> tuple[bool, int]:
+        """Return whether a consumer could take more, and how many messages are deliverable at most.
+
+        The consumers that wait for a reservation move to `held_up`.
+        """
         core = self._core
         consumers = self.consumers
         backing = core.backing
@@ -435,11 +438,12 @@ class DeliveryDispatcher:
                 break
             has_turn = False
             if not self._deliver(consumer, count):
+                ready = max(ready, self.deliverable)  # It may have released messages that were held for workers.
                 break
             ready = len(backing) if order is None else order.deliverable
         if ready and (backing.cooling or backing.cold):
             core.wake()
-        return consumer is not None
+        return consumer is not None, ready
 
     def _allowed_while_limited(self, consumer: Consumer, count: int) -> int:
         """Return how many of `count` messages a consumer may get. A key's next one only replaces its previous one."""
