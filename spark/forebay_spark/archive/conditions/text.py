@@ -115,11 +115,11 @@ class _Writer:
         self._type_of = type_of
 
     def text(self, expression: Expression) -> str:
-        return "".join(map(self._part, expression)).strip()
+        return "".join(map(self._part, _flattened(expression))).strip()
 
     def _part(self, part: str | Group | Comparison | Membership | Case) -> str:
         match part:
-            case Group([inner], "(", "") if _may_become_list(inner):
+            case Group([inner], "(", "") if _may_become_list(inner) and not _is_query(inner):
                 return f" {_isolated(self.text(inner))} "
             case Group([[Membership(sought, [text])]], "(", function) if word(function) == "POSITION":
                 return f"{function}({self.text(sought)} IN ({self.text(text)}))"
@@ -216,6 +216,35 @@ def _may_become_list(expression: Expression) -> bool:
     words = {word(part) for part in expression if isinstance(part, str)}
     operators = {part.operator for part in expression if isinstance(part, Comparison)}
     return "OR" in words or ("AND" in words and ("NOT" in words or operators <= {"<>", "!="}))
+
+
+def _is_query(expression: Expression) -> bool:
+    match expression:
+        case [Comparison(first) | Membership(first), *_]:
+            return _is_query(first)
+        case [str(token) | Group(function=token), *_]:
+            return word(token) in ("SELECT", "WITH")
+    return False
+
+
+def _is_or(part: object) -> bool:
+    return isinstance(part, str) and word(part) == "OR"
+
+
+def _flattened(expression: Expression) -> Expression:
+    """Remove the parentheses in `A OR (B OR C)`. Isolating each level would exceed the engine's limit on nesting."""
+    joins = [*map(_is_or, expression)]
+    if not any(joins):
+        return expression
+    joins = [True, *joins, True]
+    parts: Expression = []
+    for position, part in enumerate(expression):
+        match part:
+            case Group([inner], "(", "") if joins[position] and joins[position + 2] and any(map(_is_or, inner)):
+                parts += [part] if _is_query(inner) else _flattened(inner)
+            case _:
+                parts.append(part)
+    return parts
 
 
 def _members(expression: Expression) -> list[Expression]:
