@@ -99,7 +99,7 @@ def test_kubectl_get_forebay_category_lists_all_kinds(apiserver, applied):
 @pytest.mark.parametrize(
     ("short", "columns"),
     [
-        ("spl", "SERVICES BACKLOG FILL AGE DEGRADED"),
+        ("spl", "SERVICES BACKLOG AGE DEGRADED FILL"),
         ("of", "PEERS BACKLOG AGE DEGRADED VERSION"),
         ("pf", "CONNECTIONS BACKLOG AGE OUTFEED DEGRADED"),
         ("st", "QUEUES MESSAGES AGE DEGRADED VERSION SYNCED"),

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:8da2e1340cd6c08d6a277d805c6117d29e777de489b27650a48e78fce720145d
+    forebay.dev/checksum: sha256:30917f9da7c26eff7f37f2a9a327c0ac038c54b434cdca93a9e7e0acda96b394
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -41,16 +41,16 @@ spec:
       type: integer
       description: Number of articles queued in the Spill
       jsonPath: .status.backlog
-    - name: Fill
-      type: integer
-      description: Used part of the memory in percent
-      jsonPath: .status.fill
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
     - name: Degraded
       type: string
       jsonPath: .status.conditions[?(@.type=="Degraded")].status
+    - name: Fill
+      type: integer
+      description: Used part of the memory in percent
+      jsonPath: .status.fill
     schema:
       openAPIV3Schema:
         description: A Redis or Valkey server. Services move the backlogs that do not fit in their memory to its streams.

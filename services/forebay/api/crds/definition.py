@@ -109,9 +109,8 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
         (
             status_column("Services", "serviceCount", "Number of services that have keys in the Spill"),
             status_column("Backlog", "backlog", "Number of articles queued in the Spill"),
-            status_column("Fill", "fill", "Used part of the memory in percent"),
         ),
-        (DEGRADED,),
+        (DEGRADED, status_column("Fill", "fill", "Used part of the memory in percent")),
     ),
     Outfeed: Presentation(
         OutfeedStatus,
