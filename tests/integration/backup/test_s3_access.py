@@ -100,7 +100,7 @@ def test_no_role_is_used_unless_it_is_chosen(cloud, environment):
     assert (cloud.asked, set(cloud.used)) == ([], {("fixed", None)})
 
 
-def test_pod_with_eks_pod_identity_is_told_how_to_use_it(cloud, environment):
+def test_error_explains_how_to_use_eks_pod_identity(cloud, environment):
     del environment["AWS_ROLE_ARN"], environment["AWS_WEB_IDENTITY_TOKEN_FILE"]
     for choice in ({}, {"FOREBAY_S3_CREDENTIALS": "web-identity"}):
         with pytest.raises(LocationError, match="EKS Pod Identity, set FOREBAY_S3_CREDENTIALS=container"):

@@ -51,7 +51,7 @@ async def send(address, **options):
 
 
 @pytest.mark.parametrize(("publish", "default"), [(publish_many, True), (publish_many_blocking, True), (send, False)])
-async def test_error_tells_held_messages_from_invalid_ones(server, publish, default):
+async def test_error_counts_held_messages_separately_from_invalid_ones(server, publish, default):
     for options in {}, {"keep_key_order": not default}:
         held = 2 if options.get("keep_key_order", default) else 0
         with pytest.raises(OversizedError) as raised:

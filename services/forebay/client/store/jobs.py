@@ -35,7 +35,9 @@ _NAME = Struct("QQII")
 """A message's position, time and checksum, and its earlier deliveries."""
 _IDENTITY = slice(-4)
 """The part of a name that is the same for all deliveries of a message."""
-_ACK, _REQUEUE, _RELEASE = pb.DISPOSITION_ACK, pb.DISPOSITION_REQUEUE, pb.DISPOSITION_RELEASE
+_ACK = pb.DISPOSITION_ACK
+_REQUEUE = pb.DISPOSITION_REQUEUE
+_RELEASE = pb.DISPOSITION_RELEASE
 _REMOVING = (_ACK, pb.DISPOSITION_REJECT)
 
 log = LibraryLogger(__name__)

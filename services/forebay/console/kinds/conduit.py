@@ -57,12 +57,10 @@ def subscription_item(node: Ref, status: pb.SubscriptionStatus) -> Item:
     }
     health, state = (Health.OK, "consumed") if status.consumed else (Health.IDLE, "no consumer")
     if status.problem:
-        # While it is loading, its counters are unset.
-        health, state, values = (
-            Health.WARNING,
-            "blocked",
-            values if status.max_samples or status.max_stored_bytes else {},
-        )
+        health = Health.WARNING
+        state = "blocked"
+        if not (status.max_samples or status.max_stored_bytes):
+            values = {}  # While it is loading, its counters are unset.
     return Item(node.part(SUBSCRIPTION.name, status.name), health, state, values, status, label=status.name)
 
 
