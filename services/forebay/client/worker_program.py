@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from forebay.client.errors import ClientError
 from forebay.client.secret import Endpoint, choose_host
 from forebay.client.settings import ConsumeSettings
-from forebay.client.signals import between_callbacks
+from forebay.client.signals import between_steps
 from forebay.client.store.client import Store
 from forebay.client.store.worker import ForcedExit, Handler, Worker, is_async
 from forebay.client.sync.background import LOOP, SIGNAL_POLL_SECONDS
@@ -140,7 +140,7 @@ def _run_in_background(store: Store, worker: Worker) -> SystemExit | KeyboardInt
 def _stopped_by_signals(worker: Worker) -> Iterator[None]:
     pid, stopping = os.getpid(), False
 
-    @between_callbacks
+    @between_steps
     def force_exit(number: int, _frame: object) -> None:
         raise ForcedExit(128 + number)
 

@@ -134,6 +134,13 @@ async def test_a_second_signal_ends_a_worker_and_requeues_its_job(python, broker
     await eventually(lambda: broker.queue("jobs").status.ready == 1)
 
 
+def test_a_second_signal_during_a_finalizer_ends_a_worker_without_a_traceback(python, broker):
+    broker.publish("jobs", "a")
+    with python("worker.py", "finalizer") as worker:
+        assert worker.wait(120) == 130
+        assert "Traceback" not in worker.stderr.read()
+
+
 def test_an_async_worker_handles_a_signal_that_another_thread_receives(python, broker):
     broker.publish("jobs", "a")
     with python("worker.py", "signalled_thread", REPORT_STOP="1") as worker:

@@ -26,7 +26,8 @@ def broker(shared_store):
     """A blocking client of a real Store, whose queues are empty."""
     with SyncStore(shared_store.address, timeout=120) as store:
         yield store
-        while any(queue.consumers for queue in store.queues() if queue.name in QUEUES):
+        # The Store reserves the jobs of a killed worker, and a purge leaves them.
+        while any(queue.consumers or queue.unacked for queue in store.queues() if queue.name in QUEUES):
             time.sleep(0.01)
         for queue in QUEUES:
             store.purge(queue)

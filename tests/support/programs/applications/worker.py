@@ -8,6 +8,7 @@ import signal
 import sys
 import threading
 import time
+import weakref
 
 from forebay.client import run_worker
 from forebay.client.store.worker import Worker
@@ -44,6 +45,15 @@ async def signalled_thread(job):
         os.read(0, 1)
 
     await asyncio.to_thread(run)
+
+
+async def finalizer(job):
+    def interrupt_twice():
+        signal.raise_signal(signal.SIGINT)
+        signal.raise_signal(signal.SIGINT)
+
+    weakref.finalize(set(), interrupt_twice)
+    await asyncio.Event().wait()
 
 
 def report_stop(worker, stop=Worker.stop):
