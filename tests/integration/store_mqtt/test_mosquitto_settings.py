@@ -125,8 +125,10 @@ class Site:
         """Report its session, its queued messages, and what reaches its subscriptions afterwards."""
         with closing(self.device(port)) as device, self.application(port) as application:
             assert (device.code, device.present) == (0, True)
-            seen = [device.receive()]
-            # The answer follows the acknowledgement of a message, so a full session has room for the next ones.
+            seen = [device.receive() for _ in range(3)]
+            # Paho acknowledges a message after it has delivered it, but before it reads the next packet. After this
+            # round trip, a full session therefore has room for the three messages below.
+            device.unsubscribe("to/oven/nothing")
             device.subscribe("to/oven/setting")
             while not seen[-1].retain:
                 seen.append(device.receive())
