@@ -19,21 +19,22 @@ from forebay.spill.spool.footprint import PackingState
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence
 
+    from forebay.conduit.durable.block_cache import BlockCache
     from forebay.spill import Timetable
     from forebay.spill.batch_rows import BlockKey
 
 PAGE = 512
 """Number of keys read at a time."""
-CACHED_BLOCKS = 6
-"""Enough for the largest read, and for the unacknowledged samples of a consumer with the default prefetch."""
 
 
 class BatchTable:
     """One task changes the table, and any may read it. All coroutines raise `SpillError`."""
 
-    def __init__(self, table: Timetable) -> None:
+    def __init__(self, table: Timetable, cache: BlockCache) -> None:
         self._table = table
-        self._cache: dict[BlockKey, dict[BatchKey, bytes]] = {}
+        self._cache = cache
+        self._cache_owner = object()
+        """Replaced by each `scan`, because Redis may have other contents then."""
         self._unpacked = self._packed = self._saved = 0
         """Memory that batches take, that blocks take, and that blocks save, without what `packing` counts."""
         self._examined = 0
@@ -83,7 +84,7 @@ class BatchTable:
         self._saved = saved - packing.replaced + packing.added
         self._folded = folded
         self._examined = self._incompressible = 0
-        self._cache.clear()
+        self._cache_owner = object()
 
     async def allow_packing(self) -> None:
         """Let jobs pack the table until its lease ends."""
@@ -151,22 +152,20 @@ class BatchTable:
         if row.block:
             self._packed -= memory
             self._saved -= row.block.unpacked_memory - memory
-            self._cache.pop(row.block, None)
+            self._cache.discard(self._cache_owner, row.block)
             return
         self._unpacked -= memory
         if row.last <= self._examined:
             self._incompressible -= memory
 
     async def _block(self, key: BlockKey) -> dict[BatchKey, bytes]:
-        batches = self._cache.pop(key, None)
+        batches = self._cache.get(self._cache_owner, key)
         if batches is None:
             (data,) = await self._table.values([key.encode()])
             if data is None:
                 return {}
             batches = unpack(key, data)
-        self._cache[key] = batches
-        if len(self._cache) > CACHED_BLOCKS:
-            del self._cache[next(iter(self._cache))]
+            self._cache.put(self._cache_owner, key, batches)
         return batches
 
     async def _rows(self, after: int, last: int | None = None) -> AsyncIterator[BatchKey]:

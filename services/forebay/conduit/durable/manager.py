@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 import structlog
 
+from forebay.conduit.durable.block_cache import BlockCache
 from forebay.conduit.durable.formats import SubscriptionId, retained_owner
 from forebay.conduit.durable.recovery import recover
 from forebay.conduit.durable.retained_writer import RetainedWriter
@@ -68,6 +69,7 @@ class DurableManager:
         self._losses = losses
         self._clock = clock
         self._tasks = tasks
+        self._blocks = BlockCache()
         self._context = copy_context()
         self._recovered = False
         self._unreadable = ""
@@ -203,7 +205,9 @@ class DurableManager:
     def _start(
         self, name: str, spill: Spill, identity: SubscriptionId, state: SubscriptionState | None
     ) -> DurableSubscription:
-        subscription = DurableSubscription(identity, state, spill, self._node, self._runtime, self._losses, self._clock)
+        subscription = DurableSubscription(
+            identity, state, spill, self._node, self._runtime, self._losses, self._clock, self._blocks
+        )
         # The task outlives the request that creates it, and must not log under that request's ID.
         task = self._context.run(self._tasks.spawn, "subscription", subscription.run)
         running = self._running[name] = _Running(subscription, task)

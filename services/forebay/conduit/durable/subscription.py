@@ -28,6 +28,7 @@ from forebay.spill.batch_rows import batch_memory
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from forebay.conduit.durable.block_cache import BlockCache
     from forebay.conduit.durable.formats import SubscriptionId, SubscriptionState
     from forebay.conduit.losses import LossReport
     from forebay.protocols.conduit.subscribers import Delivery
@@ -55,11 +56,12 @@ class DurableSubscription(TableWriter, DurableHandler):
         runtime: NodeRuntime,
         losses: LossReport,
         clock: Clock,
+        cache: BlockCache,
     ) -> None:
         """`state` is None for an existing subscription."""
         super().__init__(spill.timetable(identity.owner(node)), clock)
         self.identity = identity
-        self.log = SubscriptionLog(self._table, state)
+        self.log = SubscriptionLog(self._table, state, cache)
         self._table.on_packed = self.wake
         self.consumed = False
         """Whether a Consume stream is reading it."""

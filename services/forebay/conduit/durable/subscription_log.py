@@ -6,6 +6,7 @@ import time
 from typing import TYPE_CHECKING
 
 from forebay.conduit.durable.batch_table import PAGE, BatchTable
+from forebay.conduit.durable.block_cache import BlockCache
 from forebay.conduit.durable.formats import STATE_KEY, SubscriptionState, decode_delivery, encode_delivery
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.spill import Row
@@ -36,7 +37,7 @@ class SubscriptionLog:
     whether it took effect.
     """
 
-    def __init__(self, table: Timetable, state: SubscriptionState | None) -> None:
+    def __init__(self, table: Timetable, state: SubscriptionState | None, cache: BlockCache | None = None) -> None:
         """`state` is None for an existing subscription, whose state `load` reads."""
         self.state = state or SubscriptionState()
         self.known = state is not None
@@ -49,7 +50,7 @@ class SubscriptionLog:
         """Samples that this process has stored or found, acknowledged or not."""
         self.end = 0
         """No stored sample has a higher position, and all future ones will."""
-        self.batches = table.contents = BatchTable(table)
+        self.batches = table.contents = BatchTable(table, cache or BlockCache())
         table.memory_limit = lambda: self.state.max_stored_bytes
         self._table = table
         self._unwritten: list[tuple[BatchKey, bytes]] = []

@@ -9,6 +9,7 @@ from unittest.mock import Mock
 import pytest
 
 from forebay.conduit.durable import subscription as subscription_module
+from forebay.conduit.durable.block_cache import BlockCache
 from forebay.conduit.durable.formats import Overflow, SubscriptionId, SubscriptionState
 from forebay.conduit.durable.manager import DurableManager
 from forebay.conduit.durable.recovery import Recovered
@@ -80,7 +81,9 @@ class Node:
 
     def subscription(self, state):
         identity = SubscriptionId("archive", "1", "/press")
-        return running(DurableSubscription(identity, state, self.spill, "node", self.runtime, Mock(), FakeClock()))
+        return running(
+            DurableSubscription(identity, state, self.spill, "node", self.runtime, Mock(), FakeClock(), BlockCache())
+        )
 
 
 @pytest.fixture
