@@ -11,7 +11,7 @@ The first case that applies decides:
   times, only the last one counts.
 - A run that is due while another is active is skipped, or replaces it if `concurrency` says so. A threshold never
   replaces a run, because it usually stays reached until that run has finished.
-- If no run is due and the Spill needs room, the threshold starts a run that only packs. Since that run applies no
+- If no run is due and the Spill needs packing, the threshold starts a run that only packs. Since that run applies no
   limits, it causes no other run to be skipped, and its gap delays none that applies them.
 """
 
@@ -53,8 +53,8 @@ class PlanInput:
     """Ready messages in the deepest archived queue."""
     waiting: Container[str] = ()
     """The names of the active runs that have not started."""
-    needs_room: bool = False
-    """Whether the Spill or a limited backlog is filling, and packing is expected to help."""
+    needs_packing: bool = False
+    """Whether the Spill is filling or a durable subscription has grown, and packing is expected to help."""
 
     @property
     def active(self) -> list[Run]:
@@ -102,10 +102,10 @@ def decide(inputs: PlanInput, now: datetime) -> Decision:
 
 
 def _decide_packing(inputs: PlanInput, now: datetime) -> Decision:
-    """Start a run that only packs if the Spill needs room."""
+    """Start a run that only packs if the Spill needs it."""
     threshold = inputs.spec.threshold
     may_start = not (inputs.spec.suspend or inputs.active or inputs.lingering)
-    if threshold and inputs.needs_room and may_start and _has_passed(threshold.gap, inputs.runs, now):
+    if threshold and inputs.needs_packing and may_start and _has_passed(threshold.gap, inputs.runs, now):
         return Decision(inputs.until, start=(Trigger.THRESHOLD, now), pack_only=True)
     return Decision(inputs.until)
 

@@ -296,7 +296,7 @@ class CompactionReconciler:
             until,
             *levels,
             observed.waiting,
-            observed.watch.needs_room,
+            observed.watch.needs_packing(spec.threshold.size if spec.threshold else None),
         )
 
     def _spill_level(self, observed: ObservedCompaction, spec: CompactionSpec) -> int:

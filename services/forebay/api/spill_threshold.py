@@ -2,6 +2,7 @@
 
 - A run is wanted when one backlog has `threshold.size` to pack, or when the Spill is filling and a worthwhile part of
   its memory can be packed. A backlog with its own limit on memory is judged against that limit in the same way.
+- A durable subscription of that size asks only for packing. It must not make a run apply an Outfeed's limits sooner.
 - A run may leave entries as they are, because they do not shrink or the job may not pack them. After a run that has
   succeeded, the same data therefore starts no other: there must be as much new data as a run is worth.
 - What that run has saved counts as new data, since waiting senders can use the room before anyone sees it free.
@@ -45,6 +46,11 @@ class SpillWatch:
         """Return whether `size` bytes that a run could pack may have arrived since the last run."""
         growth = self._growth()
         return growth is None or growth.packable_bytes + growth.saved_bytes >= size
+
+    def needs_packing(self, size: int | None) -> bool:
+        """Return whether a run that only packs is wanted, given `threshold.size`."""
+        is_reached = size is not None and self._usage.subscription_bytes >= size and self.has_new_entries(size)
+        return is_reached or self.needs_room
 
     @property
     def needs_room(self) -> bool:

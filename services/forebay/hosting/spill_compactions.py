@@ -65,7 +65,7 @@ class LocalCompaction:
             return False
         size = threshold.size or 0
         is_reached = any(each.packable_bytes() >= size for each in services)
-        return self._watch.needs_room or (is_reached and self._watch.has_new_entries(size))
+        return self._watch.needs_packing(threshold.size) or (is_reached and self._watch.has_new_entries(size))
 
     async def run(self, url: Callable[[], str], services: Mapping[str, str]) -> None:
         """Run the job once, and record its result. `services` has the kind of each service by its UID."""

@@ -108,21 +108,24 @@ class Spill:
 
     @property
     def packable_bytes(self) -> int:
-        """The most that a compaction could pack in one backlog."""
-        return max((each.packable_bytes for each in self._packable()), default=0)
+        """The most that a compaction could pack in one spool."""
+        return max((each.packable_bytes for each in self._packable() if isinstance(each, Spool)), default=0)
 
     @property
     def usage(self) -> SpillUsage:
         """How full Redis is, and what packing can do for this service's backlogs."""
         backlogs = self._packable()
         states = [each.packing_state for each in backlogs]
+        tables = [each for each in backlogs if isinstance(each, Timetable)]
         limited = [
             limited_usage(each.memory_limit(), each.memory, each.packable_bytes)
-            for each in backlogs
-            if isinstance(each, Timetable) and each.memory_limit()
+            for each in tables
+            if each.memory_limit()
         ]
         return combined_usage([self._fill.reading, *limited])._replace(
-            packable_bytes=sum(each.packable for each in states), saved_bytes=sum(each.saved for each in states)
+            packable_bytes=sum(each.packable for each in states),
+            saved_bytes=sum(each.saved for each in states),
+            subscription_bytes=max((each.packable_bytes for each in tables), default=0),
         )
 
     @property

@@ -22,7 +22,7 @@ class SpillingService(BaseService[R, S]):
         return self._spill.backlogs()
 
     def packable_bytes(self) -> int:
-        """Return the most that a compaction could pack in one backlog."""
+        """Return the most that a compaction could pack in one backlog, other than a durable subscription."""
         return self._spill.packable_bytes
 
     def spill_usage(self) -> SpillUsage | None:

@@ -27,6 +27,8 @@ class SpillUsage(NamedTuple):
     """Memory of the backlogs that have a limit of their own on it."""
     pressing_limit_bytes: int = 0
     """The smallest such limit of a backlog that is worth packing; 0 if there is none."""
+    subscription_bytes: int = 0
+    """The most that a compaction could pack in one durable subscription."""
 
     @property
     def percent(self) -> int | None:
@@ -60,6 +62,7 @@ def combined_usage(reports: Iterable[SpillUsage | None]) -> SpillUsage:
         saved_bytes=sum(each.saved_bytes for each in known),
         limited_bytes=sum(each.limited_bytes for each in known),
         pressing_limit_bytes=min((each.pressing_limit_bytes for each in known if each.pressing_limit_bytes), default=0),
+        subscription_bytes=max((each.subscription_bytes for each in known), default=0),
     )
 
 

@@ -99,7 +99,7 @@ async def test_packing_keeps_all_positions_and_reports_the_memory_of_redis(store
     assert await stored.read() == expected
     assert await memory() < before / 4
     assert stats.memory_before[OWNER] - stats.memory_after[OWNER] == pytest.approx(before - await memory(), rel=0.2)
-    assert (stored.table.memory, stored.spill.packable_bytes) == (stats.memory_after[OWNER], 0)
+    assert (stored.table.memory, stored.spill.usage.subscription_bytes) == (stats.memory_after[OWNER], 0)
 
 
 @pytest.mark.slow
@@ -231,10 +231,10 @@ async def test_samples_that_do_not_shrink_are_left_alone_and_examined_once(store
     assert (await stored.pack()).entries_in == 0
     await stored.table.verify()
     await stored.log.batches.count_incompressible()
-    assert (await stored.rows(), stored.spill.packable_bytes) == (rows, 0)
+    assert (await stored.rows(), stored.spill.usage.subscription_bytes) == (rows, 0)
     await stored.log.acknowledge(stored.log.end)
     await stored.write(readings(10))
-    assert stored.spill.packable_bytes == stored.table.memory
+    assert stored.spill.usage.subscription_bytes == stored.table.memory
 
 
 @pytest.mark.parametrize("is_running", [False, True])

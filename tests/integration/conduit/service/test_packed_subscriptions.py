@@ -69,7 +69,8 @@ async def test_an_adopted_subscription_is_packed(press, client, attach, valkey):
     await press.start()
     async with press.client() as again:
         await again.create_subscription("archive", URI)
-        await eventually(press.service.packable_bytes)
+        await eventually(lambda: press.service.spill_usage().subscription_bytes)
+        assert press.service.packable_bytes() == 0
         stats = await pack_node(press, valkey.url)
         assert 0 < stats.memory_after["press/subscription archive"] < stats.memory_before.total() / 5
         assert await consume(again, 500) == readings(500)

@@ -159,7 +159,7 @@ def test_pruning_of_backups_spares_the_newest_runs_and_an_active_one():
 
 def test_spill_that_needs_room_starts_a_run_that_only_packs():
     def decision(*runs, **spec):
-        return decide(replace(plan_input(*runs, until=NOW, **spec), needs_room=True), NOW)
+        return decide(replace(plan_input(*runs, until=NOW, **spec), needs_packing=True), NOW)
 
     assert decision(**BY_SIZE) == Decision(NOW, (Trigger.THRESHOLD, NOW), pack_only=True)
     assert decision(size=10**9, **BY_SIZE) == Decision(NOW, (Trigger.THRESHOLD, NOW))

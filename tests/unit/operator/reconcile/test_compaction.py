@@ -640,6 +640,16 @@ async def test_filling_spill_is_packed_without_limits_and_the_scheduled_run_foll
     assert "--max-age" in arguments()
 
 
+@pytest.mark.parametrize(("size", "runs"), [(999_999, 0), (1_000_000, 1)])
+async def test_subscription_at_the_threshold_starts_a_run_without_limits(env, size, runs):
+    env.usage = SpillUsage(100_000_000, size, size, subscription_bytes=size)
+    env.compact(threshold={"size": 1_000_000}, limits={"maxAge": "1d"})
+    await env.settle()
+    assert len(env.runs()) == runs
+    if runs:
+        assert "--max-age" not in env.kube.get(SPARK_APPLICATION, env.status["lastRun"]["name"])["spec"]["arguments"]
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("size", ["1MB", "1GB"])
 @pytest.mark.parametrize(

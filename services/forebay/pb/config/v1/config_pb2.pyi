@@ -159,20 +159,22 @@ class GetStatusResponse(_message.Message):
     def __init__(self, revision: _Optional[int] = ..., service: _Optional[str] = ..., version: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[ResourceResult, _Mapping]]] = ..., degradations: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., ready: _Optional[bool] = ..., accepts_parts: _Optional[bool] = ..., parts: _Optional[_Iterable[str]] = ..., results_token: _Optional[str] = ..., results_are_changes: _Optional[bool] = ..., outdated_resources: _Optional[_Iterable[_Union[ResourceResult, _Mapping]]] = ..., warnings: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., spill_backlogs: _Optional[_Iterable[_Union[SpillBacklog, _Mapping]]] = ..., packable_bytes: _Optional[int] = ..., spill_usage: _Optional[_Union[SpillUsage, _Mapping]] = ...) -> None: ...
 
 class SpillUsage(_message.Message):
-    __slots__ = ("limit_bytes", "used_bytes", "packable_bytes", "saved_bytes", "limited_bytes", "pressing_limit_bytes")
+    __slots__ = ("limit_bytes", "used_bytes", "packable_bytes", "saved_bytes", "limited_bytes", "pressing_limit_bytes", "subscription_bytes")
     LIMIT_BYTES_FIELD_NUMBER: _ClassVar[int]
     USED_BYTES_FIELD_NUMBER: _ClassVar[int]
     PACKABLE_BYTES_FIELD_NUMBER: _ClassVar[int]
     SAVED_BYTES_FIELD_NUMBER: _ClassVar[int]
     LIMITED_BYTES_FIELD_NUMBER: _ClassVar[int]
     PRESSING_LIMIT_BYTES_FIELD_NUMBER: _ClassVar[int]
+    SUBSCRIPTION_BYTES_FIELD_NUMBER: _ClassVar[int]
     limit_bytes: int
     used_bytes: int
     packable_bytes: int
     saved_bytes: int
     limited_bytes: int
     pressing_limit_bytes: int
-    def __init__(self, limit_bytes: _Optional[int] = ..., used_bytes: _Optional[int] = ..., packable_bytes: _Optional[int] = ..., saved_bytes: _Optional[int] = ..., limited_bytes: _Optional[int] = ..., pressing_limit_bytes: _Optional[int] = ...) -> None: ...
+    subscription_bytes: int
+    def __init__(self, limit_bytes: _Optional[int] = ..., used_bytes: _Optional[int] = ..., packable_bytes: _Optional[int] = ..., saved_bytes: _Optional[int] = ..., limited_bytes: _Optional[int] = ..., pressing_limit_bytes: _Optional[int] = ..., subscription_bytes: _Optional[int] = ...) -> None: ...
 
 class SpillBacklog(_message.Message):
     __slots__ = ("name", "memory_bytes")
