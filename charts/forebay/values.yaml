@@ -152,9 +152,14 @@ spark:
   # Priority class. Defaults to the cluster's default.
   priorityClassName: ""
 
-# NetworkPolicy for the operator. The operator creates those of the services.
+# NetworkPolicies. The chart creates that of the operator, and the operator those of the services and Spark runs.
 networkPolicy:
-  # Create a NetworkPolicy that allows ingress to the health port, and egress to DNS, the API server and the services.
+  # Who may reach the client ports that are not exposed, as the peers of a NetworkPolicy, e.g. `[{podSelector: {}}]` for
+  # the service's namespace. The operator and Forebay's pods in that namespace always may. If null, all pods may.
+  clients: null
+  # Who may reach the health and metrics ports, including the operator's, in the same form. If null, any address may.
+  metrics: null
+  # Create the operator's policy: ingress to its health port, and egress to DNS, the API server and the services.
   enabled: true
   # Ports on which pods reach the API server.
   apiServerPorts: [443, 6443]

@@ -70,6 +70,17 @@ class Monitoring(Model):
     """Labels by which Prometheus selects ServiceMonitors."""
 
 
+class NetworkPolicySettings(Model):
+    """Who may reach the ports of services, as the peers of a NetworkPolicy. None keeps the ports open."""
+
+    clients: Items[dict[str, Any]] | None = None
+    """Those who may reach the client ports that are not exposed."""
+    metrics: Items[dict[str, Any]] | None = None
+    """Those who may reach the health and metrics ports."""
+    operator: Items[dict[str, Any]] = ()
+    """The operator's own pods, which every narrowed port admits."""
+
+
 class Settings(Model):
     """The operator's configuration, and defaults for all services."""
 
@@ -87,6 +98,7 @@ class Settings(Model):
     valkey: PodSettings = PodSettings()
     spark: SparkSettings = SparkSettings()
     monitoring: Monitoring = Monitoring()
+    network_policy: NetworkPolicySettings = NetworkPolicySettings()
     leader_election: Flag = False
     """Whether replicas elect a leader through a Lease, while the others stand by."""
 

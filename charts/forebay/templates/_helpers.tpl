@@ -139,6 +139,19 @@ spark:
 monitoring:
   serviceMonitor: {{ .Values.monitoring.serviceMonitor.enabled }}
   labels: {{ .Values.monitoring.labels | toJson }}
+{{- $peers := pick .Values.networkPolicy "clients" "metrics" }}
+{{- if or (kindIs "slice" $peers.clients) (kindIs "slice" $peers.metrics) }}
+networkPolicy:
+  clients: {{ toJson $peers.clients }}
+  metrics: {{ toJson $peers.metrics }}
+  operator:
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: {{ .Release.Namespace | quote }}
+      podSelector:
+        matchLabels:
+          {{- include "forebay.selector" . | nindent 10 }}
+{{- end }}
 service:
   {{- .Values.service | toYaml | nindent 2 }}
 valkey:

@@ -16,6 +16,16 @@ spec:
     - ports:
         - protocol: TCP
           port: health
+      {{- if kindIs "slice" .Values.networkPolicy.metrics }}
+      from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: forebay-test
+              app.kubernetes.io/instance: {{ .Release.Name }}
+        {{- with .Values.networkPolicy.metrics }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      {{- end }}
   {{- else }}
   policyTypes: [Egress]
   {{- end }}

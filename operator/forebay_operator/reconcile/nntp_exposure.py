@@ -13,7 +13,7 @@ from forebay_operator.resources import ServiceNames
 async def without_early_exposure(
     kube: KubeClient, service: Service, views: Sequence[PodView], objects: Sequence[Body]
 ) -> Sequence[Body]:
-    """Return the objects to apply: not the existing Service and NetworkPolicy while a pod lacks the spec.
+    """Return the objects to apply: while a pod lacks the spec, the existing Service and NNTP rule stay.
 
     `allow` and `users` open the NNTP port, but a pod that refuses them, e.g. for a missing Secret, keeps its previous
     listener, which may accept articles from anyone.
@@ -27,8 +27,18 @@ async def without_early_exposure(
     # Other ports replace the pod, and the operator must be able to reach the new one.
     if policy is None or _ports(policy) != _ports(wanted):
         return objects
-    held = (NETWORK_POLICY, SERVICE) if await kube.find(SERVICE, names.namespace, names.main) else (NETWORK_POLICY,)
-    return [body for body in objects if kind_of(body) not in held or name_of(body) != names.main]
+    # The other rules still change, because one of them admits the operator that delivers the spec.
+    held = _with_existing_rule(wanted, policy, nntp.port)
+    objects = [held if body is wanted else body for body in objects]
+    if not await kube.find(SERVICE, names.namespace, names.main):
+        return objects
+    return [body for body in objects if kind_of(body) is not SERVICE or name_of(body) != names.main]
+
+
+def _with_existing_rule(wanted: Body, existing: Body, port: int) -> Body:
+    pairs = zip(wanted["spec"]["ingress"], existing["spec"]["ingress"], strict=True)
+    ingress = [old if new["ports"][0]["port"] == port else new for new, old in pairs]
+    return wanted | {"spec": wanted["spec"] | {"ingress": ingress}}
 
 
 def _has_applied(view: PodView, service: Service) -> bool:

@@ -9,7 +9,14 @@ from forebay_operator.kube.kinds import SERVICE
 from forebay_operator.resources.body import non_empty, with_memory
 from forebay_operator.resources.names import ServiceNames
 from forebay_operator.resources.network import TCP, UDP, external_service
-from forebay_operator.resources.service import Listener, grpc_listener, health_listener, listener_port, service_objects
+from forebay_operator.resources.service import (
+    Listener,
+    external_audience,
+    grpc_listener,
+    health_listener,
+    listener_port,
+    service_objects,
+)
 from forebay_operator.settings import Settings
 
 
@@ -37,10 +44,11 @@ def announcer_objects(announcer: Announcer, spill_hash: str, settings: Settings,
 def tracker_listeners(announcer: Announcer) -> Iterator[Listener]:
     """Yield the listeners for BitTorrent clients, which are open to any address."""
     configured = announcer.spec.listeners
+    audience = external_audience(announcer.spec.external_service)
     if configured.http.enabled:
-        yield Listener("http", configured.http.port, "http", protocol=TCP, outside=True)
+        yield Listener("http", configured.http.port, "http", protocol=TCP, outside=True, audience=audience)
     if configured.udp.enabled:
-        yield Listener("udp", configured.udp.port, protocol=UDP, outside=True)
+        yield Listener("udp", configured.udp.port, protocol=UDP, outside=True, audience=audience)
 
 
 def announce_service(announcer: Announcer, frontends: Sequence[Listener]) -> Body:

@@ -12,7 +12,14 @@ from forebay_operator.resources.body import non_empty, with_memory
 from forebay_operator.resources.checksums import digest
 from forebay_operator.resources.names import ServiceNames
 from forebay_operator.resources.network import OPAQUE, TCP, UDP, external_service
-from forebay_operator.resources.service import Listener, grpc_listener, health_listener, listener_port, service_objects
+from forebay_operator.resources.service import (
+    Listener,
+    external_audience,
+    grpc_listener,
+    health_listener,
+    listener_port,
+    service_objects,
+)
 from forebay_operator.settings import Settings
 
 LIVE_FIELDS: dict[str, Any] = {
@@ -79,9 +86,10 @@ def restart_fields(node: ConduitNode) -> Body:
 def peer_listeners(node: ConduitNode) -> Iterator[Listener]:
     """Yield the listeners for peers, which are open to any address."""
     configured = node.spec.listeners
-    yield Listener("udp", configured.udp.port, protocol=UDP, outside=True)
+    audience = external_audience(node.spec.external_service)
+    yield Listener("udp", configured.udp.port, protocol=UDP, outside=True, audience=audience)
     if configured.tcp:
-        yield Listener("tcp", configured.tcp.port, OPAQUE, protocol=TCP, outside=True)
+        yield Listener("tcp", configured.tcp.port, OPAQUE, protocol=TCP, outside=True, audience=audience)
 
 
 def multicast_listeners(node: ConduitNode) -> Iterator[Listener]:

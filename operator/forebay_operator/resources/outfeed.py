@@ -5,8 +5,15 @@ from ipaddress import ip_network
 from forebay.api.v1alpha1 import NntpListener, Outfeed
 from forebay.api.v1alpha1.peer_settings import TlsMode
 from forebay_operator.body import Body
+from forebay_operator.resources.audiences import Audience
 from forebay_operator.resources.network import ANY_POD, MANAGED_PODS, OPAQUE, PASS_THROUGH
-from forebay_operator.resources.service import Listener, grpc_listener, health_listener, is_exposed, service_objects
+from forebay_operator.resources.service import (
+    Listener,
+    client_audience,
+    grpc_listener,
+    health_listener,
+    service_objects,
+)
 from forebay_operator.settings import Settings
 
 
@@ -30,17 +37,20 @@ def outfeed_objects(outfeed: Outfeed, spill_hash: str, settings: Settings, *, mo
 def listeners(outfeed: Outfeed) -> list[Listener]:
     """Return an Outfeed's listeners."""
     feeding = outfeed.spec.listeners.nntp
-    nntp = [_nntp_listener(feeding, exposed=is_exposed(outfeed))] if feeding else []
+    nntp = [_nntp_listener(feeding, client_audience(outfeed))] if feeding else []
     return [grpc_listener(outfeed), *nntp, health_listener(outfeed)]
 
 
-def _nntp_listener(nntp: NntpListener, *, exposed: bool) -> Listener:
+def _nntp_listener(nntp: NntpListener, audience: Audience) -> Listener:
     """Return the NNTP listener. Unless it checks its feeders itself, only operator-managed pods may connect."""
     application = PASS_THROUGH if nntp.tls and nntp.tls.mode is TlsMode.IMPLICIT else OPAQUE
     if nntp.allow:
         # An ipBlock does not select pods with every network plugin; the service checks their addresses.
         blocks = [{"ipBlock": {"cidr": str(ip_network(network, strict=False))}} for network in nntp.allow]
-        return Listener("nntp", nntp.port, application, callers=(ANY_POD, *blocks), checks_addresses=True)
+        return Listener(
+            "nntp", nntp.port, application, callers=(ANY_POD, *blocks), checks_addresses=True, audience=audience
+        )
     if nntp.users:
-        return Listener("nntp", nntp.port, application, callers=() if exposed else (ANY_POD,))
-    return Listener("nntp", nntp.port, application, callers=(MANAGED_PODS,))
+        callers = () if audience is Audience.EXTERNAL else (ANY_POD,)
+        return Listener("nntp", nntp.port, application, callers=callers, audience=audience)
+    return Listener("nntp", nntp.port, application, callers=(MANAGED_PODS,), audience=Audience.FOREBAY)

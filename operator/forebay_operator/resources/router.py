@@ -1,6 +1,7 @@
 """Builds the Kubernetes objects of a Router."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from forebay.api.v1alpha1 import Router
 from forebay_operator.body import Body
@@ -8,8 +9,15 @@ from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import SERVICE
 from forebay_operator.resources.body import non_empty, with_memory
 from forebay_operator.resources.names import ServiceNames
-from forebay_operator.resources.network import PASS_THROUGH, UDP, external_service
-from forebay_operator.resources.service import Listener, grpc_listener, health_listener, listener_port, service_objects
+from forebay_operator.resources.network import UDP, external_service
+from forebay_operator.resources.service import (
+    Listener,
+    external_audience,
+    grpc_listener,
+    health_listener,
+    listener_port,
+    service_objects,
+)
 from forebay_operator.settings import Settings
 
 
@@ -40,13 +48,14 @@ def router_objects(router: Router, spill_hash: str, settings: Settings, *, monit
 def process_listeners(router: Router) -> list[Listener]:
     """Return the TCP listener for processes, if any. It admits the same callers as the gRPC listener."""
     listener = router.spec.listeners.tcp
-    return [Listener("tcp", listener.port, PASS_THROUGH, callers=grpc_listener(router).callers)] if listener else []
+    return [replace(grpc_listener(router), name="tcp", port=listener.port)] if listener else []
 
 
 def link_listeners(router: Router) -> list[Listener]:
     """Return the listener for UDP links, if any. It is open to any address; the shared key authenticates."""
     listener = router.spec.listeners.udp
-    return [Listener("udp", listener.port, protocol=UDP, outside=True)] if listener else []
+    audience = external_audience(router.spec.external_service)
+    return [Listener("udp", listener.port, protocol=UDP, outside=True, audience=audience)] if listener else []
 
 
 def links_service(router: Router, outside: Sequence[Listener]) -> Body:

@@ -6,11 +6,12 @@ from dataclasses import dataclass, replace
 from forebay.api.pods.builder import build_pod
 from forebay.api.pods.container import ContainerSpec, Port, Volume, secret_volume
 from forebay.api.v1alpha1 import ConduitNode, Router, Service, Shovel, Store
-from forebay.api.v1alpha1.workload import PodOptions, ServiceType
+from forebay.api.v1alpha1.workload import PodOptions, ServiceOptions, ServiceType
 from forebay_operator.body import Body
 from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import SERVICE_MONITOR
 from forebay_operator.principals import OPERATOR
+from forebay_operator.resources.audiences import Audience, admitted_peers
 from forebay_operator.resources.lease import lease_rbac
 from forebay_operator.resources.names import ServiceNames
 from forebay_operator.resources.network import (
@@ -52,12 +53,13 @@ class Listener:
     application: str = ""
     """The Service port's `appProtocol`."""
     callers: tuple[Body, ...] = ()
-    """The NetworkPolicy peers that may connect. Empty allows any address."""
+    """The NetworkPolicy peers that may connect, unless the settings narrow its audience. Empty allows any address."""
     protocol: str = TCP
     outside: bool = False
     """Whether the client Service omits the port: it is on an external Service, or only for the other pods."""
     checks_addresses: bool = False
     """Whether the service must see the addresses of its clients, even through an exposed client Service."""
+    audience: Audience = Audience.CLIENTS
 
 
 def is_exposed(resource: Service) -> bool:
@@ -66,14 +68,26 @@ def is_exposed(resource: Service) -> bool:
     return options is not None and options.type in (ServiceType.NODE_PORT, ServiceType.LOAD_BALANCER)
 
 
+def client_audience(resource: Service) -> Audience:
+    """Return who the ports of a resource's client Service are for."""
+    return Audience.EXTERNAL if is_exposed(resource) else Audience.CLIENTS
+
+
+def external_audience(options: ServiceOptions | None) -> Audience:
+    """Return who the ports of an external Service are for. By default, it is a load balancer."""
+    return Audience.CLIENTS if options and options.type is ServiceType.CLUSTER_IP else Audience.EXTERNAL
+
+
 def grpc_listener(resource: Service) -> Listener:
     """Return the gRPC listener. It is open to all pods, and to any address if its Service is exposed."""
-    return Listener("grpc", resource.spec.listeners.grpc.port, PASS_THROUGH, () if is_exposed(resource) else (ANY_POD,))
+    port = resource.spec.listeners.grpc.port
+    callers = () if is_exposed(resource) else (ANY_POD,)
+    return Listener("grpc", port, PASS_THROUGH, callers, audience=client_audience(resource))
 
 
 def health_listener(resource: Service) -> Listener:
     """Return the health and metrics listener, which is open to all because it reveals no secrets."""
-    return Listener("health", resource.spec.listeners.health.port, "http")
+    return Listener("health", resource.spec.listeners.health.port, "http", audience=Audience.METRICS)
 
 
 def service_objects(
@@ -109,7 +123,7 @@ def service_objects(
         *(lease_rbac(resource, names.role, names.main, own_account) if uses_lease else ()),
         client_service(resource, names, listeners),
         headless_service(resource, names.role, names.pods, [listener_port(grpc_listener(resource))]),
-        service_policy(resource, names, listeners),
+        service_policy(resource, names, listeners, settings),
         disruption_budget(resource, names.role, names.main),
         service_set(
             resource,
@@ -152,9 +166,12 @@ def listener_port(listener: Listener) -> Body:
     return service_port(listener.name, listener.port, listener.application, listener.protocol)
 
 
-def service_policy(resource: Service, names: ServiceNames, listeners: Sequence[Listener]) -> Body:
+def service_policy(resource: Service, names: ServiceNames, listeners: Sequence[Listener], settings: Settings) -> Body:
     """Build the service's NetworkPolicy. Policies are additive, so users can admit more clients."""
-    ingress = [ingress_rule(each.port, *each.callers, protocol=each.protocol) for each in listeners]
+    ingress = []
+    for listener in listeners:
+        peers = admitted_peers(resource, listener.audience, listener.callers, settings)
+        ingress.append(ingress_rule(listener.port, *peers, protocol=listener.protocol))
     return network_policy(resource, names.role, names.main, ingress)
 
 

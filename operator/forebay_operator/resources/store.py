@@ -9,6 +9,7 @@ from forebay.runtime.config.parts import MOUNT_SUFFIX
 from forebay_operator.body import Body
 from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import SERVICE
+from forebay_operator.resources.audiences import Audience
 from forebay_operator.resources.body import with_memory
 from forebay_operator.resources.labels import selector
 from forebay_operator.resources.names import ServiceNames
@@ -16,6 +17,7 @@ from forebay_operator.resources.network import OPAQUE, PASS_THROUGH, external_se
 from forebay_operator.resources.service import (
     CONFIG,
     Listener,
+    external_audience,
     grpc_listener,
     health_listener,
     listener_port,
@@ -35,7 +37,7 @@ def store_objects(store: Store, settings: Settings, *, monitoring: bool) -> list
     listeners = [grpc_listener(store), *user_listeners(store), health_listener(store)]
     external = store.spec.external_service
     exposed = [each for each in listeners if external and each.name in (external.listeners or ENCRYPTED)]
-    listeners = [replace(each, callers=()) if each in exposed else each for each in listeners]
+    listeners = [_on_external_service(store, each) if each in exposed else each for each in listeners]
     memory = store.spec.memory.limit
     # Request the full limit: a pod that exceeds its request is evicted first under memory pressure.
     resources = with_memory(settings.service.resources, memory, memory)
@@ -70,18 +72,26 @@ def store_leftovers(store: Store) -> list[tuple[Kind, str]]:
 
 def user_listeners(store: Store) -> list[Listener]:
     """Return the listeners for StoreUsers, which admit the same callers as gRPC, and the relay behind them."""
-    configured, callers = store.spec.listeners, grpc_listener(store).callers
+    configured = store.spec.listeners
     # Failed logins are limited by client address.
+    like_grpc = replace(grpc_listener(store), checks_addresses=True)
     listeners = [
-        Listener(name, each.port, _application(name, each), callers=callers, checks_addresses=True)
+        replace(like_grpc, name=name, port=each.port, application=_application(name, each))
         for name, each in configured.user_listeners.items()
     ]
     if listeners and store.spec.mirrors:
         own_pods = {"podSelector": {"matchLabels": selector(store, ServiceNames.of(store).role)}}
-        listeners.append(Listener("relay", configured.relay.port, callers=(own_pods,), outside=True))
+        relay = Listener("relay", configured.relay.port, callers=(own_pods,), outside=True, audience=Audience.FOREBAY)
+        listeners.append(relay)
     if configured.grpcs:
-        listeners.append(Listener("grpcs", configured.grpcs.port, PASS_THROUGH, callers=callers, checks_addresses=True))
+        listeners.append(replace(like_grpc, name="grpcs", port=configured.grpcs.port))
     return listeners
+
+
+def _on_external_service(store: Store, listener: Listener) -> Listener:
+    if external_audience(store.spec.external_service) is Audience.EXTERNAL:
+        return replace(listener, callers=(), audience=Audience.EXTERNAL)
+    return replace(listener, callers=())
 
 
 def _application(name: str, listener: UserListener) -> str:

@@ -28,6 +28,7 @@ INVALID_VALUES = {
     "number-for-label": ({"service": {"nodeSelector": {"zone": 1}}}, "service/nodeSelector/zone"),
     "spark-version": ({"spark": {"version": "4"}}, "spark/version"),
     "spark-resources": ({"spark": {"resources": {}}}, "resources"),
+    "peer": ({"networkPolicy": {"clients": [{"podSelector": {"app": "a"}}]}}, "networkPolicy/clients/0/podSelector"),
     "port": ({"networkPolicy": {"apiServerPorts": [70000]}}, "networkPolicy/apiServerPorts/0"),
     "null": ({"image": {"tag": None, "repository": 5}}, "image/repository"),
 }

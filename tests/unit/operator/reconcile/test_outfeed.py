@@ -319,6 +319,17 @@ async def test_a_running_nntp_listener_is_exposed_only_once_it_requires_the_logi
     assert nntp_exposure(running) == ("LoadBalancer", False)
 
 
+async def test_a_moved_operator_is_admitted_although_it_cannot_reach_the_pod(running):
+    running.apply(outfeed(listeners={"nntp": {"allow": ["192.0.2.0/24"]}}))
+    await running.settle()
+    running.service().reachable = False
+    moved = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "elsewhere"}}}
+    running.settings = settings(namespaces=["news"], networkPolicy={"clients": [], "operator": [moved]})
+    running.restart()
+    await running.settle()
+    assert moved in running.kube.get(NETWORK_POLICY, "hub-outfeed")["spec"]["ingress"][0]["from"]
+
+
 async def test_a_new_grpc_port_is_admitted_although_the_pod_is_unreachable(running):
     nntp = {"allow": ["192.0.2.0/24"]}
     running.apply(outfeed(listeners={"nntp": nntp}))

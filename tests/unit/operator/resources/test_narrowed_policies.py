@@ -1,0 +1,89 @@
+"""The NetworkPolicies of services, when the chart values name their clients and monitors."""
+
+import pytest
+
+from support.kube.operator_objects import (
+    all_objects,
+    announcer,
+    conduitnode_with_listeners,
+    find_one,
+    objects_of_announcer,
+    objects_of_conduitnode,
+    objects_of_outfeed,
+    objects_of_router,
+    objects_of_store,
+    outfeed,
+    router,
+    settings,
+    store,
+)
+
+OPERATOR, CLIENT, MONITOR = ({"podSelector": {"matchLabels": {"app": name}}} for name in ("op", "shop", "monitor"))
+FOREBAY = {"podSelector": {"matchLabels": {"app.kubernetes.io/part-of": "forebay"}}}
+CLIENTS, MONITORS = [OPERATOR, FOREBAY, CLIENT], [OPERATOR, FOREBAY, MONITOR]
+NARROWED = settings(networkPolicy={"clients": [CLIENT], "metrics": [MONITOR], "operator": [OPERATOR]})
+INSIDE = {"type": "ClusterIP"}
+SECRET = {"secretRef": {"name": "keys", "key": "key"}}
+ROUTER_LISTENERS = {"tcp": {}, "udp": {"keyFrom": SECRET}}
+FEEDERS = {"users": [{"username": "us", "passwordFrom": SECRET}]}
+NETWORKS = {"allow": ["192.0.2.0/24"]}
+
+
+def peers(objects):
+    """Return the peers of each port, in the order of the listeners. None admits any address."""
+    return [rule.get("from") for rule in find_one(objects, "NetworkPolicy")["spec"]["ingress"]]
+
+
+@pytest.mark.parametrize(
+    ("build", "service"),
+    [
+        (objects_of_announcer, announcer(externalService=INSIDE)),
+        (objects_of_conduitnode, conduitnode_with_listeners(externalService=INSIDE)),
+        (objects_of_router, router(listeners=ROUTER_LISTENERS, externalService=INSIDE)),
+        (objects_of_outfeed, outfeed(listeners={"nntp": FEEDERS})),
+        (objects_of_outfeed, outfeed(listeners={"nntp": NETWORKS})),
+        (objects_of_store, store(listeners={"amqp": {}, "mqtt": {}}, externalService=INSIDE)),
+    ],
+    ids=["announcer", "conduitnode", "router", "outfeed-users", "outfeed-allow", "store"],
+)
+def test_every_unexposed_port_admits_only_the_chosen_peers_and_forebay(build, service):
+    *client_ports, health = peers(build(service, NARROWED))
+    assert client_ports == [CLIENTS] * len(client_ports)
+    assert health == MONITORS
+
+
+def test_ports_of_a_load_balancer_stay_open():
+    assert peers(objects_of_announcer(announcer(), NARROWED)) == [CLIENTS, None, None, MONITORS]
+    assert peers(objects_of_router(router(listeners=ROUTER_LISTENERS), NARROWED)) == [CLIENTS, CLIENTS, None, MONITORS]
+    exposed = store(listeners={"amqp": {}, "mqtt": {}}, externalService={"listeners": ["mqtt"]})
+    assert peers(objects_of_store(exposed, NARROWED)) == [CLIENTS, CLIENTS, None, MONITORS]
+
+
+@pytest.mark.parametrize("nntp", [FEEDERS, NETWORKS])
+def test_exposed_client_service_keeps_its_clients_but_not_its_metrics_open(nntp):
+    exposed = outfeed(listeners={"nntp": nntp}, service={"type": "NodePort"})
+    assert peers(objects_of_outfeed(exposed, NARROWED)) == [*peers(objects_of_outfeed(exposed))[:2], MONITORS]
+
+
+def test_ports_for_forebay_alone_do_not_admit_the_clients():
+    mirrored = store(mirrors=1, listeners={"amqp": {}})
+    assert peers(objects_of_store(mirrored, NARROWED))[2] == peers(objects_of_store(mirrored))[2]
+    trusting = outfeed(listeners={"nntp": {}})
+    assert peers(objects_of_outfeed(trusting, NARROWED))[1] == peers(objects_of_outfeed(trusting))[1]
+
+
+def test_empty_list_admits_only_forebay_and_leaves_the_other_audience_alone():
+    chosen = settings(networkPolicy={"clients": [], "operator": [OPERATOR]})
+    assert peers(objects_of_store(chosen=chosen)) == [[OPERATOR, FOREBAY], None]
+
+
+def test_store_admits_forebays_pods_of_the_namespaces_that_share_it():
+    grpc, health = peers(objects_of_store(store(grants=[{"namespace": "team", "names": ["team.*"]}]), NARROWED))
+    term = {"key": "kubernetes.io/metadata.name", "operator": "In", "values": ["team"]}
+    assert grpc == [OPERATOR, FOREBAY, {"namespaceSelector": {"matchExpressions": [term]}, **FOREBAY}, CLIENT]
+    assert health == MONITORS
+
+
+def test_narrowing_changes_nothing_but_the_policies():
+    changed = {new["kind"] for old, new in zip(all_objects(), all_objects(chosen=NARROWED), strict=True) if old != new}
+    assert changed == {"NetworkPolicy"}
