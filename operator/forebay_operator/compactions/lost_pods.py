@@ -13,12 +13,22 @@ SILENCE = timedelta(minutes=5)
 
 def is_lost(pod: Body, now: datetime) -> bool:
     """Return whether an unfinished pod has outlasted its deletion, or its node has been silent for too long."""
+    silent = _silent_since(pod)
+    return _outlasts_deletion(pod, now) or (silent is not None and now >= silent + SILENCE)
+
+
+def silent_node(pod: Body, now: datetime) -> str:
+    """Return the node of an unfinished pod if it has stopped reporting, however recently; otherwise an empty string."""
+    is_finished = pod.get("status", {}).get("phase") in ("Succeeded", "Failed")
+    if is_finished or not (_silent_since(pod) or _outlasts_deletion(pod, now)):
+        return ""
+    return str(pod.get("spec", {}).get("nodeName", ""))
+
+
+def _outlasts_deletion(pod: Body, now: datetime) -> bool:
     # The deletion timestamp is the end of the grace period.
     killed = parse_optional_time(pod["metadata"].get("deletionTimestamp"))
-    if killed and now >= killed + TERMINATION_MARGIN:
-        return True
-    silent = _silent_since(pod)
-    return silent is not None and now >= silent + SILENCE
+    return killed is not None and now >= killed + TERMINATION_MARGIN
 
 
 def _silent_since(pod: Body) -> datetime | None:

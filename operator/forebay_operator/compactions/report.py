@@ -94,7 +94,7 @@ def _cause(terminated: Mapping[str, Any], lines: Sequence[str]) -> str:
     if terminated.get("reason") == "OOMKilled":
         return "out of memory: raise spec.driver.memory"
     if terminated["exitCode"] == EXECUTORS_FAILED:
-        problem = "too many executor pods failed, or a quota or an admission policy refused them"
+        problem = "too many executors failed or could not register, or a quota or an admission policy refused them"
         return f"exit code {EXECUTORS_FAILED}: {problem}; the driver's log has the reason"
     text = "; ".join(lines)
     return f"exit code {terminated['exitCode']}{': ' if text else ''}{text[-MAX_CAUSE_LENGTH:]}"

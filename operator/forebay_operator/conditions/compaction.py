@@ -1,7 +1,7 @@
 """The status of a Compaction."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
 from forebay.api.table_schema import HIGH_MISFIT_PERCENT, misfit_percent
@@ -11,6 +11,7 @@ from forebay.util.plurals import Count
 from forebay_operator.body import Body
 from forebay_operator.compactions import Run, Schedule, State, Trigger, newest_first
 from forebay_operator.compactions.continuous import REPORT_TIMEOUT, DriverReport, restart_time
+from forebay_operator.compactions.executors import ExecutorWait
 from forebay_operator.compactions.planning import PICKUP_TIMEOUT, is_not_picked_up
 from forebay_operator.compactions.run import format_time
 from forebay_operator.conditions.common import FALSE, TRUE, UNKNOWN, ConditionState, ResourceIssue, build_status
@@ -37,8 +38,9 @@ class CompactionProgress:
     """None unless it is a continuous archive."""
     report: DriverReport | None = None
     """What the running driver of a continuous archive last reported."""
-    no_executors_since: datetime | None = None
-    """The time since which the running driver has lacked executor pods."""
+    executor_wait: ExecutorWait = field(default_factory=ExecutorWait)
+    lost_node: ResourceIssue | None = None
+    """Names the drivers on lost nodes that hold up the active run, or the next one."""
 
 
 def compaction_status(
@@ -50,19 +52,21 @@ def compaction_status(
 ) -> Body:
     """Return the complete new status of a Compaction."""
     runs = newest_first(progress.runs)
+    namespace = compaction["metadata"]["namespace"]
     relevant = runs[:1] if runs and _has_recovered(compaction.get("status", {}), runs[0]) else runs
     states = {
         "Ready": compaction_ready(spec, issue),
         "Progressing": compaction_progressing(runs[0] if runs else None),
-        "Degraded": compaction_degraded(relevant, compaction["metadata"]["namespace"], progress.pod_issue, now),
+        "Degraded": compaction_degraded(relevant, namespace, progress.pod_issue, now),
     }
     restart = None
     if spec and spec.is_continuous and not spec.suspend:
         restart = restart_time(runs, compaction["metadata"]["generation"])
     if progress.report:
         states |= _running_archive(progress.report, now)
-    if runs and progress.no_executors_since and now >= progress.no_executors_since + EXECUTOR_TIMEOUT:
-        states["Degraded"] = _executors_missing(runs[0], compaction["metadata"]["namespace"])
+    alone = _without_executors(runs[0], progress.executor_wait, namespace, now) if runs else None
+    if obstacle := progress.lost_node or alone:
+        states["Degraded"] = ConditionState(TRUE, *obstacle)
     states["Ready"] = _ready_if_archiving(states["Ready"], states["Progressing"], states["Degraded"])
     status = build_status(compaction, states, now)
     if restart:
@@ -193,11 +197,19 @@ def _misfits(percents: Mapping[str, int | None], figures: Mapping[str, int]) -> 
     return None
 
 
-def _executors_missing(run: Run, namespace: str) -> ConditionState:
-    """Point to the log: the driver creates its executors itself, and records no Event for a refusal."""
-    problem = f"{run.name} has no executor pods, probably because a quota or an admission policy refuses them"
+def _without_executors(run: Run, wait: ExecutorWait, namespace: str, now: datetime) -> ResourceIssue | None:
+    """Point to the logs: the driver creates its executors itself, and records no Event for a failure."""
+    if wait.missing_since and now >= wait.missing_since + EXECUTOR_TIMEOUT:
+        reason = "ExecutorsMissing"
+        problem = f"{run.name} has no executor pods, probably because a quota or an admission policy refuses them"
+    elif wait.unregistered_since and now >= wait.unregistered_since + EXECUTOR_TIMEOUT:
+        reason = "ExecutorsNotRegistered"
+        remedy = "if the namespace denies egress, set the chart value networkPolicy.egress.enabled"
+        problem = f"no executor of {run.name} has registered, probably because none can reach the driver; {remedy}"
+    else:
+        return None
     command = f"kubectl -n {namespace} logs -l forebay.dev/run={run.name} --tail=200"
-    return ConditionState(TRUE, "ExecutorsMissing", f"{problem}; for the reason, see `{command}`")
+    return ResourceIssue(reason, f"{problem}; for the reason, see `{command}`")
 
 
 def _has_recovered(status: Body, run: Run) -> bool:

@@ -216,4 +216,8 @@ def service_status(
     status = build_status(service, states, now) | dict(current) | {"revision": revision}
     if versions := sorted({view.version for view in views} - {""}):
         status["version"] = ",".join(versions)[:MAX_VERSION_LENGTH]
-    return with_warnings(service, status, restore_warnings(workload.pods, now), now)
+    warnings = restore_warnings(workload.pods, now)
+    if workload.lost_node and states["Ready"].reason != workload.lost_node.reason:
+        # A mirror has taken over, or Ready reports another problem.
+        warnings = [workload.lost_node, *warnings]
+    return with_warnings(service, status, warnings, now)

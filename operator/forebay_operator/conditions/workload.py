@@ -121,6 +121,8 @@ class Workload:
     """Why the API server refuses the missing Pods."""
     delay: str = ""
     """Why the containers of a Pod have not been created yet. That often passes by itself."""
+    lost_node: ResourceIssue | None = None
+    """Names the Pods whose node does not respond. Their own status is out of date."""
 
     @property
     def replicas(self) -> int:
@@ -195,7 +197,7 @@ class Workload:
     @property
     def pod_issue(self) -> ResourceIssue | None:
         """The first problem that keeps a Pod from running until someone acts."""
-        return next(filter(None, map(diagnose_pod, self.pods)), self.refusal)
+        return self.lost_node or next(filter(None, map(diagnose_pod, self.pods)), self.refusal)
 
     @property
     def not_ready(self) -> ResourceIssue | None:

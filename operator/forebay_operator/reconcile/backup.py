@@ -2,6 +2,7 @@
 
 import structlog
 
+from forebay.api.access.principals import resource_principal
 from forebay.api.v1alpha1 import Outfeed, Store
 from forebay.api.v1alpha1.scheduledbackup import ScheduledBackup
 from forebay_operator.body import is_terminating
@@ -12,7 +13,6 @@ from forebay_operator.conditions.backup import ObservedBackup, backup_status
 from forebay_operator.conditions.workload import is_ready
 from forebay_operator.errors import MissingError, ReconcileError
 from forebay_operator.kube.kinds import OUTFEED, POD, SCHEDULED_BACKUP, STORE
-from forebay_operator.principals import client_names
 from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.checks import REPORTED_ERRORS, check_allowed, parse_resource, to_issue, to_outcome
 from forebay_operator.reconcile.client_access import check_granted, ensure_client_certificate
@@ -91,6 +91,7 @@ class BackupReconciler:
         observed.issue = objects.pod_issue(observed.runs) or await lasting_delay(context.kube, pending)
         for job, pods in objects.waiting_jobs(observed.runs):
             observed.issue = await pod_refusal(context.kube, job, pods)
+        observed.issue = objects.lost_node(observed.runs, context.now(), waits_for_ended=False) or observed.issue
         target = await self._find_target(backup)
         await self._ensure_access(backup, target)
         if (run := observed.due(context.now())) and await self._is_serving(target):
@@ -112,7 +113,7 @@ class BackupReconciler:
     async def _ensure_access(self, backup: ScheduledBackup, target: Store | Outfeed) -> None:
         """Check the storage's credentials and the target's access rules, and issue the client certificate."""
         await check_storage_secret(self._context.secrets, backup)
-        principals = client_names(f"{backup.metadata.name}.scheduledbackup", backup.metadata.namespace)
+        principals = (resource_principal(backup.kind, backup.metadata.name, backup.metadata.namespace),)
         check_granted(target, principals, [METHOD], "the backup")
         await ensure_client_certificate(self._context, backup, ROLE, certificate_secret(backup), principals, [target])
 

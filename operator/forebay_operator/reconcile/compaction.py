@@ -29,6 +29,7 @@ from forebay_operator.compactions import (
     parse_schedule,
     prunable_runs,
 )
+from forebay_operator.compactions.executors import ExecutorWait
 from forebay_operator.compactions.run import parse_time
 from forebay_operator.conditions import CompactionProgress, ResourceIssue, compaction_status, is_paused, paused_status
 from forebay_operator.errors import ConflictError, MissingError, ReconcileError
@@ -83,7 +84,8 @@ class ObservedCompaction:
     pod_issue: ResourceIssue | None = None
     issue: ResourceIssue | None = None
     driver: Driver | None = None
-    no_executors_since: datetime | None = None
+    executor_wait: ExecutorWait = field(default_factory=ExecutorWait)
+    lost_node: ResourceIssue | None = None
     archive: ArchiveState | None = None
     """None unless it is a continuous archive."""
     is_granted: bool = False
@@ -102,7 +104,7 @@ class ObservedCompaction:
         archive = self.archive.progress if self.archive else None
         report = self.archive.report if self.archive and self.driver else None
         return CompactionProgress(
-            self.runs, self.schedule, self.until, self.pod_issue, archive, report, self.no_executors_since
+            self.runs, self.schedule, self.until, self.pod_issue, archive, report, self.executor_wait, self.lost_node
         )
 
 
@@ -136,7 +138,7 @@ class CompactionReconciler:
         self._context.known.add(key)
         observed = ObservedCompaction(body, runs=recorded_runs(body))
         if (previous := self.states.get(key)) and previous.compaction["metadata"]["uid"] == body["metadata"]["uid"]:
-            observed.archive, observed.no_executors_since = previous.archive, previous.no_executors_since
+            observed.archive, observed.executor_wait = previous.archive, previous.executor_wait
             # Another spec, such as a newer image, may pack what the last run has left.
             if previous.compaction["metadata"]["generation"] == body["metadata"]["generation"]:
                 observed.watch = previous.watch
@@ -190,8 +192,8 @@ class CompactionReconciler:
         decision = decide(self._plan_input(observed), context.now())
         await self._execute(observed, compaction, decision, objects, depth)
         observed.driver = objects.running_driver(observed.runs)
-        is_alone = observed.driver and objects.lacks_executors(observed.driver.run)
-        observed.no_executors_since = (observed.no_executors_since or context.now()) if is_alone else None
+        observed.executor_wait = objects.executor_wait(observed.driver, observed.executor_wait, context.now())
+        observed.lost_node = objects.lost_node(observed.runs, context.now(), waits_for_ended=True)
         await self._write_status(observed)
         await self._prune(observed, objects)
 
@@ -216,8 +218,7 @@ class CompactionReconciler:
             authorities = await check_storage(self._context, compaction)
             if not isinstance(target.resource, Spill):
                 await ensure_access(self._context, compaction, [target.resource, *target.additional_stores])
-            if policy := spark_policy(compaction):
-                await self._context.objects.ensure(policy, depth)
+            await self._context.objects.ensure(spark_policy(compaction, self._context.settings), depth)
             for body in driver_rbac(compaction, self._context.settings):
                 await self._context.objects.ensure(body, depth)
             if decision.start:

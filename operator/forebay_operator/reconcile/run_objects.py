@@ -6,8 +6,10 @@ from datetime import datetime
 
 from forebay_operator.body import Body, name_of
 from forebay_operator.compactions import Run, State, Trigger, finalize_deleted, must_be_deleted, observe_run
-from forebay_operator.compactions.lost_pods import is_lost
+from forebay_operator.compactions.executors import ExecutorWait
+from forebay_operator.compactions.lost_pods import is_lost, silent_node
 from forebay_operator.conditions import ResourceIssue, diagnose_pod
+from forebay_operator.conditions.lost_nodes import lost_node_issue
 from forebay_operator.errors import NotFoundError
 from forebay_operator.kube import KubeClient
 from forebay_operator.kube.kinds import JOB, POD, SPARK_APPLICATION
@@ -47,10 +49,12 @@ class RunObjects:
             for body in self.objects
         }
         deleted = [finalize_deleted(run, now) for run in known if run.name not in found]
-        for name in found.keys() & set(map(run_name, self.lost)):
+        for pod in self.lost:
+            run = found.get(run_name(pod))
             # It has no deadline, and neither a Job nor the Spark operator replaces such a pod.
-            if found[name].trigger is Trigger.CONTINUOUS and not found[name].state.is_final:
-                found[name] = replace(found[name], state=State.CANCELLED, ended=now, message="its node was lost")
+            if run and run.trigger is Trigger.CONTINUOUS and not run.state.is_final:
+                message = f"its node {silent_node(pod, now)} was lost"
+                found[run.name] = replace(run, state=State.CANCELLED, ended=now, message=message)
         return [*found.values(), *deleted]
 
     def lingering(self, runs: Sequence[Run]) -> bool:
@@ -68,6 +72,16 @@ class RunObjects:
     def pod_issue(self, runs: Sequence[Run]) -> ResourceIssue | None:
         """Return the problem that keeps a pod of an active run from starting, if any."""
         return next(filter(None, map(diagnose_pod, self.pending_pods(runs))), None)
+
+    def lost_node(self, runs: Sequence[Run], now: datetime, *, waits_for_ended: bool) -> ResourceIssue | None:
+        """Report the drivers on lost nodes that hold up a run. Spark replaces a lost executor by itself.
+
+        `waits_for_ended` is whether the next run also waits for the driver of one that has ended.
+        """
+        active = {run.name for run in runs if not run.state.is_final}
+        pods = [pod for pod in self.pods if waits_for_ended or run_name(pod) in active]
+        pods += [pod for pod in self.lost if run_name(pod) in active]
+        return lost_node_issue(filter(is_driver, pods), now)
 
     def pending_pods(self, runs: Sequence[Run]) -> list[Body]:
         """Return the pods of active runs that have not started."""
@@ -89,12 +103,15 @@ class RunObjects:
                 return Driver(run_name(pod), ip)
         return None
 
-    def lacks_executors(self, run: str) -> bool:
-        """Return whether a run needs executor pods at all times, and has none."""
-        specs = (each["spec"] for each in self.objects if each["kind"] != JOB.kind and name_of(each) == run)
+    def executor_wait(self, driver: Driver | None, before: ExecutorWait, now: datetime) -> ExecutorWait:
+        """Return for how long the running driver has lacked executors. That of a Job needs none."""
+        if driver is None:
+            return ExecutorWait()
+        specs = (each["spec"] for each in self.objects if each["kind"] != JOB.kind and name_of(each) == driver.run)
         is_static = any(spec.get("sparkConf", {}).get(DYNAMIC_ALLOCATION, "").lower() != "true" for spec in specs)
-        pods = (pod for pod in self.pods if run_name(pod) == run and pod_phase(pod) not in FINAL_PHASES)
-        return is_static and all(map(is_driver, pods))
+        pods = (pod for pod in self.pods if run_name(pod) == driver.run and pod_phase(pod) not in FINAL_PHASES)
+        executors = [pod for pod in pods if not is_driver(pod)]
+        return before.updated(executors, now, is_static=is_static)
 
     def to_delete(self, known: Sequence[Run], prunable: Sequence[Run]) -> list[Body]:
         """Return the objects of prunable runs and of runs that the operator ended."""

@@ -6,6 +6,7 @@ from dataclasses import replace
 from forebay.api.v1alpha1 import Resource
 from forebay_operator.body import Body, name_of
 from forebay_operator.conditions import ResourceIssue, Workload
+from forebay_operator.conditions.lost_nodes import lost_node_issue
 from forebay_operator.errors import InvalidError
 from forebay_operator.kube import kind_of
 from forebay_operator.kube.kinds import POD, SERVICE, STATEFUL_SET
@@ -26,6 +27,7 @@ async def read_workload(context: ReconcileContext, owner: Resource, role: str, n
     pods = await context.kube.list_all(POD, namespace, labels)
     workload = Workload(found, [pod for pod in pods if is_member(pod, owner, name) or is_adopted(pod, owner, found)])
     workload = replace(workload, delay=await pod_delay(context.kube, workload.pods))
+    workload = replace(workload, lost_node=lost_node_issue(workload.pods, context.now()))
     if found and workload.lacks_pods:
         return replace(workload, refusal=await pod_refusal(context.kube, found, pods))
     return workload

@@ -12,6 +12,7 @@ from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY
 from forebay_operator.body import Body
 from forebay_operator.compactions.continuous import STATUS_PORT
 from forebay_operator.compactions.needs import SCRATCH, called_methods, mounts_outfeed
+from forebay_operator.resources.audiences import Audience, admitted_peers
 from forebay_operator.resources.connection import user_secret_name
 from forebay_operator.resources.labels import selector
 from forebay_operator.resources.names import CompactionNames, ServiceNames
@@ -20,6 +21,7 @@ from forebay_operator.resources.object_storage import storage_credentials
 from forebay_operator.resources.pod_spec import pod_base, same_node
 from forebay_operator.resources.purge import server
 from forebay_operator.resources.service import TLS
+from forebay_operator.resources.spark_ports import monitoring_ports
 from forebay_operator.resources.spark_run import ROLE, RUN, SparkRun, run_image
 from forebay_operator.resources.workload import VOLUME, claim
 from forebay_operator.settings import Settings
@@ -60,18 +62,21 @@ def run_template(
     return template
 
 
-def spark_policy(compaction: Compaction) -> Body | None:
-    """Build the NetworkPolicy for runs with a client certificate or storage credentials; None for other runs.
+def spark_policy(compaction: Compaction, settings: Settings) -> Body:
+    """Build the NetworkPolicy of a Compaction's runs.
 
     Spark's ports are unauthenticated: whoever reaches them can act as an executor and obtain the credentials.
     """
-    if not (called_methods(compaction.spec) or compaction.spec.object_storage):
-        return None
+    spec = compaction.spec
     own_pods = {"podSelector": {"matchLabels": selector(compaction, ROLE)}}
     ingress: list[Body] = [{"from": [own_pods]}]
-    if compaction.spec.is_continuous:
+    if spec.is_continuous:
         # For the operator, in whichever namespace it runs. The port is read-only, like the health port of a service.
-        ingress.append(ingress_rule(STATUS_PORT, ANY_POD))
+        ingress.append(ingress_rule(STATUS_PORT, *admitted_peers(compaction, Audience.METRICS, [ANY_POD], settings)))
+    # The UI of a run with a client certificate or storage credentials needs a policy from its user.
+    if not (called_methods(spec) or spec.object_storage):
+        monitors = admitted_peers(compaction, Audience.METRICS, (), settings)
+        ingress += [ingress_rule(port, *monitors) for port in monitoring_ports(spec)]
     return network_policy(compaction, ROLE, CompactionNames.of(compaction).policy, ingress)
 
 

@@ -5,8 +5,10 @@ from forebay.util.sizes import MEBIBYTE
 from forebay_operator.body import Body
 from forebay_operator.compactions.needs import min_overhead
 from forebay_operator.resources.body import non_empty, quantity
+from forebay_operator.resources.probes import probe
 from forebay_operator.resources.spark_account import driver_account
 from forebay_operator.resources.spark_pods import DRIVER, EXECUTOR, run_template
+from forebay_operator.resources.spark_ports import BLOCK_MANAGER, BLOCK_MANAGER_PORT, block_manager_port
 from forebay_operator.resources.spark_run import MAIN_FILE, SparkRun, mebibytes, run_image, run_object
 from forebay_operator.settings import Settings, pods_use_ipv6
 
@@ -20,6 +22,7 @@ CONFIGURATION = {
     "spark.kubernetes.driver.ownPersistentVolumeClaim": "false",
     "spark.kubernetes.driver.service.deleteOnTermination": "false",
     "spark.kubernetes.executor.disableConfigMap": "true",
+    BLOCK_MANAGER: BLOCK_MANAGER_PORT,
 }
 IPV6 = {"spark.kubernetes.driver.service.ipFamilies": "IPv6"}
 """A driver listens only on its pod's first address, but Spark asks for an IPv4 Service by default."""
@@ -117,6 +120,9 @@ def _template(run: SparkRun, component: str, settings: Settings, *, has_token: b
     template = run_template(run, component, settings, f"spark-kubernetes-{component}", resources)
     pod = template["spec"]
     pod["automountServiceAccountToken"] = has_token
+    if component == EXECUTOR and (port := block_manager_port(run.compaction.spec)):
+        # Only the operator reads the result. Spark ignores it, and an unready pod is not restarted.
+        pod["containers"][0]["readinessProbe"] = probe({"tcpSocket": {"port": port}}, period=10, failures=3)
     # Spark sets these from the application. An init container keeps its own.
     pod.pop("imagePullSecrets", None)
     for field in ("image", "imagePullPolicy", "resources"):

@@ -382,13 +382,16 @@ async def test_continuous_archive_moves_on_from_a_lost_node(env, lose_node):
     await env.start_driver()
     first = env.run
     await lose_node(env)
+    env.kube.get(POD, f"{first}-driver-0")["spec"] = {"nodeName": "worker-7"}
     env.clock.advance(280)
     await env.verify()
     assert env.status["lastRun"]["state"] == "Running"
     env.clock.advance(20)
     await env.verify()
-    assert (env.status["lastRun"]["state"], env.status["lastRun"]["message"]) == ("Cancelled", "its node was lost")
+    assert env.status["lastRun"]["state"] == "Cancelled"
+    assert env.status["lastRun"]["message"] == "its node worker-7 was lost"
     await env.wait(30)
     assert env.kube.get(POD, f"{first}-driver-0")
     assert env.runs() == [env.run]
     assert env.run != first
+    assert env.conditions()["Degraded"][1] != "NodeLost"

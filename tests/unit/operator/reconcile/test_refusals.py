@@ -73,6 +73,36 @@ async def test_driver_that_needs_executors_and_gets_none_degrades_its_compaction
     assert await degraded_after(1) == "AsExpected"
 
 
+async def test_run_whose_executors_never_register_says_so_and_goes_on():
+    async def executor(state, *, ready=False):
+        container = {"name": "spark-kubernetes-executor", "ready": ready, "state": {state: {}}}
+        await harness.set_driver_status(run, component="executor", containerStatuses=[container])
+
+    async def degraded_after(seconds):
+        harness.clock.advance(seconds)
+        await harness.verify()
+        return harness.condition(COMPACTION, "nightly", "Degraded")[1]
+
+    harness = CompactionHarness()
+    await harness.begin()
+    harness.compact()
+    await harness.settle()
+    [run] = harness.runs()
+    await harness.set_spark_state(run, "RUNNING")
+    await harness.set_driver_status(run, podIP="192.0.2.9")
+    await executor("waiting")
+    assert await degraded_after(600) == "AsExpected"  # a slow image pull
+    await executor("running")
+    assert await degraded_after(100) == "AsExpected"
+    harness.delete(POD, f"{run}-executor-0")  # it gave up, and the driver replaces it
+    await harness.settle()
+    await executor("waiting")
+    assert await degraded_after(30) == "ExecutorsNotRegistered"
+    assert (harness.runs(), harness.status["lastRun"]["state"]) == ([run], "Running")
+    await executor("running", ready=True)
+    assert await degraded_after(1) == "AsExpected"
+
+
 async def test_driver_that_gives_up_on_its_executors_names_them_in_the_status():
     harness = CompactionHarness()
     await harness.begin()

@@ -43,6 +43,7 @@ spec:
     spark.kubernetes.driver.ownPersistentVolumeClaim: 'false'
     spark.kubernetes.driver.service.deleteOnTermination: 'false'
     spark.kubernetes.executor.disableConfigMap: 'true'
+    spark.blockManager.port: '7079'
   restartPolicy:
     type: OnFailure
     onFailureRetries: 2
@@ -123,6 +124,12 @@ spec:
       spec:
         containers:
         - name: spark-kubernetes-executor
+          readinessProbe:
+            tcpSocket:
+              port: 7079
+            periodSeconds: 10
+            failureThreshold: 3
+            timeoutSeconds: 5
           volumeMounts:
           - name: spill
             mountPath: /etc/forebay/spill

@@ -1,0 +1,25 @@
+"""Names the lost nodes of a resource's pods, with the remedy."""
+
+from collections.abc import Iterable
+from datetime import datetime
+
+from forebay_operator.body import Body, name_of
+from forebay_operator.compactions.lost_pods import silent_node
+from forebay_operator.conditions.common import ResourceIssue, join_names
+
+NODE_LOST = "NodeLost"
+OUT_OF_SERVICE = "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
+
+
+def lost_node_issue(pods: Iterable[Body], now: datetime) -> ResourceIssue | None:
+    """Report the pods whose node does not respond.
+
+    The operator never deletes them by force: they may still be running, and writing to their volumes.
+    """
+    lost = {name_of(pod): node for pod in pods if (node := silent_node(pod, now))}
+    if not lost:
+        return None
+    places = join_names([f"Pod {pod} is on node {node}" for pod, node in sorted(lost.items())])
+    command = f"kubectl taint nodes {' '.join(sorted(set(lost.values())))} {OUT_OF_SERVICE}"
+    problem = f"{places}; the node does not respond, and Kubernetes does not replace the pod by itself"
+    return ResourceIssue(NODE_LOST, f"{problem}; restore the node, or make sure that it is off and run `{command}`")
