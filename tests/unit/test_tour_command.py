@@ -159,6 +159,17 @@ def test_images_are_built_and_loaded_into_a_local_cluster_without_a_question(mac
     assert " image.repository=localhost/forebay,image.tag=tour," in machine.installation()
 
 
+@pytest.mark.parametrize(
+    "problem",
+    ["failed to import images in node 'k3d-lab-server-0'", "failed to copy image tar 'image.tar' to tools node"],
+)
+def test_failed_import_into_k3d_stops_the_tour_although_k3d_reports_success(machine, problem):
+    machine.use("k3d-lab", "https://0.0.0.0:6443")
+    machine.answers["k3d image import"] = f'echo "ERRO[0001] {problem}" >&2; echo Successfully imported'
+    assert f"k3d did not import localhost/forebay:tour: {problem}" in machine.run(status=1)
+    assert machine.changes()[-1].startswith("k3d image import")
+
+
 def test_helm_stays_on_the_server_that_was_checked(machine):
     machine.run("--images", "a:1", "b:1")
     pinned = json.loads(machine.read("pinned"))
@@ -320,6 +331,34 @@ def test_cleanup_keeps_crds_that_a_later_installation_uses(machine, query):
     machine.has(query, operator("forebay"))
     machine.run("--clean")
     assert machine.changes()[3:] == ["kubectl delete namespace tour"]
+
+
+@pytest.mark.parametrize("options", [["--clean"], ["--images", "a:1", "b:1"]], ids=["cleanup", "checks"])
+def test_discovery_cache_from_before_the_crds_is_not_used(machine, options):
+    if "--clean" in options:
+        machine.had_a_tour(created=True)
+    machine.has("crds", *crds())
+    machine.answers["kubectl get forebay -n tour"] = 'test -d "$KUBECACHEDIR"; exit'
+    machine.run(*options)
+    assert "kubectl get forebay -n tour" in machine.read("calls")
+
+
+@pytest.mark.parametrize(
+    ("query", "found", "changes"),
+    [
+        ("all,pvc,secrets,configmaps", body("ConfigMap", "kube-root-ca.crt"), ["kubectl delete namespace tour"]),
+        ("all,pvc,secrets,configmaps", body("PersistentVolumeClaim", "data-shop-store-0"), []),
+        ("forebay", body("Store", "shop"), []),
+    ],
+    ids=["empty", "volume", "resource"],
+)
+def test_cleanup_without_a_record_deletes_its_namespace_only_if_that_is_empty(machine, query, found, changes):
+    labels = {"app.kubernetes.io/created-by": "forebay-tour"}
+    machine.has("namespace tour", body("Namespace", "tour", {"labels": labels}))
+    machine.has("crds", *crds())
+    machine.has(f"{query} -n tour", found)
+    machine.run("--clean")
+    assert machine.changes() == changes
 
 
 def test_cleanup_leaves_an_installation_that_the_tour_did_not_make(machine):

@@ -27,13 +27,14 @@ def tour(options: argparse.Namespace) -> None:
     with cluster.pinned(context):
         if record.exists(namespace):
             raise TourError(f"an earlier tour is still installed; remove it with `{clean_command(namespace)}`")
-        checks.require(
-            [] if options.images or options.registry else checks.loader(context),
-            [] if options.images else checks.one_platform(),
-            checks.versions(),
-            checks.capacity(),
-            checks.other_installations(namespace),
-        )
+        with cluster.fresh_discovery():
+            checks.require(
+                [] if options.images or options.registry else checks.loader(context),
+                [] if options.images else checks.one_platform(),
+                checks.versions(),
+                checks.capacity(),
+                checks.other_installations(namespace),
+            )
         engine = options.engine or choose_engine(namespace)
         confirm(context, f"Install Forebay in the namespace {namespace}", yes=options.yes)
         images = (
@@ -71,11 +72,15 @@ def clean(options: argparse.Namespace) -> None:
     namespace = options.namespace
     checks.require(checks.programs("kubectl", "helm"))
     context = cluster.current_context()
-    with cluster.pinned(context):
+    with cluster.pinned(context), cluster.fresh_discovery():
+        has_crds = bool(cluster.crds())
         if not record.exists(namespace):
             print(f"`make tour` has installed nothing in the namespace {namespace} of {context.name}.")
+            # The tour creates its namespace before the record, and may have been interrupted between the two.
+            if record.created_namespace(namespace) and additions.is_empty(namespace, has_crds=has_crds):
+                confirm(context, f"Delete the empty namespace {namespace}", yes=options.yes)
+                Page(namespace).follow("Delete the namespace")
             return
-        has_crds = bool(cluster.crds())
         if has_crds and (added := additions.of_forebay(namespace)):
             raise TourError(f"the tour did not create {', '.join(sorted(added))} in {namespace}; delete that first")
         confirm(context, f"Delete the tour and its data in the namespace {namespace}", yes=options.yes)

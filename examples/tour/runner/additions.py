@@ -22,6 +22,13 @@ def of_forebay(namespace: str) -> set[str]:
     return resources | names(volumes)
 
 
+def is_empty(namespace: str, *, has_crds: bool) -> bool:
+    """Return whether a namespace has no workloads, data or Forebay resources at all."""
+    found = get(WORKLOADS_AND_DATA, "-n", namespace)
+    found += get("forebay", "-n", namespace) if has_crds else []
+    return names(found) <= EXPECTED
+
+
 def of_other_programs(namespace: str) -> set[str]:
     """Return the workloads and data that are not Forebay's. An object with an owner is judged by that owner."""
     found = get(WORKLOADS_AND_DATA, "-n", namespace, "-l", PART_OF_FOREBAY.replace("=", "!="))

@@ -61,6 +61,18 @@ def pinned(context: Context) -> Iterator[None]:
         yield
 
 
+@contextmanager
+def fresh_discovery() -> Iterator[None]:
+    """Give kubectl an empty cache. With one from before the CRDs were installed, `kubectl get forebay` fails."""
+    usual = os.environ.get("KUBECACHEDIR", "")
+    with TemporaryDirectory() as directory:
+        os.environ["KUBECACHEDIR"] = directory
+        try:
+            yield
+        finally:
+            os.environ["KUBECACHEDIR"] = usual
+
+
 def crds() -> list[dict[str, Any]]:
     return get("crds", "-l", PART_OF_FOREBAY)
 

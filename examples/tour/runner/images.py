@@ -1,11 +1,12 @@
 """Builds the two images, and brings them to the cluster's nodes."""
 
+import re
 import shlex
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from shell import run
+from shell import TourError, run, run_and_read
 
 from cluster import Context, platforms
 
@@ -16,6 +17,8 @@ LOADERS = {
     "minikube": "minikube image load {archive} --profile {cluster}",
     "k3d": "k3d image import {archive} --cluster {cluster}",
 }
+# k3d only logs that an archive did not reach a node, and then reports success.
+K3D_FAILURE = re.compile(r"failed to (?:import|copy) image.*", re.IGNORECASE)
 
 
 @dataclass(frozen=True)
@@ -63,4 +66,7 @@ def load(builder: str, image: str, context: Context) -> None:
             run(f"{builder} push {image} docker-archive:{archive}:{image}")
         else:
             run(f"{builder} save -o {archive} {image}")
-        run(LOADERS[context.tool].format(archive=archive, cluster=shlex.quote(context.cluster)))
+        printed = run_and_read(LOADERS[context.tool].format(archive=archive, cluster=shlex.quote(context.cluster)))
+    if context.tool == "k3d" and (failure := K3D_FAILURE.search(printed)):
+        remedy = "Check the free disk space of the nodes, and run `make tour` again."
+        raise TourError(f"k3d did not import {image}: {failure[0].strip()}\n{remedy}")

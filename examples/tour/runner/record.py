@@ -30,8 +30,7 @@ def created_crds(namespace: str) -> bool:
 
 
 def created_namespace(namespace: str) -> bool:
-    [found] = get("namespace", namespace)
-    return found["metadata"].get("labels", {}).get(CREATED_BY) == NAME
+    return any(each["metadata"].get("labels", {}).get(CREATED_BY) == NAME for each in get("namespace", namespace))
 
 
 def delete(namespace: str) -> None:

@@ -16,6 +16,18 @@ def run(command: str) -> None:
         raise TourError(f"this command failed: {command}")
 
 
+def run_and_read(command: str) -> str:
+    """Like `run`, but also return all that the command has printed."""
+    print(f"$ {command}", flush=True)
+    result = subprocess.run(
+        ["bash", "-c", command], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False
+    )
+    print(result.stdout, end="", flush=True)
+    if result.returncode:
+        raise TourError(f"this command failed: {command}")
+    return result.stdout
+
+
 def output(*words: str, stdin: str = "") -> str:
     """Run a program without showing it, and return its output."""
     result = subprocess.run(words, input=stdin or None, capture_output=True, text=True, check=False)
