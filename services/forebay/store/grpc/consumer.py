@@ -37,9 +37,19 @@ class StreamConsumer:
     """A `ConsumerSession` attached to one queue process."""
 
     def __init__(
-        self, queue: Queue, start: pb.ConsumeStart, peer: str, budget: TransferBudget, wake: Callable[[], None]
+        self,
+        queue: Queue,
+        start: pb.ConsumeStart,
+        peer: str,
+        budget: TransferBudget,
+        wake: Callable[[], None],
+        *,
+        connection: str = "",
     ) -> None:
-        """Attach to the queue, or raise like `Queue.attach`. A batch holds `budget` until it has been sent."""
+        """Attach to the queue, or raise like `Queue.attach`. A batch holds `budget` until it has been sent.
+
+        `connection` is the client's address. `peer` may be the name in a certificate, which several pods can share.
+        """
         self._budget = budget
         self._queue = queue
         self._wake_stream = wake
@@ -65,6 +75,7 @@ class StreamConsumer:
             max_response_bytes=start.max_response_bytes,
             credit_bytes=start.credit_bytes if start.HasField("credit_bytes") else None,
         )
+        self._consumer.connection = connection or peer
         self._backoff_is_chosen = start.HasField("backoff")
         # Consumers that manage their credit predate the backoff, and may rely on the order.
         self._consumer.backoff = start.backoff if self._backoff_is_chosen else is_automatic and not start.exclusive

@@ -144,7 +144,9 @@ class StoreServicer(GeneratedServicer):
         budget = session.broker.deliveries
         with counted_stream(self._connections, session.principal), closing(session):
             queue = await open_reply_queue(session, start) if start.reply_key else session.queue(start.queue)
-            stream = ConsumeStream(partial(StreamConsumer, queue, start, peer_name(context), budget))
+            _, address = current_client()
+            new_consumer = partial(StreamConsumer, queue, start, peer_name(context), budget, connection=address)
+            stream = ConsumeStream(new_consumer)
             send_heartbeats(context, bytes)
             with _registered(self._consuming, stream):
                 async with aclosing(stream.run(requests)) as responses:

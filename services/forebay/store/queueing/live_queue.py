@@ -549,6 +549,8 @@ class LiveQueue:
             self._guarded(level.shrink)
         if self.dispatcher.order is not None:
             self.dispatcher.order.shrink()
+        if former_shares := self.dispatcher.consumers.former_shares:
+            former_shares.shrink()
         self._guarded(self.core.request_commit)
 
     def forget_publishers(self, max_bytes: int) -> None:

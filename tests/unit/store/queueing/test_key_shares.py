@@ -2,7 +2,8 @@
 
 import pytest
 
-from forebay.store.queueing.delivery import key_share
+from forebay.store.queueing.accounting.memory_usage import QueueMemory
+from forebay.store.queueing.delivery import former_shares, key_share
 from forebay.store.queueing.delivery.key_share import KeyShare
 from support.common.fake_clock import FakeClock, settle
 from support.common.power_loss import PowerLossDisk
@@ -61,39 +62,45 @@ async def test_slow_job_holds_up_only_one_other_key(queues):
     assert (slow.held, other.held) == (2, 0)
 
 
-async def test_consumer_that_may_have_more_handlers_lets_others_go_first_for_some_seconds(queues):
+@pytest.mark.parametrize("earlier_jobs", [1, 2, 5])
+async def test_slow_job_after_ordinary_ones_gets_no_keys_for_as_long_as_others_work(queues, earlier_jobs):
     await queues.start()
     await queues.send(range(100))
     slow = queues.client()
-    await queues.work(slow, 2, 0.3)
-    other = queues.client()
-    await queues.work(other, 15, 0.3)
+    await queues.work(slow, earlier_jobs, 0.4)
+    await queues.work(queues.client(prefetch=1), 70, 1)
     assert slow.held == 2
-    await queues.work(other, 4, 0.3)
-    assert slow.held == 50
 
 
-async def test_consumer_with_one_handler_lets_others_go_first_for_a_minute(queues):
+async def test_two_slow_jobs_in_a_row_do_not_end_the_bound(queues):
     await queues.start()
-    await queues.send(range(150))
-    slow = queues.client()
-    await queues.work(slow, 3, 0.4)
-    other = queues.client(prefetch=1)
-    await queues.work(other, 58, 1)
-    assert slow.held == 2
-    await queues.work(other, 4, 1)
-    assert slow.held == 50
+    await queues.send(range(200))
+    slow, other = queues.client(prefetch=5), queues.client(prefetch=1)
+    for jobs in (15, 60, 10, 10, 10, 10, 10):
+        await queues.work(other, jobs, 0.4)
+        await slow.finish()
+    assert slow.held < 5
 
 
-async def test_slow_job_after_a_break_earns_a_consumer_with_one_handler_nothing(queues):
+async def test_shorter_second_job_does_not_earn_the_whole_prefetch(queues):
     await queues.start()
-    client = queues.client()
-    await queues.send(range(5))
-    await queues.work(client, 5, 0.3)
-    await queues.send(range(60))
-    await queues.work(client, 1, 0.9)
-    await queues.work(client, 1, 0.3)
-    assert client.held == 2
+    await queues.send(range(100))
+    client, other = queues.client(), queues.client(prefetch=1)
+    for jobs in (5, 2):
+        await queues.work(other, jobs, 0.4)
+        await client.finish()
+    assert client.held == 4
+
+
+async def test_consumer_that_begins_to_gather_gets_its_prefetch_after_one_partial_batch(queues):
+    await queues.start()
+    await queues.send(range(200))
+    client, other = queues.client(), queues.client(prefetch=1)
+    await queues.work(client, 3, 0.1)
+    await queues.work(other, 3, 0.3)
+    await client.finish(client.held)
+    await queues.work(other, 18, 0.3)
+    assert client.held == 50
 
 
 @pytest.mark.parametrize("warm_up", [0, 3])
@@ -140,11 +147,21 @@ async def test_subscribing_again_keeps_what_a_consumer_has_earned(queues, first)
     assert (queues.client().held, queues.client().held) == (50, 2)
 
 
-def test_only_the_latest_connections_are_remembered_and_each_has_its_own_bounds():
-    shares = key_share.FormerShares()
-    for peer in range(key_share.MAX_CONNECTIONS + 1):
-        shares.keep(str(peer), None)
-    assert [shares.take(peer) is None for peer in ("0", "1", "other")] == [False, True, False]
+def test_only_the_latest_bounds_are_remembered():
+    shares = former_shares.FormerShares()
+    for connection in range(former_shares.MAX_SHARES + 1):
+        shares.keep(str(connection), None)
+    assert [shares.take(connection) is None for connection in ("0", "1", "1", "other")] == [False, True, False, False]
+
+
+async def test_bounds_of_former_consumers_count_as_cache_and_are_freed_with_it(queues):
+    await queues.start()
+    live = queues.hub.queue("jobs").live
+    for client in [queues.client() for _ in range(4)]:
+        client.session.close()
+    assert QueueMemory.of(live).cache == 4 * former_shares.SHARE_BYTES
+    live.shrink()
+    assert QueueMemory.of(live).cache == 2 * former_shares.SHARE_BYTES
 
 
 async def test_consumer_with_long_jobs_is_tried_with_its_prefetch_only_once(queues):
@@ -222,6 +239,16 @@ async def test_consumer_that_looks_ahead_earns_its_window(queues):
         await queues.pass_time(0.1)
 
 
+async def test_consumer_that_looks_ahead_earns_its_window_beside_one_that_keeps_settling(queues):
+    await queues.start()
+    await queues.send(range(100))
+    client, other = queues.client(prefetch=5), queues.client(prefetch=1)
+    for jobs in (14, 30, 0, 0):
+        await queues.work(other, jobs, 0.4)
+        assert client.held == 5
+        await client.finish()
+
+
 async def test_consumer_that_settles_out_of_order_has_no_bound(queues):
     await queues.start()
     await queues.send(range(200))
@@ -231,16 +258,19 @@ async def test_consumer_that_settles_out_of_order_has_no_bound(queues):
     assert len(await client.deliveries(51)) == 51
 
 
-def test_handlers_that_finish_in_order_and_apart_earn_their_number():
+@pytest.mark.parametrize(
+    ("first_ends", "spacing"), [((1.0, 1.5), 0.01), ((0.3, 1.0), 0.01), ((0.01, 1.0), 0.0002)], ids=str
+)
+def test_handlers_that_finish_in_order_and_apart_earn_their_number(first_ends, spacing):
     share = KeyShare()
-    ends = [1.0, 1.5]
+    ends = list(first_ends)
     share.note_delivery(1, 0, 0.0)
     for number in range(1, 100):
         now = ends.pop(0)
         share.note_settlement(range(number, number + 1), len(ends) + 1, now)
         while len(ends) < min(share.bound, 40):
             share.note_delivery(number + len(ends) + 1, len(ends), now)
-            ends.append(max(now + 1, ends[-1] + 0.01))
+            ends.append(max(now + 1, ends[-1] + spacing))
     assert len(ends) == 40
 
 

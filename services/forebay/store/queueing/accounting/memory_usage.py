@@ -32,7 +32,7 @@ class QueueMemory(NamedTuple):
     """Estimated bytes in use."""
 
     cache: int = 0
-    """Contents, and the metadata of ready messages."""
+    """Contents, the metadata of ready messages, and the bounds of former consumers."""
     held: int = 0
     publishers: int = 0
     uncommitted: int = 0
@@ -49,8 +49,11 @@ class QueueMemory(NamedTuple):
         # Parked messages, and those on a `Shelf`, have no metadata here.
         held = backing.unacked - queue.core.parked if held_runs or not levels else 0
         keys = 0 if order is None else order.memory_bytes
+        cache = backing.ram_octets + MESSAGE_OVERHEAD * in_memory + RUN_OVERHEAD * sum(level.runs for level in levels)
+        if former_shares := queue.dispatcher.consumers.former_shares:
+            cache += former_shares.memory_bytes
         return cls(
-            backing.ram_octets + MESSAGE_OVERHEAD * in_memory + RUN_OVERHEAD * sum(level.runs for level in levels),
+            cache,
             MESSAGE_OVERHEAD * held + HELD_RUN_OVERHEAD * held_runs + queue.dead_letters.memory_bytes + keys,
             queue.deduplication.memory_bytes,
             queue.core.uncommitted_bytes,

@@ -13,15 +13,19 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from itertools import chain, count
 from math import inf
+from typing import TYPE_CHECKING
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import FailedPreconditionError, ServiceError
 from forebay.runtime.grpc.response_size import receive_limit
 from forebay.store.backing.run import Run
-from forebay.store.queueing.delivery.key_share import FormerShares, KeyShare
+from forebay.store.queueing.delivery.former_shares import FormerShares
 from forebay.store.queueing.delivery.outstanding import OutstandingDeliveries
 from forebay.store.queueing.delivery.shared_prefetch import SharedPrefetch
+
+if TYPE_CHECKING:
+    from forebay.store.queueing.delivery.key_share import KeyShare
 
 MAX_BATCH_MESSAGES = 200
 """Maximum number of messages that a consumer receives before the next one is served."""
@@ -52,6 +56,7 @@ class Consumer:
         "backoff",
         "batch",
         "batch_first",
+        "connection",
         "credit",
         "credit_bytes",
         "deferred",
@@ -103,7 +108,7 @@ class Consumer:
     ) -> None:
         """`peer` identifies the client for display. The other arguments are as in ConsumeStart."""
         self.name = name
-        self.peer = peer
+        self.peer = self.connection = peer
         self.credit = credit
         self.credit_bytes = inf if credit_bytes is None else credit_bytes
         self.prefetch = prefetch or MAX_OUTSTANDING
@@ -256,8 +261,8 @@ class ConsumerSet:
         self._heap: list[tuple[int, int, Consumer]] = []
         """Negated priority and order. An entry that `_able` does not match is outdated."""
         self._order = count()
-        self._shares_keys = False
-        self._former_shares: FormerShares | None = None
+        self.former_shares: FormerShares | None = None
+        """Exists while the queue has an ordering key."""
         self._is_bounded = False
         self._sending: dict[int, dict[Consumer, float]] = {}
         """By priority, the consumers that are about to ask for a batch, with the time since when."""
@@ -299,8 +304,8 @@ class ConsumerSet:
             del self._all[consumer]
             self._sending[consumer.priority].pop(consumer, None)
             self._count_priority(consumer, -1)
-            if self._former_shares and not consumer.knows_its_handlers:
-                self._former_shares.keep(consumer.peer, consumer.share)
+            if self.former_shares and not consumer.knows_its_handlers:
+                self.former_shares.keep(consumer.connection, consumer.share)
         self._set_active(consumer, False)
         if self._yielding in (None, consumer):
             self._activate_next()
@@ -341,13 +346,12 @@ class ConsumerSet:
         """Mark a consumer as waiting for its next batch."""
         if consumer in self._all and consumer not in self._waiting and not consumer.batch:
             self._sending[consumer.priority].pop(consumer, None)
-            self._waiting[consumer] = next(self._order) + (self._shares_keys and LOAD_WEIGHT * consumer.load)
+            self._waiting[consumer] = self._next_place(consumer)
         self.refresh(consumer)
 
     def share_keys(self, shares_keys: bool) -> None:
         """Give the consumers bounds and serve the lowest `load` first, or else the one that has waited longest."""
-        self._shares_keys = shares_keys
-        self._former_shares = FormerShares() if shares_keys else None
+        self.former_shares = FormerShares() if shares_keys else None
         self._is_bounded = False
         for consumer in self._all:
             self._equip(consumer)
@@ -356,8 +360,8 @@ class ConsumerSet:
             self.refresh(consumer)
 
     def _equip(self, consumer: Consumer) -> None:
-        shares = self._former_shares
-        consumer.share = shares.take(consumer.peer) if shares and not consumer.knows_its_handlers else None
+        shares = self.former_shares
+        consumer.share = shares.take(consumer.connection) if shares and not consumer.knows_its_handlers else None
         consumer.is_bounded = self._is_bounded
 
     def set_bounded(self, is_bounded: bool) -> None:
@@ -374,10 +378,13 @@ class ConsumerSet:
         first = next(iter(self._all), None)
         return not (self._single or len(self._priorities) > 1 or (first and first.exclusive))
 
+    def _next_place(self, consumer: Consumer) -> int:
+        return next(self._order) + (LOAD_WEIGHT * consumer.load if self.former_shares else 0)
+
     def _line_up_again(self, consumer: Consumer) -> None:
         """Give a waiting consumer the place that matches its load."""
         self.served(consumer)
-        self._waiting[consumer] = next(self._order) + (self._shares_keys and LOAD_WEIGHT * consumer.load)
+        self._waiting[consumer] = self._next_place(consumer)
         self._drop_outdated()
 
     def refresh(self, consumer: Consumer) -> None:
@@ -386,7 +393,7 @@ class ConsumerSet:
             self._activate_next()
         if consumer not in self._waiting:
             return
-        if self._shares_keys and self._waiting[consumer] // LOAD_WEIGHT != consumer.load:
+        if self.former_shares and self._waiting[consumer] // LOAD_WEIGHT != consumer.load:
             self._line_up_again(consumer)
         if consumer in self._able:
             return
@@ -418,7 +425,7 @@ class ConsumerSet:
 
     def rotate(self, consumer: Consumer) -> None:
         """Let the consumer that `next` has returned wait again, behind the others."""
-        self._waiting[consumer] = order = next(self._order) + (self._shares_keys and LOAD_WEIGHT * consumer.load)
+        self._waiting[consumer] = order = self._next_place(consumer)
         if consumer.capacity:
             self._able[consumer] = order
             heapq.heapreplace(self._heap, (-consumer.priority, order, consumer))
