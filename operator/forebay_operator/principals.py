@@ -1,7 +1,8 @@
 """The DNS names in server and client certificates."""
 
+from forebay.api.access.principals import client_principal, resource_principal
 from forebay.api.v1alpha1 import StoreUser
-from forebay.runtime.security.access import CLIENT_DOMAIN, USER_DOMAIN
+from forebay.runtime.security.access import USER_DOMAIN
 
 OPERATOR = "operator.forebay"
 """The operator's principal."""
@@ -30,7 +31,7 @@ def server_names(workload: str, namespace: str) -> tuple[str, ...]:
 
 def client_names(client: str, namespace: str) -> tuple[str, ...]:
     """Return the principal of a client listed in `spec.clients`."""
-    return (f"{client}.{namespace}{CLIENT_DOMAIN}",)
+    return (client_principal(client, namespace),)
 
 
 def user_name(user: StoreUser) -> str:
@@ -39,10 +40,10 @@ def user_name(user: StoreUser) -> str:
 
 
 def shovel_names(shovel: str, namespace: str) -> tuple[str, ...]:
-    """Return the principal with which a Shovel calls its endpoints. No listed client can have it."""
-    return client_names(f"{shovel}.shovel", namespace)
+    """Return the principal with which a Shovel calls its endpoints."""
+    return (resource_principal("Shovel", shovel, namespace),)
 
 
 def compaction_names(compaction: str, namespace: str) -> tuple[str, ...]:
-    """Return the principal of a Compaction's runs. No listed client can have it, since their names have no dots."""
-    return client_names(f"{compaction}.compaction", namespace)
+    """Return the principal of a Compaction's runs."""
+    return (resource_principal("Compaction", compaction, namespace),)

@@ -3,9 +3,9 @@
 import asyncio
 from collections.abc import Collection
 
+from forebay.api.access.principals import KUBECTL
 from forebay.api.v1alpha1 import ServerTls, Service
 from forebay.api.v1alpha1.workload import CaReference
-from forebay.runtime.security.access import KUBECTL
 from forebay.runtime.security.certificates import AUTHORITIES, Certificates
 from forebay_operator.body import Body, identity_of
 from forebay_operator.certificates import Authority, certificates_in, renewed, secret_problem, with_operator_ca

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 
+from forebay.api.access.expansion import rules_of
 from forebay.api.v1alpha1 import Resource, Service
 from forebay.runtime.security.access import Caller, allows
 from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY
@@ -16,7 +17,7 @@ from forebay_operator.resources.secrets import secret
 
 def check_granted(target: Service, principals: tuple[str, ...], methods: Iterable[str], subject: str) -> None:
     """Raise `ReconcileError` if the target's `spec.access` denies a method. `subject` is the caller, e.g. `the job`."""
-    caller, rules = Caller(principals, secure=True, loopback=False), target.spec.access
+    caller, rules = Caller(principals, secure=True, loopback=False), rules_of(target)
     if denied := [method for method in methods if rules and not any(allows(rule, caller, method) for rule in rules)]:
         needed = f"{{principal: {principals[0]}, methods: [{', '.join(each.partition('/')[2] for each in denied)}]}}"
         raise ReconcileError(

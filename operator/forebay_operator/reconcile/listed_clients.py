@@ -5,10 +5,12 @@ from collections import defaultdict
 from collections.abc import Callable, Collection
 from contextlib import suppress
 
+from forebay.api.access.expansion import with_named_clients
+from forebay.api.access.principals import CLIENTS, KUBECTL
 from forebay.api.model import MAX_LIST_LENGTH
 from forebay.api.narrowing.stated import stated_field
 from forebay.api.v1alpha1 import StoreSpec
-from forebay.runtime.security.access import KUBECTL
+from forebay.api.v1alpha1.metadata import MAX_ACCESS_RULES
 from forebay_operator.body import Body, identity_of
 from forebay_operator.errors import NotFoundError
 from forebay_operator.kube import KubeClient
@@ -73,7 +75,19 @@ def stated_clients(service: Body) -> frozenset[str]:
 
 def with_clients(service: Body, clients: Collection[str]) -> Body:
     """Return a service that also admits these clients, as far as its list stays valid."""
+    service = _without_clients_word(service)
     if not clients:
         return service
     admitted = [*sorted(stated_clients(service)), *sorted(clients)]
     return service | {"spec": service.get("spec", {}) | {"clients": admitted[:MAX_LIST_LENGTH]}}
+
+
+def _without_clients_word(service: Body) -> Body:
+    """Replace `@clients` with the service's own clients, which its pods cannot tell from the other admitted ones."""
+    spec = service.get("spec", {})
+    rules = stated_field(StoreSpec, spec, "access", ())
+    if not any(rule.principal == CLIENTS for rule in rules):
+        return service
+    clients = stated_field(StoreSpec, spec, "clients", ())
+    named = with_named_clients(rules, service["metadata"]["namespace"], clients)
+    return service | {"spec": spec | {"access": [rule.given() for rule in named[:MAX_ACCESS_RULES]]}}

@@ -15,6 +15,7 @@ from forebay.api.v1alpha1 import (
     Peerfeed,
     PolicyTarget,
     Resource,
+    Service,
     Spill,
     Store,
     StorePolicy,
@@ -47,9 +48,21 @@ def unchosen_defaults(manifests: Manifests) -> list[Risk]:
 
 
 def cluster_risks(manifests: Manifests) -> list[Risk]:
-    """Like `unchosen_defaults`, and add what a cluster would expose without authentication."""
+    """Like `unchosen_defaults`, and add what a cluster would expose without authentication, or to its clients."""
     exposed = [Risk(each, violation) for each in manifests.resources for violation in warnings_of(each, EXPOSURES)]
-    return exposed + unchosen_defaults(manifests)
+    return [*exposed, *_access_risks(manifests), *unchosen_defaults(manifests)]
+
+
+def _access_risks(manifests: Manifests) -> Iterator[Risk]:
+    from forebay.hosting.access_warnings import access_warnings  # It loads the protos of all services.
+
+    namespaces: defaultdict[str, list[Service]] = defaultdict(list)
+    for each in manifests.resources:
+        if isinstance(each, Service):
+            namespaces[each.metadata.namespace].append(each)
+    for services in namespaces.values():
+        for service, rule in access_warnings(services):
+            yield from (Risk(service, violation) for violation in warnings_of(service, [rule]))
 
 
 def summarize(risks: Sequence[Risk], lister: str = "forebay validate") -> list[str]:

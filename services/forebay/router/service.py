@@ -6,7 +6,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from forebay.api.v1alpha1 import Router
+from forebay.api.v1alpha1 import AccessRule, Router
 from forebay.protocols.router.skal import ALARM_BLOCK_LIMIT, ALARM_RECIPIENT_STALLED
 from forebay.router.configuration import RouterEnvironment, Selection, select
 from forebay.router.links.settings import LinksSettings
@@ -57,6 +57,8 @@ class RouterService(SpillingService[Router, Selection]):
     ) -> None:
         super().__init__(identity, directory, clock)
         self._environment = environment
+        replicas = environment.server_name
+        self._replica_rules = [AccessRule(principal=replicas, methods=(f"{SERVICE}/Link",))] if replicas else []
         self._servicer = RouterServicer()
         self._links: LinksSettings = LinksSettings()
         self._spill = SpillBinding(self.name, directory, label=describe_owner, resource=identity[1])
@@ -157,10 +159,15 @@ class RouterService(SpillingService[Router, Selection]):
             tls=environment.tls,
             udp_listen=listen,
             key=key,
-            access=domain_rules(spec),
+            access=domain_rules(spec, environment.server_name),
             retry=retry_settings(spec.retry),
             server_name=environment.server_name,
         )
+
+    def access(self) -> Sequence[AccessRule]:
+        """Return the Router's access rules, extended so that its pods may link to each other."""
+        rules = super().access()
+        return (*rules, *self._replica_rules) if rules else rules
 
     def quiesce(self) -> None:
         """End all streams, so that processes fail over to other routers."""

@@ -41,9 +41,10 @@ def retry_settings(retry: LinkRetry) -> RetrySettings:
     return RetrySettings(attempts=retry.attempts, interval=retry.interval.total_seconds())
 
 
-def domain_rules(spec: RouterSpec) -> Sequence[DomainRule]:
-    """Convert `spec.domains`."""
-    return tuple(DomainRule(rule.domain, rule.principals) for rule in spec.domains)
+def domain_rules(spec: RouterSpec, replicas: str = "") -> Sequence[DomainRule]:
+    """Convert `spec.domains`, and admit the Router's own pods, whose certificate has the name `replicas`."""
+    rules = tuple(DomainRule(rule.domain, rule.principals) for rule in spec.domains)
+    return (*rules, DomainRule(spec.domain, (replicas,))) if rules and replicas else rules
 
 
 def link_settings(link: RouterLink, aliases: Mapping[str, str]) -> LinkSettings:

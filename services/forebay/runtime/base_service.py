@@ -9,6 +9,7 @@ from typing import Any, Generic, TypeVar, cast
 import structlog
 
 from forebay.api import ParsedManifest
+from forebay.api.access.expansion import expanded
 from forebay.api.kinds import parent_field
 from forebay.api.manifests import identify
 from forebay.api.model import Model
@@ -107,7 +108,7 @@ class BaseService(ResourceService, Generic[R, S]):
         self._applied: R | None = None
         """The last valid resource. Set by `_configure`."""
         self._access: Sequence[AccessRule] = ()
-        """The last valid access rules, less what later ones have taken away."""
+        """The last valid access rules, expanded, less what later ones have taken away."""
         self._clients: Sequence[str] | None = None
         """Likewise `spec.clients`; None outside Kubernetes, where nobody issues certificates for them."""
 
@@ -122,12 +123,14 @@ class BaseService(ResourceService, Generic[R, S]):
         resource = selection.resource
         if resource is None:
             spec = _stated_spec(document, self.resource)
-            stated = stated_field(_spec_model(self.kind), spec, "access", self._access)
-            self._access = common_access(self._access, stated)
             if self._applied is not None:
                 resource = narrowed_service(self._applied, spec)
+            model = _spec_model(self.kind)
+            rules = stated_field(model, spec, "access", self._access)
+            clients = stated_field(model, spec, "clients", resource.spec.clients if resource else ())
+            self._access = common_access(self._access, self._expanded(rules, clients, document))
         else:
-            self._access = resource.spec.access
+            self._access = self._expanded(resource.spec.access, resource.spec.clients, document)
         if resource is not None:
             self._clients = resource.spec.clients if document.from_kubernetes else None
         self._apply_users(selection)
@@ -147,6 +150,13 @@ class BaseService(ResourceService, Generic[R, S]):
     def access(self) -> Sequence[AccessRule]:
         """Return the access rules in effect."""
         return self._access
+
+    def _expanded(
+        self, rules: Sequence[AccessRule], clients: Sequence[str], document: ConfigDocument
+    ) -> Sequence[AccessRule]:
+        # In Kubernetes, `clients` includes those of other services, so the operator replaces `@clients`. If the word
+        # arrives nevertheless, the operator is of an older release, and it must admit nobody.
+        return expanded(rules, self.kind, self._identity[0], () if document.from_kubernetes else clients)
 
     def is_unlisted_client(self, principal: str) -> bool:
         """See `Service`."""

@@ -14,6 +14,7 @@ import grpc
 import structlog
 from prometheus_client.metrics_core import GaugeMetricFamily, Metric
 
+from forebay.api.access.expansion import rules_of
 from forebay.api.queue_settings import NEEDING_UPGRADED_PODS, describe_older_pods
 from forebay.api.v1alpha1 import AccessRule, Store, StoreSpec
 from forebay.backup.export import BackupSource
@@ -202,7 +203,7 @@ class StoreService(BaseService[Store, Selection]):
 
     def _read_users(self, selection: Selection) -> Users:
         """Return the users of a selection, and add their violations to its results."""
-        rules = selection.resource.spec.access if selection.resource else self._access
+        rules = rules_of(selection.resource) if selection.resource else self._access
         check = partial(self._callers.check_certificate, rules)
         users = self._authenticator.users.updated(selection.document, self._identity, check)
         selection.results = with_violations(selection.results, "StoreUser", self._identity[0], users.violations)

@@ -159,6 +159,23 @@ async def test_access_check_admits_a_client_only_while_a_service_lists_it(read, 
         assert read("access", "st/main", "-n", namespace.name, "--check", principal, "Consume").status == status
 
 
+async def test_clients_command_with_all_and_the_access_check_agree_on_roles(read, namespace):
+    access = [{"principal": "@clients", "methods": ["role/sender"]}]
+    await namespace.resource("Store", "main", spec={"clients": ["till"], "access": access})
+    await namespace.resource("Router", "chat", spec={"clients": ["bot"]})
+    options = "-n", namespace.name
+    found = read("clients", "store/main", "--all", *options, "-o", "json").json()
+    assert {each["name"]: each["access"] for each in found} == {
+        "till": "role/sender",
+        "operator": "configuration and status",
+    }
+    assert "till client of Store/main every method" in " ".join(
+        read("clients", "rt/chat", "--all", *options).out.split()
+    )
+    for caller, status in (("till", 0), (f"bot.{namespace.name}.client.forebay", 1)):
+        assert read("access", "store/main", *options, "--check", caller, "Publish").status == status
+
+
 async def test_access_command_reports_an_empty_rule_list_as_open(read, namespace):
     await namespace.resource("Outfeed", "hub", spec={"spillRef": {"name": "main"}})
     assert "may call every method" in read("access", "hub", "-n", namespace.name).out

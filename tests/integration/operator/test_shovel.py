@@ -20,8 +20,8 @@ async def test_shovel_moves_messages_once_the_destination_grants_access(cluster)
         return (await cluster.condition("Shovel", "sales"))["reason"] == "AccessDenied"
 
     await eventually(is_denied, every=0.2)
-    granted = {"principal": f"sales.shovel.{cluster.namespace}.client.forebay", "methods": ["Publish"]}
-    await cluster.edit("Store", "office", access=[*rules, granted])
+    for store in ("branch", "office"):
+        await cluster.edit("Store", store, access=[{"principal": "@forebay"}])
     await cluster.until_ready(within=240)
     async with cluster.store("branch") as channel:
         request = pb.PublishRequest(messages=[pb.Message(address="sales.north", body=b"\x00\xff")])

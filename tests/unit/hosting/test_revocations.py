@@ -5,8 +5,8 @@ import json
 import pytest
 
 from forebay.api import read_files, read_objects
+from forebay.api.access.principals import NOBODY
 from forebay.api.manifests import read_object
-from forebay.api.narrowing.services import NOBODY
 from forebay.api.password_file import parse_password_file
 from forebay.api.v1alpha1.store_grant import Grant
 from forebay.hosting.documents import build_document
@@ -14,6 +14,7 @@ from forebay.hosting.revocations import read_stated
 from forebay.runtime.config.narrowing import narrowed
 
 NETWORKS = ["10.0.0.0/8", "192.0.2.0/24"]
+STORE_SERVICE = "forebay.store.v1.StoreService"
 
 
 def manifest(kind, name, **spec):
@@ -126,6 +127,11 @@ def grant(names, read=()):
         ("Store", "access", [rule("*.x", "Get*")], [rule("a.x", "GetQueue", "Purge")], [rule("a.x", "GetQueue")]),
         ("Store", "access", [rule("?")], [rule("*")], [rule("?")]),
         ("Store", "access", [rule("a")], [rule("b")], [{"principal": NOBODY}]),
+        ("Store", "access", [rule("a", "Get")], [rule("a", "role/receiver")], [rule("a", f"{STORE_SERVICE}/Get")]),
+        ("Store", "access", [rule("a", "role/sender")], [rule("a", "Send")], [rule("a", f"{STORE_SERVICE}/Send")]),
+        ("Store", "access", [rule("a", "r*")], [rule("a", "role/sender")], [{"principal": NOBODY}]),
+        ("Store", "access", [rule("*y")], [rule("@clients")], [{"principal": NOBODY}]),
+        ("Store", "access", [rule("@forebay")], [rule("*"), rule("a")], [rule("@forebay")]),
         ("Store", "clients", ["a", "b"], ["b", "c"], ["b"]),
         ("Store", "grants", grant(["a.*"]), grant(["a.b", "c"], ["a.c", "d"]), grant(["a.b"], ["a.c"])),
         (

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:c871bcac2b35639689f1a31d625b717042dc1cd657de126386c4adcdf62cbab5
+    forebay.dev/checksum: sha256:528058c097ff4a52d00676eec5f31787f165dc5760c24548cea04e237f4c3ff8
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2587,14 +2587,16 @@ spec:
                   properties:
                     principal:
                       description: Name or glob matched against the DNS and URI subject alternative names of the caller's
-                        certificate.
+                        certificate. `@clients` stands for the service's own `clients`, and `@forebay` for the kubectl plugin
+                        and the namespace's Shovels, Compactions and ScheduledBackups.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00-\\x20\\x7f]+$")
                         message: expected a name or glob, e.g. *.feeds.example
                     methods:
-                      description: 'Allowed methods, as names or globs: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.'
+                      description: 'Allowed methods, as names or globs: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.
+                        `role/sender`, `role/receiver` and `role/viewer` stand for the methods that such a client needs.'
                       type: array
                       items:
                         type: string

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:23e94c392c53289481df77a3be0c4068eeeb965aa8ab9705c717cdf87c6b90c1
+    forebay.dev/checksum: sha256:e9e1f2db55f8ce417229dc190912ff8e25353bf2cb2508db08605d0ef05b2281
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2590,14 +2590,16 @@ spec:
                   properties:
                     principal:
                       description: Name or glob matched against the DNS and URI subject alternative names of the caller's
-                        certificate.
+                        certificate. `@clients` stands for the service's own `clients`, and `@forebay` for the kubectl plugin
+                        and the namespace's Shovels, Compactions and ScheduledBackups.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00-\\x20\\x7f]+$")
                         message: expected a name or glob, e.g. *.feeds.example
                     methods:
-                      description: 'Allowed methods, as names or globs: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.'
+                      description: 'Allowed methods, as names or globs: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.
+                        `role/sender`, `role/receiver` and `role/viewer` stand for the methods that such a client needs.'
                       type: array
                       items:
                         type: string

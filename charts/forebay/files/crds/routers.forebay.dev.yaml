@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:9f546c8b0a5ba2b65f1dfe181c8443c668cc3dda8956c181975e01d5421b21aa
+    forebay.dev/checksum: sha256:f592bd4c878d87b94f533197b810ff0388c38a6d0e4b724014011abe81f35933
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1753,7 +1753,8 @@ spec:
                 x-kubernetes-list-type: atomic
               domains:
                 description: Rules that restrict which routers can link to this one, by domain, including its own. If empty,
-                  any router with a valid certificate can link. A change also closes the links that it no longer admits.
+                  any router with a valid certificate can link. A change also closes the links that it no longer admits. The
+                  Router's own pods need no rule.
                 type: array
                 items:
                   type: object
@@ -1785,23 +1786,25 @@ spec:
                 maxItems: 200
                 x-kubernetes-list-type: atomic
               access:
-                description: Authorization rules for gRPC calls over TLS. Processes need `Attach` and routers need `Link`.
-                  Other clients need `Send`, `Request` or `Subscribe`. If empty, any client with a trusted certificate can
-                  call every method except `Apply` and `Plan`, which only the operator can call.
+                description: Authorization rules for gRPC calls over TLS. Processes need `Attach`, and other Routers need
+                  `Link`. Other clients need `Send`, `Request` or `Subscribe`. If empty, any client with a trusted certificate
+                  can call every method except `Apply` and `Plan`, which only the operator can call.
                 type: array
                 items:
                   type: object
                   properties:
                     principal:
                       description: Name or glob matched against the DNS and URI subject alternative names of the caller's
-                        certificate.
+                        certificate. `@clients` stands for the service's own `clients`, and `@forebay` for the kubectl plugin
+                        and the namespace's Shovels, Compactions and ScheduledBackups.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00-\\x20\\x7f]+$")
                         message: expected a name or glob, e.g. *.feeds.example
                     methods:
-                      description: 'Allowed methods, as names or globs: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.'
+                      description: 'Allowed methods, as names or globs: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.
+                        `role/sender`, `role/receiver` and `role/viewer` stand for the methods that such a client needs.'
                       type: array
                       items:
                         type: string

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:8532c35b40c248cf16929b26ed8e7b1840c0fe9e15f1e4e21af42937923da020
+    forebay.dev/checksum: sha256:bca9a90495d49d30576c6afa6c83f8c9c46662f52b497cdf41419c87395622d0
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1875,14 +1875,16 @@ spec:
                   properties:
                     principal:
                       description: Name or glob matched against the DNS and URI subject alternative names of the caller's
-                        certificate.
+                        certificate. `@clients` stands for the service's own `clients`, and `@forebay` for the kubectl plugin
+                        and the namespace's Shovels, Compactions and ScheduledBackups.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00-\\x20\\x7f]+$")
                         message: expected a name or glob, e.g. *.feeds.example
                     methods:
-                      description: 'Allowed methods, as names or globs: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.'
+                      description: 'Allowed methods, as names or globs: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.
+                        `role/sender`, `role/receiver` and `role/viewer` stand for the methods that such a client needs.'
                       type: array
                       items:
                         type: string

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:c6e71d7d073207edc7542c2746767161d6af5e3370099a69e9ea31ac3b70aa70
+    forebay.dev/checksum: sha256:bb736202b7ba77143592b4664b6130aea8a7ee32ed847102dacd50a0dd698dcc
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2409,14 +2409,16 @@ spec:
                   properties:
                     principal:
                       description: Name or glob matched against the DNS and URI subject alternative names of the caller's
-                        certificate.
+                        certificate. `@clients` stands for the service's own `clients`, and `@forebay` for the kubectl plugin
+                        and the namespace's Shovels, Compactions and ScheduledBackups.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00-\\x20\\x7f]+$")
                         message: expected a name or glob, e.g. *.feeds.example
                     methods:
-                      description: 'Allowed methods, as names or globs: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.'
+                      description: 'Allowed methods, as names or globs: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.
+                        `role/sender`, `role/receiver` and `role/viewer` stand for the methods that such a client needs.'
                       type: array
                       items:
                         type: string

@@ -5,10 +5,13 @@ from contextlib import suppress
 from fnmatch import fnmatchcase
 from typing import Any, TypeVar
 
+from forebay.api.access.expansion import ADMIT_NOBODY, expanded, rules_of
+from forebay.api.access.methods import forms
+from forebay.api.access.principals import NOBODY
 from forebay.api.model import Model
 from forebay.api.narrowing.nntp_listener import with_stated_listener_rules
 from forebay.api.narrowing.stated import stated_field
-from forebay.api.v1alpha1 import AccessRule, Outfeed, Resource
+from forebay.api.v1alpha1 import AccessRule, Outfeed, Resource, Service
 from forebay.api.v1alpha1.announcer import MAX_INFO_HASHES, TorrentList, TorrentListMode
 from forebay.api.v1alpha1.metadata import MAX_ACCESS_RULES
 from forebay.api.v1alpha1.router import MAX_NAMES, MAX_RULES, DomainAccess, NameAccess
@@ -16,9 +19,6 @@ from forebay.api.v1alpha1.store_grant import MAX_GRANTS, MAX_PATTERNS, Grant, co
 
 R = TypeVar("R", bound=Resource)
 M = TypeVar("M", bound=Model)
-
-NOBODY = "nobody.invalid"
-"""Stands in the only rule of a list that admits nobody, because an empty list would admit everybody."""
 
 
 def narrowed_service(previous: R, spec: Any) -> R:
@@ -30,8 +30,22 @@ def narrowed_service(previous: R, spec: Any) -> R:
         stated = stated_grants(spec, before) if name == "grants" else stated_field(model, spec, name, before)
         if stated != before and (common := _FIELDS[name](before, stated)) != before:
             changes[name] = common
+    if isinstance(previous, Service) and (access := _narrowed_access(previous, spec)) is not None:
+        changes["access"] = access
     service = previous.model_copy(update={"spec": previous.spec.model_copy(update=changes)}) if changes else previous
     return with_stated_listener_rules(service, spec) if isinstance(service, Outfeed) else service  # type: ignore[return-value]
+
+
+def _narrowed_access(previous: Service, spec: Any) -> tuple[AccessRule, ...] | None:
+    """Return the rules that remain, or None if the spec takes nothing away."""
+    model = type(previous.spec)
+    rules = stated_field(model, spec, "access", previous.spec.access)
+    if rules == previous.spec.access:
+        return None
+    clients = stated_field(model, spec, "clients", previous.spec.clients)
+    before = rules_of(previous)
+    common = common_access(before, expanded(rules, previous.kind, previous.metadata.namespace, clients))
+    return None if common == before else common
 
 
 def stated_grants(spec: Any, previous: Sequence[Grant] = ()) -> tuple[Grant, ...]:
@@ -47,8 +61,8 @@ def stated_grants(spec: Any, previous: Sequence[Grant] = ()) -> tuple[Grant, ...
 
 
 def common_access(previous: Sequence[AccessRule], stated: Sequence[AccessRule]) -> tuple[AccessRule, ...]:
-    """Return the rules for the calls that both lists allow."""
-    rules = _common_rules(previous, stated, "principal", "methods", MAX_ACCESS_RULES, AccessRule(principal=NOBODY))
+    """Return the rules for the calls that both expanded lists allow."""
+    rules = _common_rules(previous, stated, "principal", "methods", MAX_ACCESS_RULES, *ADMIT_NOBODY)
     return rules[:MAX_ACCESS_RULES]
 
 
@@ -68,12 +82,13 @@ def _common_rules(
     """Intersect rules that each have one glob in the attribute `subject`, and several in `objects`."""
     if not (previous and stated) or tuple(previous) == (nobody,):
         return tuple(previous or stated)
+    includes = _method_includes if objects == "methods" else _glob_includes
     rules: list[M] = []
     for old in previous:
         parts = []
         for new in stated:
             subjects = _common([getattr(old, subject)], [getattr(new, subject)], _glob_includes)
-            if subjects and (globs := _common(getattr(old, objects), getattr(new, objects), _glob_includes)):
+            if subjects and (globs := _common(getattr(old, objects), getattr(new, objects), includes)):
                 parts.append(old.model_copy(update={subject: subjects[0], objects: globs[:max_objects]}))
         rules += [old] if old in parts else parts
     return tuple(dict.fromkeys(rules)) or (nobody,)
@@ -85,6 +100,12 @@ def _glob_includes(wide: str, narrow: str) -> bool:
         return True
     is_comparable = set(narrow).isdisjoint("*?[") or (set(wide).isdisjoint("?[") and "[" not in narrow)
     return is_comparable and fnmatchcase(narrow, wide)
+
+
+def _method_includes(wide: str, narrow: str) -> bool:
+    """Like `_glob_includes`, but the name of a method also lies within the globs for its shorter forms."""
+    is_name = set(narrow).isdisjoint("*?") and "/" in narrow
+    return any(_glob_includes(wide, form) for form in (forms(narrow) if is_name else (narrow,)))
 
 
 def _common(previous: Iterable[str], stated: Sequence[str], includes: Callable[[str, str], bool]) -> tuple[str, ...]:
@@ -132,7 +153,6 @@ def _common_grant(previous: Grant, stated: Grant) -> Grant:
 
 
 _FIELDS: dict[str, Callable[[Any, Any], Any]] = {
-    "access": common_access,
     "clients": _common_clients,
     "names": _common_names,
     "domains": _common_domains,

@@ -147,9 +147,16 @@ class AccessRule(Model):
     """A rule that allows a principal to call gRPC methods."""
 
     principal: Annotated[str, Text(WORD, "a name or glob, e.g. *.feeds.example")]
-    """Name or glob matched against the DNS and URI subject alternative names of the caller's certificate."""
+    """Name or glob matched against the DNS and URI subject alternative names of the caller's certificate.
+
+    `@clients` stands for the service's own `clients`, and `@forebay` for the kubectl plugin and the namespace's
+    Shovels, Compactions and ScheduledBackups.
+    """
     methods: Annotated[Items[Method], Field(min_length=1, max_length=MAX_ACCESS_RULES)] = ("*",)
-    """Allowed methods, as names or globs: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`."""
+    """Allowed methods, as names or globs: `Offer`, `OutfeedService/*` or `forebay.outfeed.v1.OutfeedService/Offer`.
+
+    `role/sender`, `role/receiver` and `role/viewer` stand for the methods that such a client needs.
+    """
 
 
 class Resource(Model):

@@ -236,9 +236,10 @@ class RouterSpec(ServiceSpec):
     """Rules that restrict which routers can link to this one, by domain, including its own.
 
     If empty, any router with a valid certificate can link. A change also closes the links that it no longer admits.
+    The Router's own pods need no rule.
     """
     access: Access = ()
-    """Authorization rules for gRPC calls over TLS. Processes need `Attach` and routers need `Link`.
+    """Authorization rules for gRPC calls over TLS. Processes need `Attach`, and other Routers need `Link`.
 
     Other clients need `Send`, `Request` or `Subscribe`. If empty, any client with a trusted certificate can call every
     method except `Apply` and `Plan`, which only the operator can call.

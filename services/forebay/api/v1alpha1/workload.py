@@ -3,13 +3,27 @@
 from enum import StrEnum
 from functools import partial
 from ipaddress import ip_network
-from typing import Annotated, ClassVar
+from typing import Annotated, ClassVar, Self
 
 from annotated_types import MaxLen, MinLen
+from pydantic import model_validator
+from pydantic_core import PydanticCustomError
 
+from forebay.api.access.principals import CLIENTS
 from forebay.api.model import Items, Model
-from forebay.api.rules import AllowedWhen, ClusterRule, ConflictsWith, Distinct, ExactlyOne, NotAbove, Rule, Transition
-from forebay.api.v1alpha1.metadata import IPV4, IPV6, WORD, DataKey, Name
+from forebay.api.rules import (
+    AllowedWhen,
+    ClusterRule,
+    ConflictsWith,
+    Distinct,
+    ExactlyOne,
+    NotAbove,
+    Rule,
+    Transition,
+    error_context,
+    get_field,
+)
+from forebay.api.v1alpha1.metadata import IPV4, IPV6, MAX_ACCESS_RULES, WORD, DataKey, Name
 from forebay.api.v1alpha1.scheduling import Affinity, Labels, Toleration, TopologySpreadConstraint
 from forebay.api.values import LABEL_KEY, Cpu, Integer, IpText, Size, StringMap, Text
 
@@ -204,3 +218,14 @@ class ServiceSpec(Model):
     """Metadata, placement and identity of the pods in a cluster. A change restarts them."""
     service: ServiceOptions | None = None
     """Settings of the Kubernetes Service that exposes the gRPC and health ports."""
+
+    @model_validator(mode="after")
+    def check_rule_count(self) -> Self:
+        """Raise a validation error if the rules would exceed their limit once `@clients` is replaced."""
+        clients = len(get_field(self, "clients"))
+        count = sum(clients if rule.principal == CLIENTS else 1 for rule in get_field(self, "access"))
+        if count > MAX_ACCESS_RULES:
+            problem = f"has {count:,} rules, because {CLIENTS} counts once for each client"
+            remedy = f"use at most {MAX_ACCESS_RULES}, for example with a glob for the principal"
+            raise PydanticCustomError("rules", "{text}", error_context([("access", f"{problem}; {remedy}")]))
+        return self

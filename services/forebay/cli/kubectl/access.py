@@ -1,39 +1,25 @@
 """Shows and evaluates a service's authorization rules, using the service's own authorizer."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
+from forebay.api.access.expansion import expanded, rules_of
+from forebay.api.access.methods import forms
+from forebay.api.access.principals import client_principal
 from forebay.api.v1alpha1 import AccessRule, Service
-from forebay.backup.archive import BACKUP_KINDS
 from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.kubectl.cluster import PLURALS, SERVICES, resolve_service, suggest
-from forebay.cli.kubectl.credentials import client_names, client_principal
+from forebay.cli.kubectl.credentials import client_names
 from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
-from forebay.pb.announcer.v1 import announcer_pb2
-from forebay.pb.backup.v1 import backup_pb2
-from forebay.pb.conduit.v1 import conduit_pb2
-from forebay.pb.config.v1 import config_pb2
-from forebay.pb.lifecycle.v1 import lifecycle_pb2
-from forebay.pb.outfeed.v1 import outfeed_pb2
-from forebay.pb.router.v1 import router_pb2
-from forebay.pb.shovel.v1 import shovel_pb2
+from forebay.hosting.service_methods import service_methods
 from forebay.pb.store.v1 import store_pb2
 from forebay.runtime import PermissionDeniedError
 from forebay.runtime.security.access import Authorizer, Caller, is_unlisted_client
 
-FILES = {
-    "Outfeed": outfeed_pb2.DESCRIPTOR,
-    "Store": store_pb2.DESCRIPTOR,
-    "Announcer": announcer_pb2.DESCRIPTOR,
-    "Router": router_pb2.DESCRIPTOR,
-    "ConduitNode": conduit_pb2.DESCRIPTOR,
-    "Shovel": shovel_pb2.DESCRIPTOR,
-}
-"""The proto file that defines the methods of each service kind."""
 OTHER_CLIENT_NOTE = "Note: another service lists this client. If this service has removed it, it is refused here."
 OPERATOR = "operator.forebay"
 """The name in the operator's certificate."""
@@ -46,9 +32,9 @@ class Grant(NamedTuple):
     """One authorization rule."""
 
     principal: str
-    """A name or a glob of names."""
+    """A name, a glob of names, or a reserved word."""
     methods: tuple[str, ...]
-    """Methods or globs of methods."""
+    """Methods, globs of methods, or roles."""
     clients: tuple[str, ...]
     """The service's clients that the rule matches."""
 
@@ -74,7 +60,8 @@ def matching_clients(rule: AccessRule, service: Service) -> tuple[str, ...]:
     """Return the clients whose principal matches a rule."""
     namespace = service.metadata.namespace
     names = {client: client_principal(client, namespace) for client in client_names(service)}
-    return tuple(client for client, principal in names.items() if fnmatchcase(principal, rule.principal))
+    globs = [each.principal for each in expanded([rule], service.kind, namespace, service.spec.clients)]
+    return tuple(client for client, name in names.items() if any(fnmatchcase(name, glob) for glob in globs))
 
 
 def check_access(kubectl: Kubectl, reference: str, caller: str, method: str, output: Output) -> None:
@@ -86,7 +73,7 @@ def check_access(kubectl: Kubectl, reference: str, caller: str, method: str, out
     if is_unlisted and is_listed_elsewhere(kubectl, principal.partition(".")[0]):
         is_unlisted = False
         echo(OTHER_CLIENT_NOTE, err=True)
-    denial = denial_reason(service.spec.access, principal, full, is_unlisted=is_unlisted)
+    denial = denial_reason(rules_of(service), principal, full, is_unlisted=is_unlisted)
     if output is Output.JSON:
         print_json({"principal": principal, "method": full, "allowed": not denial, "reason": denial})
     elif not denial:
@@ -119,22 +106,8 @@ def full_method(kind: str, text: str) -> str:
 
     Raises `InputError` if the service kind has no such method.
     """
-    known = {form: method for method in methods(kind) for form in forms(method)}
+    known = {form: method for method in service_methods(kind) for form in forms(method)}
     if text not in known:
-        names = [method.rpartition("/")[2] for method in methods(kind)]
+        names = [method.rpartition("/")[2] for method in service_methods(kind)]
         raise InputError(f"{kind} has no method {text}", suggest(text, names))
     return known[text]
-
-
-def methods(kind: str) -> Iterator[str]:
-    """Yield the full names of all methods of a service kind."""
-    storage = [backup_pb2.DESCRIPTOR, lifecycle_pb2.DESCRIPTOR] if kind in BACKUP_KINDS else []
-    for file in (FILES[kind], config_pb2.DESCRIPTOR, *storage):
-        for service in file.services_by_name.values():
-            yield from (f"{service.full_name}/{method.name}" for method in service.methods)
-
-
-def forms(method: str) -> tuple[str, str, str]:
-    """Return a method's full name, `Service/Method` and `Method`."""
-    service, _, name = method.rpartition("/")
-    return method, f"{service.rpartition('.')[2]}/{name}", name

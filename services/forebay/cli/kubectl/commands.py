@@ -64,6 +64,9 @@ def clients(
             "--save", metavar="CLIENT DIR", help="Save a client's tls.crt, tls.key and ca.crt in a directory."
         ),
     ] = None,
+    everybody: Annotated[
+        bool, typer.Option("--all", help="List everybody who can call the service, and what they may call.")
+    ] = False,
     *,
     kubectl: Kubectl,
     output: OutputOption = Output.TABLE,
@@ -73,10 +76,15 @@ def clients(
     The names come from `spec.clients`; `kubectl` is always included. Pass a directory written by --save to the `--tls`
     option of `forebay`. Only you can read its files.
     """
+    from forebay.cli.kubectl.callers import show_callers
     from forebay.cli.kubectl.clients import save_client, show_clients
 
+    if save and everybody:
+        raise InputError("--all cannot be used with --save", "Remove one of them.")
     if save:
         save_client(kubectl, service, *save)
+    elif everybody:
+        show_callers(kubectl, service, output)
     else:
         show_clients(kubectl, service, output)
 

@@ -4,10 +4,11 @@ import asyncio
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import asynccontextmanager
 
+from forebay.api.access.principals import client_principal
 from forebay.cli.async_runner import run_loop
 from forebay.cli.errors import CliError
 from forebay.cli.kubectl.cluster import SERVICES, get_service, inventory
-from forebay.cli.kubectl.credentials import client_principal, private_directory
+from forebay.cli.kubectl.credentials import private_directory
 from forebay.cli.kubectl.kubectl import LOOPBACK, Kubectl
 from forebay.cli.kubectl.objects import FALSE, TRUE
 from forebay.cli.kubectl.port_forward import tunnel

@@ -8,30 +8,24 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
+from forebay.api.access.principals import KUBECTL
 from forebay.api.v1alpha1 import Service
 from forebay.cli.kubectl.cluster import not_found
 from forebay.cli.kubectl.errors import KubectlError
 from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import Object
 
-OWN_CLIENT = "kubectl"
-"""The client that the operator creates for this plugin on every service."""
 FILES = ("tls.crt", "tls.key", "ca.crt")
 
 
 def client_names(service: Service) -> list[str]:
     """Return the names of a service's clients."""
-    return sorted({OWN_CLIENT, *service.spec.clients})
+    return sorted({KUBECTL, *service.spec.clients})
 
 
 def secret_name(service: Service, client: str) -> str:
     """Return the name of the Secret that holds a client's certificate."""
     return f"{service.metadata.name}-{service.kind.lower()}-client-{client}"
-
-
-def client_principal(client: str, namespace: str) -> str:
-    """Return the principal in a client's certificate."""
-    return f"{client}.{namespace}.client.forebay"
 
 
 def certificate_files(kubectl: Kubectl, service: Service, client: str) -> dict[str, bytes]:

@@ -13,6 +13,7 @@ from functools import partial
 from pathlib import Path
 from secrets import token_hex
 
+from forebay.api.access.principals import KUBECTL
 from forebay.api.pods.builder import TEMPORARY, build_pod
 from forebay.api.pods.container import ContainerSpec, Port
 from forebay.api.pods.defaults import ANNOTATION, default_base
@@ -21,7 +22,7 @@ from forebay.cli.errors import CliError, InputError, UnreachableError
 from forebay.cli.kubectl import relay_server
 from forebay.cli.kubectl.background_tunnel import BackgroundTunnel
 from forebay.cli.kubectl.cluster import PLURALS, suggest
-from forebay.cli.kubectl.credentials import OWN_CLIENT, secret_files
+from forebay.cli.kubectl.credentials import secret_files
 from forebay.cli.kubectl.errors import ForbiddenError, KubectlError
 from forebay.cli.kubectl.kubectl import LOOPBACK, REQUEST_TIMEOUT, Body, Kubectl
 from forebay.cli.kubectl.objects import NAME, Object, Resource
@@ -75,7 +76,7 @@ def choose_user(users: Sequence[Resource], client: str) -> Resource:
         raise InputError(problem, "Create one without certificateName and devices.")
     if client in usable:
         return usable[client]
-    if client != OWN_CLIENT:
+    if client != KUBECTL:
         problem = f"Store {stores[0]} has no StoreUser {client} with a certificate in this namespace"
         raise InputError(problem, suggest(client, sorted(usable)))
     if len(usable) > 1:

@@ -5,6 +5,8 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING
 
+from forebay.api.access.methods import matches_method
+from forebay.api.access.principals import CLIENT_DOMAIN, KUBECTL
 from forebay.runtime.errors import PermissionDeniedError, UnauthenticatedError
 
 if TYPE_CHECKING:  # clients import this module, and building the models takes half a second
@@ -18,10 +20,6 @@ OPERATOR_ONLY = (APPLY, f"{CONFIG}/Plan")
 """Plan is restricted too: it reveals whether a guessed Secret value is the configured one."""
 USER_DOMAIN = ".user.forebay"
 """Ends the names that the operator issues to StoreUsers, also of other namespaces. No rule admits them."""
-CLIENT_DOMAIN = ".client.forebay"
-"""Ends the names that the operator issues to clients."""
-KUBECTL = "kubectl"
-"""The client that every service has, for the kubectl plugin."""
 
 
 @dataclass(frozen=True)
@@ -48,20 +46,13 @@ def is_unlisted_client(principal: str, namespace: str, clients: Collection[str])
 
 
 def allows(rule: "AccessRule", caller: Caller, method: str) -> bool:
-    """Return whether a rule allows the caller to call `method`, given as `package.Service/Method`."""
-    return covers(rule, method) and applies_to(rule, caller)
+    """Return whether an expanded rule allows the caller to call `method`, given as `package.Service/Method`."""
+    return applies_to(rule, caller) and matches_method(rule.methods, method)
 
 
 def applies_to(rule: "AccessRule", caller: Caller) -> bool:
     """Return whether a rule's principal matches the caller."""
     return any(fnmatchcase(name, rule.principal) for name in caller.names or ("",))
-
-
-def covers(rule: "AccessRule", method: str) -> bool:
-    """Return whether one of a rule's globs matches the method's full name or one of its short forms."""
-    service, _, name = method.rpartition("/")
-    forms = (method, f"{service.rpartition('.')[2]}/{name}", name)
-    return any(fnmatchcase(form, pattern) for pattern in rule.methods for form in forms)
 
 
 class Authorizer:

@@ -52,6 +52,11 @@ def test_store_access_rules_are_matched_against_its_clients():
     assert [(each.clients, each.methods) for each in found] == [(("till",), ("Publish",))]
 
 
+def test_reserved_words_are_matched_against_the_clients():
+    found = grants(store_model(clients=["till"], access=[{"principal": "@forebay"}, {"principal": "@clients"}]))
+    assert [each.clients for each in found] == [("kubectl",), ("till",)]
+
+
 def test_method_names_of_the_config_service_are_resolved():
     assert full_method("Outfeed", "Apply") == APPLY
 

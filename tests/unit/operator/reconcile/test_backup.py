@@ -163,10 +163,16 @@ async def test_backup_starts_with_the_keys_of_its_cloud_or_with_an_identity(env,
 
 
 @pytest.mark.parametrize(
-    ("client", "reason"), [("other", "AccessDenied"), ("nightly.scheduledbackup", "BackupPending")]
+    ("principal", "reason"),
+    [
+        ("other.news.client.forebay", "AccessDenied"),
+        ("nightly.scheduledbackup.news.client.forebay", "BackupPending"),
+        ("@clients", "AccessDenied"),
+        ("@forebay", "BackupPending"),
+    ],
 )
-async def test_access_rules_of_the_target_apply_to_backups(env, client, reason):
-    env.apply(store(access=[{"principal": f"{client}.news.client.forebay", "methods": ["Backup"]}]))
+async def test_access_rules_of_the_target_apply_to_backups(env, principal, reason):
+    env.apply(store(access=[{"principal": principal, "methods": ["Backup"]}]))
     await env.schedule()
     assert env.state == (reason, False)
 

@@ -1,0 +1,88 @@
+"""The methods of each role, and those that Forebay's own resources call, by the kind of the service.
+
+The tables have no globs, so that a new method is in none of them until it is added.
+"""
+
+from collections.abc import Mapping
+
+Methods = tuple[str, ...]
+
+ROLE_PREFIX = "role/"
+SENDER, RECEIVER, VIEWER = "role/sender", "role/receiver", "role/viewer"
+
+_STORE = "forebay.store.v1.StoreService"
+_OUTFEED = "forebay.outfeed.v1.OutfeedService"
+_OUTCOME_LOG = "forebay.outfeed.v1.OutcomeLogService"
+_ANNOUNCER = "forebay.announcer.v1.AnnouncerService"
+_ROUTER = "forebay.router.v1.RouterService"
+_CONDUIT = "forebay.conduit.v1.ConduitService"
+
+
+def _methods(service: str, names: str) -> Methods:
+    return tuple(f"{service}/{name}" for name in names.split())
+
+
+_STATUS = _methods("forebay.config.v1.ConfigService", "GetStatus")
+_VIEW_STORAGE = _methods("forebay.lifecycle.v1.LifecycleService", "ListDetached ListLosses")
+_BACK_UP = _methods("forebay.backup.v1.BackupService", "Backup")
+_READ_BY_POSITION = _methods(_STORE, "ClaimQueue GetPositions ReadRange CommitPositions ReleaseQueue")
+_READ_OUTCOMES = _methods(_OUTCOME_LOG, "ListOutcomeFiles ReadOutcomeFile ReleaseOutcomeFiles")
+_DECLARE = _methods(_CONDUIT, "Attach DeclareResource DeclareSelection DeclareBinding DeclareToken Undeclare")
+_PUBLISH_SAMPLES = _methods(_CONDUIT, "DeclarePublisher Publish GetPublisher DrainPublisher")
+_CONSUME_SAMPLES = _methods(_CONDUIT, "CreateSubscription GetSubscription Consume Acknowledge")
+
+ROLES: Mapping[str, Mapping[str, Methods]] = {
+    "Store": {
+        SENDER: _methods(_STORE, "Publish Send GetPublisher GetQueue"),
+        RECEIVER: (*_methods(_STORE, "Consume Get Browse GetQueue"), *_READ_BY_POSITION),
+        VIEWER: (
+            *_methods(_STORE, "GetStore ListQueues GetQueue GetPublisher ListExchanges ListBindings"),
+            *_methods(_STORE, "ListConnections ListClientEvents ListSessions ListRetained"),
+            *_VIEW_STORAGE,
+            *_STATUS,
+        ),
+    },
+    "Outfeed": {
+        SENDER: _methods(_OUTFEED, "Offer Explain ListPeers"),
+        RECEIVER: _READ_OUTCOMES,
+        VIEWER: (
+            *_methods(_OUTFEED, "Explain ListPeers WatchPeers ListDeadLetters ListRefusals"),
+            *_VIEW_STORAGE,
+            *_STATUS,
+        ),
+    },
+    "Announcer": {
+        SENDER: _methods(_ANNOUNCER, "Announce Scrape"),
+        RECEIVER: _methods(_ANNOUNCER, "Scrape"),
+        VIEWER: (*_methods(_ANNOUNCER, "Scrape ListForwarders GetQueue ListSwarms"), *_STATUS),
+    },
+    "Router": {
+        # The Python client sends and receives through one Attach stream.
+        SENDER: _methods(_ROUTER, "Attach Send Request"),
+        RECEIVER: _methods(_ROUTER, "Attach Subscribe"),
+        VIEWER: (*_methods(_ROUTER, "GetRouter ListThreads ListAlarms WatchAlarms"), *_STATUS),
+    },
+    "ConduitNode": {
+        SENDER: (*_DECLARE, *_PUBLISH_SAMPLES, *_methods(_CONDUIT, "Answer")),
+        RECEIVER: (*_DECLARE, *_methods(_CONDUIT, "DeclareSubscriber Subscribe Pull Query"), *_CONSUME_SAMPLES),
+        VIEWER: (
+            *_methods(_CONDUIT, "GetNode WatchPeers ListDeclarations ListSubscriptions GetSubscription"),
+            *_STATUS,
+        ),
+    },
+    "Shovel": {VIEWER: (*_methods("forebay.shovel.v1.ShovelService", "GetShovel"), *_STATUS)},
+}
+
+RESOURCE_METHODS: Mapping[str, Mapping[str, Methods]] = {
+    "Store": {
+        "Shovel": _methods(_STORE, "Publish Consume GetQueue"),
+        "Compaction": (*_methods(_STORE, "Publish GetPublisher"), *_READ_BY_POSITION),
+        "ScheduledBackup": _BACK_UP,
+    },
+    "Outfeed": {"Shovel": _methods(_OUTFEED, "Offer"), "Compaction": _READ_OUTCOMES, "ScheduledBackup": _BACK_UP},
+    "Announcer": {},
+    "Router": {"Shovel": _methods(_ROUTER, "Attach")},
+    "ConduitNode": {"Shovel": (*_methods(_CONDUIT, "Attach Undeclare"), *_PUBLISH_SAMPLES, *_CONSUME_SAMPLES)},
+    "Shovel": {},
+}
+"""What `@forebay` allows the resources of each kind at most."""

@@ -1,0 +1,133 @@
+"""Lists everybody who can call a service over gRPC. Each certificate of a namespace is valid at all of its services."""
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from forebay.api.access.expansion import rules_of
+from forebay.api.access.principals import KUBECTL, client_principal, resource_principal
+from forebay.api.access.roles import ROLES
+from forebay.api.v1alpha1 import Service, Store
+from forebay.cli.kubectl.access import OPERATOR
+from forebay.cli.kubectl.cluster import PLURALS, SERVICES, resolve_service
+from forebay.cli.kubectl.credentials import client_names
+from forebay.cli.kubectl.kubectl import Kubectl
+from forebay.cli.kubectl.objects import Resource
+from forebay.cli.options import Output
+from forebay.cli.output import print_json, print_listing
+from forebay.cli.terminal import echo
+from forebay.hosting.service_methods import allowed_methods, client_methods
+
+KINDS = (*SERVICES, "Compaction", "ScheduledBackup", "StoreUser")
+"""The kinds for which the operator issues certificates."""
+OTHER_CLIENT = "client of "
+OTHER_CLIENT_NOTE = "Note: a client of another service is refused if this service has removed it from spec.clients."
+
+
+class Caller(NamedTuple):
+    """Somebody who can call a service."""
+
+    name: str
+    source: str
+    """Where its identity comes from."""
+    principal: str
+    """The name in its certificate, or a glob; empty for StoreUsers."""
+    access: str
+    """A summary of what it may call."""
+    methods: Sequence[str] = ()
+    """The methods that `spec.access` allows it."""
+
+
+def show_callers(kubectl: Kubectl, reference: str, output: Output) -> None:
+    """Print everybody who can call a service. Raises `CliError`."""
+    service = resolve_service(kubectl, reference)
+    resources = [Resource(body) for body in kubectl.items(",".join(PLURALS[kind] for kind in KINDS))]
+    found = callers(service, resources)
+    if output is Output.JSON:
+        print_json([each._asdict() for each in found])
+    else:
+        print_listing(("caller", "source", "may call"), [(each.name, each.source, each.access) for each in found])
+    if any(each.source.startswith(OTHER_CLIENT) for each in found):
+        echo(OTHER_CLIENT_NOTE, err=True)
+
+
+def callers(service: Service, resources: Sequence[Resource]) -> list[Caller]:
+    """Return those who may call a method of a service, given the resources of its namespace."""
+    rules = rules_of(service)
+    identities = {principal: (name, source) for name, source, principal in _identities(service, resources)}
+    identities[OPERATOR] = "operator", "its certificate"
+    # These may match certificates of a CA in `spec.tls`, or of resources that do not exist yet.
+    for rule in service.spec.access:
+        if not rule.principal.startswith("@") and not _is_client(rule.principal, service):
+            identities.setdefault(rule.principal, (rule.principal, "any certificate that matches this rule"))
+    if not rules and service.spec.tls:
+        identities["*"] = "*", "any certificate of the CAs in spec.tls"
+    needs = _needs_without_rules(service)
+    found = []
+    for principal, (name, source) in identities.items():
+        methods = allowed_methods(rules, service.kind, principal)
+        parts = [summary(service.kind, methods), needs.get(principal, "")]
+        if access := ", and ".join(filter(None, parts)):
+            found.append(Caller(name, source, principal, access, methods))
+    return [*found, *_users(service, resources)]
+
+
+def summary(kind: str, methods: Sequence[str]) -> str:
+    """Describe methods by the roles that they complete, and name the rest."""
+    if list(methods) == client_methods(kind):
+        return "every method"
+    complete = {role: set(needed) for role, needed in ROLES[kind].items() if set(needed) <= set(methods)}
+    roles = [role for role in complete if not any(complete[role] < other for other in complete.values())]
+    covered = set[str]().union(*complete.values())
+    return " ".join([*roles, *(method.rpartition("/")[2] for method in methods if method not in covered)])
+
+
+def _is_client(principal: str, service: Service) -> bool:
+    """Return whether a principal names one client. A service refuses it unless some service lists it."""
+    client = principal.partition(".")[0]
+    return set(client).isdisjoint("*?[") and principal == client_principal(client, service.metadata.namespace)
+
+
+def _identities(service: Service, resources: Sequence[Resource]) -> Iterator[tuple[str, str, str]]:
+    """Yield the name, source and principal of each certificate that the operator has issued, except to users."""
+    namespace, own = service.metadata.namespace, client_names(service)
+    for client in own:
+        yield client, "the plugin" if client == KUBECTL else "spec.clients", client_principal(client, namespace)
+    for each in resources:
+        for client in each.spec.get("clients", ()):
+            if client not in own:
+                yield client, OTHER_CLIENT + each.title, client_principal(client, namespace)
+        if _has_client_certificate(each):
+            yield each.title, "its client certificate", resource_principal(each.kind, each.name, namespace)
+        if each.kind in SERVICES:
+            yield each.title, "its server certificate", _server_name(each.kind, each.name, namespace)
+
+
+def _has_client_certificate(resource: Resource) -> bool:
+    if resource.kind == "Compaction":
+        return resource.spec.get("targetRef", {}).get("kind") != "Spill" and "userRef" not in resource.spec
+    return resource.kind in ("Shovel", "ScheduledBackup")
+
+
+def _server_name(kind: str, name: str, namespace: str) -> str:
+    return f"{name}-{kind.lower()}.{namespace}.svc"
+
+
+def _users(service: Service, resources: Sequence[Resource]) -> Iterator[Caller]:
+    if not isinstance(service, Store):
+        return
+    namespace, name = service.metadata.namespace, service.metadata.name
+    for each in resources:
+        store = each.spec.get("storeRef", {})
+        if each.kind == "StoreUser" and (store.get("namespace", namespace), store.get("name")) == (namespace, name):
+            yield Caller(each.title, "its certificate or password", "", "what its permissions allow")
+    for grant in service.spec.grants:
+        yield Caller(f"StoreUsers of {grant.namespace}", "spec.grants", "", "what their permissions allow")
+
+
+def _needs_without_rules(service: Service) -> dict[str, str]:
+    """Return what the operator and the service's own pods may always call, by principal."""
+    needs = {OPERATOR: "configuration and status"}
+    if service.kind == "Router" or (isinstance(service, Store) and service.spec.mirrors):
+        pods = _server_name(service.kind, service.metadata.name, service.metadata.namespace)
+        needs[pods] = "what its pods need of each other"
+    return needs

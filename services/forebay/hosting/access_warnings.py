@@ -1,0 +1,69 @@
+"""Finds access rules that do not have the effect which their author is likely to expect."""
+
+from collections.abc import Iterator, Sequence
+
+from forebay.api.access.expansion import rules_of, with_named_clients
+from forebay.api.access.principals import CLIENTS, FOREBAY, KUBECTL, client_principal
+from forebay.api.access.roles import ROLE_PREFIX, ROLES
+from forebay.api.conditions import AllOf
+from forebay.api.v1alpha1 import Service, Shovel
+from forebay.api.warning_rules import WarningRule, how_to_ignore
+from forebay.hosting.service_methods import allowed_methods, client_methods
+
+
+def access_warnings(services: Sequence[Service]) -> Iterator[tuple[Service, WarningRule]]:
+    """Yield the warnings about the services of one namespace, each with the service that it concerns."""
+    listed = {client for service in services for client in service.spec.clients} - {KUBECTL}
+    restricted = {client: service for service in services for client in sorted(listed) if _restricts(service, client)}
+    for service in services:
+        for warning in _unknown_words(service):
+            yield service, warning
+        # The methods of a Shovel only show its status.
+        if not isinstance(service, Shovel) and (clients := [each for each in restricted if _is_open(service, each)]):
+            yield service, _open_to(service, clients, restricted[clients[0]])
+
+
+def _restricts(service: Service, client: str) -> bool:
+    is_known = client in service.spec.clients or _names(service, client)
+    return is_known and not _allows_everything(service, client)
+
+
+def _is_open(service: Service, client: str) -> bool:
+    return _allows_everything(service, client) and not _names(service, client)
+
+
+def _names(service: Service, client: str) -> bool:
+    """Return whether the service has a rule for a client by its name or by `@clients`, rather than by a glob."""
+    namespace = service.metadata.namespace
+    rules = with_named_clients(service.spec.access, namespace, service.spec.clients)
+    return any(rule.principal == client_principal(client, namespace) for rule in rules)
+
+
+def _allows_everything(service: Service, client: str) -> bool:
+    principal = client_principal(client, service.metadata.namespace)
+    return allowed_methods(rules_of(service), service.kind, principal) == client_methods(service.kind)
+
+
+def _open_to(service: Service, clients: Sequence[str], restricting: Service) -> WarningRule:
+    problem = (
+        f"allows every method to the client {clients[0]}, which {restricting.kind} {restricting.metadata.name} "
+        "restricts, because a client's certificate is valid in the whole namespace"
+    )
+    if others := len(clients) - 1:
+        problem += f" ({others:,} more: see `kubectl forebay clients --all`)"
+    remedy = f'allow only "{FOREBAY}" and the clients of this {service.kind}, or {how_to_ignore("access")}'
+    return WarningRule(service.kind, "access", AllOf(), problem, remedy)
+
+
+def _unknown_words(service: Service) -> Iterator[WarningRule]:
+    """Warn of misspelled words. They cannot be errors, because earlier releases accept them."""
+    words, roles = (CLIENTS, FOREBAY), ROLES[service.kind]
+    unknown: dict[str, str] = {}
+    for rule in service.spec.access:
+        if rule.principal.startswith("@") and rule.principal not in words:
+            unknown[rule.principal] = ", ".join(words)
+        for method in rule.methods:
+            if method.startswith(ROLE_PREFIX) and method not in roles:
+                unknown[method] = ", ".join(roles)
+    for word, known in unknown.items():
+        yield WarningRule(service.kind, "access", AllOf(), f"{word} matches nothing here", f"use one of {known}")

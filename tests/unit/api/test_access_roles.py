@@ -1,0 +1,174 @@
+"""Roles and reserved words in `spec.access`."""
+
+import pytest
+
+from forebay.api.access.expansion import rules_of
+from forebay.api.access.roles import RECEIVER, RESOURCE_METHODS, ROLES, SENDER, VIEWER
+from forebay.api.manifests import read_object
+from forebay.api.v1alpha1 import API_VERSION, AccessRule, CompactionSpec, shovel
+from forebay.hosting.service_methods import FILES, allowed_methods, client_methods, service_methods
+from forebay_operator.compactions.needs import called_methods
+
+EVERYWHERE = {"": "Apply Plan", "viewer": "GetStatus"}
+STORAGE = {"": "Backup Reattach PurgeDetached ClearLosses", "viewer": "ListDetached ListLosses"}
+ASSIGNMENTS = {
+    "Store": [
+        STORAGE,
+        {
+            "sender": "Publish Send",
+            "sender viewer": "GetPublisher",
+            "sender receiver viewer": "GetQueue",
+            "receiver": "Consume Get Browse ClaimQueue ReleaseQueue GetPositions ReadRange CommitPositions",
+            "viewer": "GetStore ListQueues ListExchanges ListBindings ListConnections ListClientEvents ListSessions "
+            "ListRetained",
+            "": "Purge Resend DeclareQueue DeleteQueue DeclareExchange DeleteExchange Bind Unbind DeleteSession "
+            "DeleteRetained LoadMqttState CloseConnections Follow Replicate GetReplica Promote",
+        },
+    ],
+    "Outfeed": [
+        STORAGE,
+        {
+            "sender": "Offer",
+            "sender viewer": "Explain ListPeers",
+            "receiver": "ListOutcomeFiles ReadOutcomeFile ReleaseOutcomeFiles",
+            "viewer": "WatchPeers ListDeadLetters ListRefusals",
+            "": "Pause Resume Flush ReplayDeadLetters PurgeDeadLetters",
+        },
+    ],
+    "Announcer": [
+        {
+            "sender": "Announce",
+            "sender receiver viewer": "Scrape",
+            "viewer": "ListForwarders GetQueue ListSwarms",
+            "": "EnableForwarder",
+        }
+    ],
+    "Router": [
+        {
+            "sender": "Send Request",
+            "sender receiver": "Attach",
+            "receiver": "Subscribe",
+            "viewer": "GetRouter ListThreads ListAlarms WatchAlarms",
+            "": "Link ClearAlarm Trace",
+        }
+    ],
+    "ConduitNode": [
+        {
+            "sender": "DeclarePublisher Publish GetPublisher DrainPublisher Answer",
+            "sender receiver": "Attach DeclareResource DeclareSelection DeclareBinding DeclareToken Undeclare",
+            "receiver": "DeclareSubscriber Subscribe Pull Query CreateSubscription Consume Acknowledge",
+            "receiver viewer": "GetSubscription",
+            "viewer": "GetNode WatchPeers ListDeclarations ListSubscriptions",
+            "": "CloseSession DeleteSubscription",
+        }
+    ],
+    "Shovel": [{"viewer": "GetShovel"}],
+}
+"""The roles of every method. Add a new method here; a viewer must change nothing and read no message."""
+TILL, PLUGIN = "till.shop.client.forebay", "kubectl.shop.client.forebay"
+
+
+def names(methods):
+    return {method.rpartition("/")[2] for method in methods}
+
+
+def read_store(**spec):
+    metadata = {"name": "main", "namespace": "shop"}
+    return read_object({"apiVersion": API_VERSION, "kind": "Store", "metadata": metadata, "spec": spec})
+
+
+def allowed(principal, *access, clients=("till",)):
+    store = read_store(access=list(access), clients=list(clients)).resource
+    return names(allowed_methods(rules_of(store), "Store", principal))
+
+
+@pytest.mark.parametrize("kind", FILES)
+def test_every_method_has_exactly_the_roles_that_are_assigned_to_it(kind):
+    tables = [EVERYWHERE, *ASSIGNMENTS[kind]]
+    assigned = {name: roles for table in tables for roles, methods in table.items() for name in methods.split()}
+    found = {
+        method.rpartition("/")[2]: " ".join(role[5:] for role, methods in ROLES[kind].items() if method in methods)
+        for method in service_methods(kind)
+    }
+    assert found == assigned
+    assert len(found) == len(service_methods(kind))
+
+
+@pytest.mark.parametrize("kind", FILES)
+def test_tables_hold_only_the_names_of_existing_methods(kind):
+    for methods in (*ROLES[kind].values(), *RESOURCE_METHODS[kind].values()):
+        assert set(methods) <= set(client_methods(kind))
+
+
+@pytest.mark.parametrize("endpoint", shovel.Endpoint.__args__, ids=lambda each: each.__name__)
+def test_forebay_word_allows_what_each_end_of_a_shovel_calls(endpoint):
+    called = endpoint.model_construct(create=True).methods
+    assert set(called) <= names(RESOURCE_METHODS[endpoint.kind]["Shovel"])
+
+
+@pytest.mark.parametrize(
+    ("kind", "spec"),
+    [
+        ("Store", {"job": "archive", "archive": {"queues": ["a"]}, "output": "s3a://lake/a"}),
+        ("Store", {"job": "replay", "replay": {"input": "s3a://lake/a"}}),
+        ("Outfeed", {"job": "compact-outcomes", "output": "s3a://lake/a"}),
+    ],
+)
+def test_forebay_word_allows_what_each_job_calls(kind, spec):
+    called = called_methods(CompactionSpec.model_validate(spec | {"targetRef": {"kind": kind, "name": "main"}}))
+    assert called
+    assert set(called) <= set(RESOURCE_METHODS[kind]["Compaction"])
+
+
+def test_forebay_word_gives_each_part_only_the_methods_of_its_kind():
+    rule = {"principal": "@forebay"}
+    assert allowed(PLUGIN, rule) == names(client_methods("Store"))
+    assert allowed("a.shovel.shop.client.forebay", rule) == {"Publish", "Consume", "GetQueue"}
+    assert allowed("a.scheduledbackup.shop.client.forebay", rule) == {"Backup"}
+    assert "Consume" not in allowed("a.compaction.shop.client.forebay", rule)
+
+
+@pytest.mark.parametrize(
+    "principal", [TILL, "kubectl.other.client.forebay", "a.shovel.other.client.forebay", "@forebay"]
+)
+def test_forebay_word_admits_nobody_else(principal):
+    assert allowed(principal, {"principal": "@forebay"}) == set()
+
+
+def test_methods_narrow_the_forebay_word():
+    rule = {"principal": "@forebay", "methods": [VIEWER]}
+    assert allowed(PLUGIN, rule) == names(ROLES["Store"][VIEWER])
+    assert allowed("a.shovel.shop.client.forebay", rule) == {"GetQueue"}
+    assert allowed("a.scheduledbackup.shop.client.forebay", rule) == set()
+
+
+def test_roles_and_methods_of_a_rule_add_up():
+    found = allowed(TILL, {"principal": "@clients", "methods": [SENDER, RECEIVER, "Purge"]})
+    assert found == names(ROLES["Store"][SENDER] + ROLES["Store"][RECEIVER]) | {"Purge"}
+
+
+@pytest.mark.parametrize("principal", [PLUGIN, "panel.shop.client.forebay", "till.other.client.forebay", "@clients"])
+@pytest.mark.parametrize("clients", [["till"], []])
+def test_clients_word_admits_nobody_but_the_listed_clients(principal, clients):
+    assert allowed(principal, {"principal": "@clients"}, clients=clients) == set()
+
+
+@pytest.mark.parametrize("principal", [TILL, PLUGIN])
+@pytest.mark.parametrize(
+    "rule",
+    [
+        AccessRule(principal="@clients"),
+        AccessRule(principal="@forebay"),
+        AccessRule(principal="*", methods=(SENDER, RECEIVER, VIEWER)),
+    ],
+)
+def test_words_grant_nothing_to_a_release_that_reads_them_as_globs(principal, rule):
+    assert [allowed_methods([rule], kind, principal) for kind in FILES] == [[]] * len(FILES)
+
+
+def test_rule_for_clients_counts_once_for_each_client():
+    access = [{"principal": "@forebay"}, {"principal": "@clients"}]
+    clients = [f"client-{number}" for number in range(100)]
+    assert not read_store(access=access, clients=clients[1:]).violations
+    [violation] = read_store(access=access, clients=clients).violations
+    assert str(violation).startswith("spec.access: has 101 rules")
