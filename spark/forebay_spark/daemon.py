@@ -5,6 +5,7 @@ It replaces `pyspark.daemon` (through `spark.python.daemon.module`), which leave
 
 import gc
 import sys
+from collections.abc import Callable
 from pathlib import Path
 
 
@@ -17,12 +18,31 @@ def is_redundant_archive(entry: str) -> bool:
     return archive.suffix == ".zip" and archive.parts[-4:-1] == ("pyspark", "python", "lib")
 
 
+def freezing_imports(run_task: Callable[..., int]) -> Callable[..., int]:
+    """Exclude the modules that a task imports from the garbage collection with which a worker follows every task.
+
+    The daemon cannot import pyarrow and pandas for its workers, because they start threads.
+    """
+    modules = len(sys.modules)
+
+    def run(*arguments: object) -> int:
+        nonlocal modules
+        status = run_task(*arguments)
+        if len(sys.modules) > modules:
+            modules = len(sys.modules)
+            gc.collect()
+            gc.freeze()
+        return status
+
+    return run
+
+
 if __name__ == "__main__":
     sys.path.sort(key=is_redundant_archive)
 
     import pyspark.worker  # noqa: F401 workers need it
-    from pyspark.daemon import manager
+    from pyspark import daemon
 
-    # Workers collect garbage after each task. Exclude these modules from the scan.
     gc.freeze()
-    manager()
+    daemon.worker = freezing_imports(daemon.worker)
+    daemon.manager()
