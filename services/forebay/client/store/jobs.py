@@ -84,8 +84,10 @@ class Job:
 
     @property
     def running_ms(self) -> int:
-        """The time since the handler started; 0 once the job is settled."""
-        return 0 if self.outcome else int(max(0.0, self._tracker.now() - self.started_at) * 1000)
+        """The time since the handler started; 0 only before that, and once the job is settled."""
+        if self.outcome or self.started_at == inf:
+            return 0
+        return max(1, int((self._tracker.now() - self.started_at) * 1000))
 
     def start(self) -> None:
         """Record that the handler starts. Any thread may call it."""

@@ -123,7 +123,7 @@ class StreamConsumer:
     @property
     def failure(self) -> ServiceError | None:
         """See `ConsumerSession`."""
-        return None if self._consumer.removing else self._consumer.failure
+        return None if self._consumer.is_batch_pending else self._consumer.failure
 
     def allow(self, credit: int, credit_bytes: int = 0) -> None:
         """See `ConsumerSession`."""
@@ -191,7 +191,7 @@ class StreamConsumer:
         delivered = b""
         if self._early:
             delivered = self._deliver_early()
-        if not delivered and consumer.batch and not consumer.removing:
+        if not delivered and consumer.batch and not consumer.is_batch_pending:
             runs, consumer.batch = consumer.batch, []
             self._must_ask = True
             delivered = self._serialize(runs, consumer.batch_first)

@@ -212,6 +212,59 @@ async def test_late_result_frees_no_key_that_another_worker_is_running(fleet, th
     assert not late.tracker.expects_jobs
 
 
+@pytest.mark.parametrize("how", ["restart", "crash"])
+@pytest.mark.parametrize("late_is_first", [True, False])
+@pytest.mark.parametrize(("limit", "failures"), [(1, 0), (2, 0), (3, 0), (5, 1)])
+async def test_late_worker_does_not_win_a_job_back_whose_next_delivery_was_not_counted(
+    fleet, how, late_is_first, limit, failures
+):
+    late = await fleet.begin("b1 a1 a2", delivery_limit=limit)
+    for _ in range(failures):
+        late.finish("a1", has_failed=True)
+        await fleet.run(2)
+    other = await fleet.add()
+    late.cut()
+    await fleet.run(RESERVATION_SECONDS)
+    late.finish("a1")
+    await fleet.interrupt(how)
+    await fleet.reconnect(*([late, other] if late_is_first else [other, late]))
+    await fleet.run(2 * RESERVATION_SECONDS)
+    assert "a2" not in late.names + other.names
+    assert not any(job.lost for job in other.running)
+    other.finish("a1")
+    await fleet.run()
+    assert (late.names + other.names).count("a2") == 1
+
+
+async def test_job_goes_to_its_next_worker_only_once_a_crash_cannot_undo_that(fleet):
+    late = await fleet.begin("a1 a2")
+    other = await fleet.add()
+    late.cut()
+    fleet.jobs.live.dispatcher.reservations.expire(fleet.clock.monotonic() + RESERVATION_SECONDS)
+    fleet.jobs.live.dispatcher.serve()
+    other.exchange()
+    assert other.names == ""
+    await fleet.run()
+    assert other.names == "a1"
+
+
+async def test_results_that_follow_a_contested_job_still_settle_their_messages(fleet):
+    worker = await fleet.begin("a1 b1 a2 a3", 1, delivery_limit=2)
+    holder = await fleet.add(1)
+    before = fleet.snapshot()
+    for name in ("a1", "a2", "a3"):
+        worker.finish(name)
+        fleet.jobs.live.dispatcher.serve()
+        worker.exchange()
+    fleet.workers.remove(holder)
+    await fleet.interrupt("crash", before)
+    await fleet.reconnect(worker)
+    other = await fleet.add()
+    await fleet.run(RESERVATION_SECONDS)
+    await fleet.run()
+    assert (sorted(f"{worker.names} {other.names}".split()), fleet.left) == (["a1", "a2", "a3", "b1"], 1)
+
+
 @pytest.mark.parametrize("how", ["cut", "restart"])
 @pytest.mark.parametrize("field", ["position", "taken_ms", "checksum"])
 async def test_result_never_settles_another_message(fleet, how, field):
@@ -231,6 +284,71 @@ async def test_result_never_settles_a_restored_message(fleet):
     await fleet.reconnect(worker)
     await fleet.run(RESERVATION_SECONDS)
     assert (worker.names, fleet.left) == ("a1 a1", 1)
+
+
+async def revert_to_snapshot(fleet, *, is_stopped, **spec):
+    """Return a worker with the result of a2, after a volume snapshot has undone the confirmed acknowledgement of a1."""
+    await fleet.open(jobs(**spec))
+    (await fleet.add()).session.leave(last_seen=0)  # The first worker gives the queue its incarnation.
+    fleet.workers.clear()
+    await fleet.send("a1 a2")
+    if is_stopped:
+        await fleet.close()
+    snapshot = fleet.snapshot()
+    if is_stopped:
+        await fleet.reopen()
+    worker = await fleet.add()
+    await fleet.run(RESERVATION_SECONDS)
+    worker.finish("a1")
+    await fleet.run()
+    await fleet.interrupt("crash", snapshot)
+    worker.finish("a2")
+    return worker
+
+
+@pytest.mark.parametrize("is_stopped", [False, True], ids=["running", "stopped"])
+@pytest.mark.parametrize("limit", [0, 1])
+async def test_key_runs_again_in_order_after_a_volume_snapshot_is_restored(fleet, is_stopped, limit):
+    worker = await revert_to_snapshot(fleet, is_stopped=is_stopped, delivery_limit=limit)
+    await fleet.reconnect(worker)
+    await fleet.run(RESERVATION_SECONDS)
+    worker.finish("a1")
+    await fleet.run()
+    assert (worker.names, fleet.left) == ("a1 a2 a1 a2", 1)
+
+
+@pytest.mark.parametrize("is_stopped", [False, True], ids=["running", "stopped"])
+@pytest.mark.parametrize("absence", [0, RESERVATION_SECONDS])
+async def test_worker_that_has_missed_the_loss_of_its_result_does_not_settle_the_next_delivery(
+    fleet, is_stopped, absence
+):
+    deaf = await revert_to_snapshot(fleet, is_stopped=is_stopped)
+    fleet.workers.remove(deaf)
+    other = await fleet.add(1)
+    deaf.connect()
+    await fleet.run(RESERVATION_SECONDS)
+    other.session.stop_deliveries()
+    other.finish("a1")
+    await fleet.run()
+    while deaf.session.take():
+        pass
+    deaf.cut()
+    await fleet.run(absence)
+    fleet.workers.append(deaf)
+    await fleet.reconnect(deaf)
+    assert (deaf.names, fleet.left) == ("a1 a2 a2", 1)
+
+
+async def test_result_never_settles_a_new_message_at_its_position_after_a_volume_snapshot_is_restored(fleet):
+    worker = await fleet.begin("b1")
+    snapshot = fleet.snapshot()
+    await fleet.send("a1")
+    await fleet.run(1)
+    await fleet.interrupt("crash", snapshot)
+    worker.finish("a1")
+    await fleet.send("a1")
+    await fleet.reconnect(worker)
+    assert (worker.names, fleet.left) == ("b1 a1 a1", 2)
 
 
 @pytest.mark.parametrize("first_returns", [True, False])

@@ -64,6 +64,7 @@ class Consumer:
         "failure",
         "forwarding",
         "immediate",
+        "is_batch_pending",
         "is_bounded",
         "job_report",
         "knows_its_handlers",
@@ -76,7 +77,6 @@ class Consumer:
         "prefetch",
         "priority",
         "receive_limit",
-        "removing",
         "resuming",
         "send_now",
         "settled",
@@ -127,8 +127,8 @@ class Consumer:
         self.outstanding = OutstandingDeliveries(shared)
         self.batch: list[Run] = []
         self.batch_first = 0  # Delivery number of the first message in `batch`.
-        self.removing = False
-        """With `no_ack`: `batch` may not be sent yet, because its removal from the queue is not durable."""
+        self.is_batch_pending = False
+        """Whether `batch` may not be sent yet, because its delivery or removal is not durable."""
         self.unsettled = 0  # Number of settlements that are not yet durable.
         self.settled: list[range] = []
         """Durable settlements that have not been reported yet."""

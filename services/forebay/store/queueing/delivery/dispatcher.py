@@ -89,14 +89,14 @@ class SettlementWaiter:
 
 
 @dataclass(slots=True)
-class RemovalWaiter:
-    """Releases the batch of a `no_ack` consumer once no replica can deliver its messages again."""
+class BatchWaiter:
+    """Releases a consumer's batch once every replica knows of its delivery, which with `no_ack` is a removal."""
 
     consumer: Consumer
 
     def committed(self) -> None:
         """See `CommitWaiter`."""
-        self.consumer.removing = False
+        self.consumer.is_batch_pending = False
         self.consumer.wake()
 
     def failed(self, reason: str) -> None:
@@ -581,7 +581,7 @@ class DeliveryDispatcher:
             self._oldest[consumer] = core.clock.monotonic()
         if self._keys:
             self._keys.note_delivery(consumer, total(runs))
-            if self._uncertain_below:
+            if self._uncertain_below or core.spec.delivery_limit == 1:
                 self.reservations.note_repeated(runs)
         count = size = 0
         for run in runs:
@@ -597,11 +597,12 @@ class DeliveryDispatcher:
             core.ack(consumer.outstanding.take_all())
         else:
             core.grew(MESSAGE_OVERHEAD * count + RUN_OVERHEAD * len(runs))
-        self._send(consumer, size)
+        # After a crash, only this delivery's count would keep the former owner from taking the job back.
+        self._send(consumer, size, after_commit=bool(consumer.worker_id) and self.reservations.has_former_owner(runs))
 
-    def _send(self, consumer: Consumer, size_bytes: int) -> None:
+    def _send(self, consumer: Consumer, size_bytes: int, *, after_commit: bool = False) -> None:
         """Send a consumer's batch at once, or else leave it to the consumer, which then asks for the next."""
-        if consumer.immediate and consumer.send_now(size_bytes):
+        if consumer.immediate and not after_commit and consumer.send_now(size_bytes):
             self.consumers.rotate(consumer)
             return
         core = self._core
@@ -609,9 +610,9 @@ class DeliveryDispatcher:
         if consumer.active:
             self.consumers.expect(consumer, core.clock.monotonic())
         core.deliveries.hold(consumer, size_bytes)
-        if consumer.no_ack and consumer.awaits_commits:
-            consumer.removing = True
-            core.wait(RemovalWaiter(consumer))
+        if after_commit or (consumer.no_ack and consumer.awaits_commits):
+            consumer.is_batch_pending = True
+            core.wait(BatchWaiter(consumer))
         else:
             consumer.wake()
 

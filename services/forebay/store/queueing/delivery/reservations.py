@@ -10,6 +10,10 @@ A worker is a consumer with a `WorkerStart`. When its stream breaks, its deliver
 
 A crash can lose the acknowledgement of a key's earlier message. If that one runs again, the later job must run again
 too, or their effects would end in the wrong order. Such a job is lost as well; see `UnownedMessages.first_repeated`.
+So is one whose message has provably never been delivered, because the volume was restored from a snapshot.
+
+After a start, only delivery counts tell which of two workers has had a message last, and a `deliveryLimit` leaves some
+deliveries uncounted. Such a job is *contested*: it returns only once the other workers have had time to name it too.
 """
 
 from array import array
@@ -35,6 +39,9 @@ RESERVATION_SECONDS = 5.0
 MAX_PASSED = 1000
 """Messages that are passed over to reach an awaited one, or one that no worker can be running."""
 MAX_FORMER_OWNERS = 1000
+SECOND_ATTEMPT = 2
+NOBODY = b"-"
+"""The former owner of a message whose worker may name an outdated job."""
 
 
 @dataclass(eq=False, slots=True)
@@ -48,6 +55,8 @@ class WorkerStream:
     """The positions of the jobs that it has named."""
     awaited: set[int] = field(default_factory=set)
     """Those of them that have yet to be fetched."""
+    outdated: dict[int, int] = field(default_factory=dict)
+    """The delivery counts of those that must run again. The worker may miss that report, and name them once more."""
     busy_since: float = inf
     """Once it has broken: when the `ackTimeout` of its oldest delivery began."""
     was_alone: bool = False
@@ -64,6 +73,11 @@ class NamedJob(NamedTuple):
     busy_since: float
     """When its `ackTimeout` began; infinite if that happens when it returns."""
     was_reserved: bool = False
+
+    @property
+    def recency(self) -> tuple[int, float]:
+        """The highest of a message's jobs is the latest. In doubt, a running one counts as later than a result."""
+        return self.name.deliveries, self.busy_since if self.name.running_ms else -inf
 
 
 class EndedJobs(NamedTuple):
@@ -101,6 +115,8 @@ class Reservations:
         """By position."""
         self._broken: dict[WorkerStream, float] = {}
         """The end of each reservation, ascending."""
+        self._has_waited_for_rivals = False
+        """From then on, `unowned` waits only for the jobs that follow contested ones."""
         self._last_awaited = 0
         self._may_pass = 0
         """Ready messages that the next search may pass over. It would be too slow at every dispatch."""
@@ -132,6 +148,7 @@ class Reservations:
             else:
                 _report_lost(job)
         if earlier := self.streams.get(start.id):
+            _drop_outdated(earlier, jobs)
             self._take_over(earlier, jobs)
         self.streams[start.id] = stream
         available = self._find_available(sorted(jobs), [*others, *self.absent]) if jobs else ()
@@ -140,7 +157,7 @@ class Reservations:
             if self._may_return(job):
                 self._await(job, self.unowned.held.pop(position, None))
             else:
-                _report_lost(job)
+                _report_outdated(job)
 
     def _take_over(self, earlier: WorkerStream, jobs: dict[int, NamedJob]) -> None:
         """End a reservation whose worker is back. Leave only those in `jobs` that were still awaited."""
@@ -184,7 +201,8 @@ class Reservations:
         if self._core.spec.ordering_key:
             owners = self._former_owners
             for _, span in consumer.outstanding.each():
-                owners[self._core.backing.position(span)] = stream.id
+                position = self._core.backing.position(span)
+                owners[position] = NOBODY if position in stream.outdated else stream.id
             for position in list(islice(owners, max(0, len(owners) - MAX_FORMER_OWNERS))):
                 del owners[position]
 
@@ -210,10 +228,21 @@ class Reservations:
         while (at := self.due_at) is not None and at <= now:
             has_expired = True
             if at == self.unowned.until:
-                self.unowned.end_wait()
+                self._end_wait(now)
             else:
                 self._end(next(iter(self._broken)))
         return has_expired
+
+    def _end_wait(self, now: float) -> None:
+        """Return the contested jobs. Later jobs of their keys then need time to return before they are overtaken."""
+        contested = self.awaited.keys() & self.unowned.held.keys() if now < inf else ()
+        self._has_waited_for_rivals = True
+        for position in sorted(contested):
+            self._await(self._stop_awaiting(position), self.unowned.held.pop(position))
+        if contested and self.awaited:
+            self.unowned.until = now + RESERVATION_SECONDS
+        else:
+            self.unowned.end_wait()
 
     # Named jobs
     def _find_available(self, positions: Sequence[int], holders: Iterable[Consumer]) -> set[int]:
@@ -234,7 +263,7 @@ class Reservations:
     def _may_return(self, job: NamedJob) -> bool:
         """Return False if a job without a reservation has timed out, or another run may have followed it."""
         rival = self.awaited.get(job.name.position)
-        if rival and (rival.was_reserved or rival.name.deliveries >= job.name.deliveries):
+        if rival and (rival.was_reserved or rival.recency >= job.recency):
             return False
         return not (0 < self._core.spec.ack_timeout_ms <= job.name.running_ms or self._is_overtaken(job))
 
@@ -245,18 +274,28 @@ class Reservations:
             return owner != job.stream.id
         return job.name.position >= self.unowned.first_repeated
 
+    def _is_contested(self, job: NamedJob, message: Run) -> bool:
+        """Return whether another worker may yet name a later job of a keyed message, which its count would not show."""
+        spec = self._core.spec
+        if job.was_reserved or self._has_waited_for_rivals or not (spec.ordering_key and spec.delivery_limit):
+            return False
+        # A first delivery is counted, and so is the second, unless it is the last attempt.
+        is_count_exact = not job.name.deliveries and spec.delivery_limit > SECOND_ATTEMPT
+        return not is_count_exact and self.unowned.includes(message) and _is_message_of(job.name, message)
+
     def _await(self, job: NamedJob, held: Span | None, *, is_certain: bool = False) -> None:
         """Return a job now if its message is `held` and can be identified, and otherwise when that is fetched."""
         backing = self._core.backing
         position = job.name.position
         if held:
             (message,) = backing.held([held])
-            is_decided = is_certain or message.contents is not None
-            if is_decided and self._hand_over(job, message):
-                return
-            set_deliveries(backing, held, delivery_count(message))
-            backing.requeue([held])
-            if is_decided:
+            if self._is_contested(job, message):
+                self.unowned.held[position] = held
+            elif not (is_certain or message.contents is not None):
+                self._requeue(message, was_delivered=job.was_reserved)
+            else:
+                if not self._hand_over(job, message):
+                    self._requeue(message, was_delivered=False)
                 return
         if position in self.awaited:
             _report_lost(self._stop_awaiting(position))
@@ -264,6 +303,12 @@ class Reservations:
         self._may_pass = MAX_PASSED
         self.awaited[position] = job
         job.stream.awaited.add(position)
+
+    def _requeue(self, message: Run, *, was_delivered: bool) -> None:
+        """Make a held message ready without using an attempt. Its count still shows that it has been delivered."""
+        least = was_delivered and self._core.spec.delivery_limit != 1
+        set_deliveries(self._core.backing, message.span, max(delivery_count(message), int(least)))
+        self._core.backing.requeue([message.span])
 
     def _stop_awaiting(self, position: int) -> NamedJob:
         job = self.awaited.pop(position)
@@ -275,6 +320,9 @@ class Reservations:
         if not _is_message_of(job.name, message):
             _report_lost(job)
             return False
+        if not (job.was_reserved or self.unowned.may_have_been_delivered(message)):
+            _report_outdated(job)
+            return False
         if levels := get_levels(self._core.backing):
             levels[message.level].resume_delivery(message.first, min(delivery_count(message), job.name.deliveries))
         consumer = job.stream.consumer
@@ -282,6 +330,9 @@ class Reservations:
         consumer.credit -= 1
         consumer.report_jobs().resumed.append(job.number)
         self._on_resumed(job, message)
+        if self._has_waited_for_rivals and self.unowned.until is not None and not self.awaited:
+            self.unowned.until = self._core.clock.monotonic()
+            self._core.wake()
         return True
 
     # Dispatching
@@ -292,12 +343,14 @@ class Reservations:
             return runs
         others = []
         for run in runs:
-            first = self._core.backing.position(run.span)
-            if not may_wait and self.awaited.keys().isdisjoint(range(first, first + len(run))):
+            positions = self._positions(run)
+            if not may_wait and self.awaited.keys().isdisjoint(positions):
                 others.append(run)
                 continue
-            for position, message in enumerate(_each(run), first):
-                if position in self.awaited and self._hand_over(self._stop_awaiting(position), message):
+            for position, message in zip(positions, _each(run), strict=True):
+                job = self.awaited.get(position)
+                is_due = job and not (may_wait and self._is_contested(job, message))
+                if is_due and self._hand_over(self._stop_awaiting(position), message):
                     continue
                 if may_wait and self.unowned.includes(message):
                     self.unowned.hold(message)
@@ -329,11 +382,21 @@ class Reservations:
         return head is not None and self._core.backing.position(head.span) <= self._last_awaited
 
     def note_repeated(self, runs: Sequence[Run]) -> None:
-        """Note deliveries of a queue with an ordering key that has crashed."""
+        """Note deliveries of a queue with an ordering key."""
         if self.unowned.note_delivered(runs):
             for position, job in list(self.awaited.items()):
                 if self._is_overtaken(job):
-                    _report_lost(self._stop_awaiting(position))
+                    _report_outdated(self._stop_awaiting(position))
+
+    def has_former_owner(self, runs: Sequence[Run]) -> bool:
+        """Return whether a worker that has lost one of these keyed messages may still name it."""
+        if not self._former_owners:
+            return False
+        return any(not self._former_owners.keys().isdisjoint(self._positions(run)) for run in runs)
+
+    def _positions(self, run: Run) -> range:
+        first = self._core.backing.position(run.span)
+        return range(first, first + len(run))
 
     def holds_up(self, consumer: Consumer, ready: int, *, is_alone: bool) -> bool:
         """Return whether a consumer must wait, mostly because it would overtake a message whose order it relies on."""
@@ -344,6 +407,8 @@ class Reservations:
             return bool(unowned) or any(other.outstanding.count for other in others)
         if not (unowned or self._broken):
             return False
+        if unowned and not self.unowned.held.keys().isdisjoint(self.streams[consumer.worker_id].awaited):
+            return True  # Its contested jobs do not count toward its prefetch yet.
         if consumer.needs_order:
             return bool(unowned or self.absent)
         if consumer.worker_id and is_alone and not spec.ordering_key:  # A restart of the only worker keeps the order.
@@ -363,6 +428,19 @@ def _is_message_of(name: pb.JobName, message: Run) -> bool:
 
 def _report_lost(job: NamedJob) -> None:
     job.stream.consumer.report_jobs().lost.append(job.number)
+
+
+def _report_outdated(job: NamedJob) -> None:
+    job.stream.outdated[job.name.position] = job.name.deliveries
+    _report_lost(job)
+
+
+def _drop_outdated(earlier: WorkerStream, jobs: dict[int, NamedJob]) -> None:
+    """Remove the results that cannot be told from those which a worker's earlier stream has lost."""
+    for position, deliveries in earlier.outdated.items():
+        job = jobs.get(position)
+        if job and job.name.deliveries == deliveries and not job.name.running_ms:
+            _report_outdated(jobs.pop(position))
 
 
 def _within(positions: Sequence[int], first: int, count: int) -> Sequence[int]:

@@ -32,7 +32,7 @@ class UnownedMessages:
         self.held: dict[int, Span] = {}
         """Single messages by position."""
         self.first_repeated: float = inf
-        """The lowest position that has been delivered although a crash may have lost its acknowledgement."""
+        """The lowest position that has been delivered although a crash or restore may have undone its removal."""
 
     def restore(self, uncertain_below: Sequence[int]) -> None:
         """Note that the queue has started, with this result of `restore_bounds`."""
@@ -55,19 +55,26 @@ class UnownedMessages:
 
     def includes(self, message: Run) -> bool:
         """Return whether a fetched message has to wait for the worker that may be running it."""
-        if self.until is None or message.first >= self._ends[message.level]:
-            return False
-        # With a limit of 1, a prefetched delivery is not recorded, because it would use up the only attempt.
-        return bool(delivery_count(message)) or self._is_uncertain(message) or self._core.spec.delivery_limit == 1
+        is_old = self.until is not None and message.first < self._ends[message.level]
+        return is_old and self.may_have_been_delivered(message)
 
-    def _is_uncertain(self, run: Run) -> bool:
+    def may_have_been_delivered(self, message: Run) -> bool:
+        """Return False if it is certain that no consumer has had a single message."""
+        return bool(delivery_count(message)) or not self._ends or self._has_no_record(message)
+
+    def _has_no_record(self, run: Run) -> bool:
+        """Return whether a run begins with a message whose deliveries may have left no count."""
+        # With a limit of 1, a prefetched delivery is not recorded, because it would use up the only attempt.
+        if self._core.spec.delivery_limit == 1:
+            return True
         return bool(self._uncertain_below) and run.first < self._uncertain_below[run.level]
 
     def note_delivered(self, runs: Iterable[Run]) -> bool:
         """Update `first_repeated`, and return whether it has changed."""
         before = self.first_repeated
-        for run in filter(self._is_uncertain, runs):
-            self.first_repeated = min(self.first_repeated, self._core.backing.position(run.span))
+        for run in runs:
+            if self._ends and run.first < self._ends[run.level] and self._has_no_record(run):
+                self.first_repeated = min(self.first_repeated, self._core.backing.position(run.span))
         return self.first_repeated < before
 
     def hold(self, message: Run) -> None:
