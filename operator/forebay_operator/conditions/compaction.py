@@ -199,17 +199,15 @@ def _misfits(percents: Mapping[str, int | None], figures: Mapping[str, int]) -> 
 
 def _without_executors(run: Run, wait: ExecutorWait, namespace: str, now: datetime) -> ResourceIssue | None:
     """Point to the logs: the driver creates its executors itself, and records no Event for a failure."""
+    logs = f"for the reason, see `kubectl -n {namespace} logs -l forebay.dev/run={run.name} --tail=200`"
     if wait.missing_since and now >= wait.missing_since + EXECUTOR_TIMEOUT:
-        reason = "ExecutorsMissing"
         problem = f"{run.name} has no executor pods, probably because a quota or an admission policy refuses them"
-    elif wait.unregistered_since and now >= wait.unregistered_since + EXECUTOR_TIMEOUT:
-        reason = "ExecutorsNotRegistered"
+        return ResourceIssue("ExecutorsMissing", f"{problem}; {logs}")
+    if wait.unregistered_since and now >= wait.unregistered_since + EXECUTOR_TIMEOUT:
+        problem = f"no executor of {run.name} has registered, probably because none can reach the driver"
         remedy = "if the namespace denies egress, set the chart value networkPolicy.egress.enabled"
-        problem = f"no executor of {run.name} has registered, probably because none can reach the driver; {remedy}"
-    else:
-        return None
-    command = f"kubectl -n {namespace} logs -l forebay.dev/run={run.name} --tail=200"
-    return ResourceIssue(reason, f"{problem}; for the reason, see `{command}`")
+        return ResourceIssue("ExecutorsNotRegistered", f"{problem}; {remedy}; {logs}")
+    return None
 
 
 def _has_recovered(status: Body, run: Run) -> bool:

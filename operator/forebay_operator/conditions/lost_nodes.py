@@ -7,7 +7,6 @@ from forebay_operator.body import Body, name_of
 from forebay_operator.compactions.lost_pods import silent_node
 from forebay_operator.conditions.common import ResourceIssue, join_names
 
-NODE_LOST = "NodeLost"
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
 
 
@@ -22,4 +21,4 @@ def lost_node_issue(pods: Iterable[Body], now: datetime) -> ResourceIssue | None
     places = join_names([f"Pod {pod} is on node {node}" for pod, node in sorted(lost.items())])
     command = f"kubectl taint nodes {' '.join(sorted(set(lost.values())))} {OUT_OF_SERVICE}"
     problem = f"{places}; the node does not respond, and Kubernetes does not replace the pod by itself"
-    return ResourceIssue(NODE_LOST, f"{problem}; restore the node, or make sure that it is off and run `{command}`")
+    return ResourceIssue("NodeLost", f"{problem}; restore the node, or make sure that it is off and run `{command}`")
