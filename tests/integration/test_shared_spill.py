@@ -49,4 +49,4 @@ async def test_stuck_group_member_leaves_room_for_a_subscription_and_is_named(tm
         assert viewer.memory_bytes > 16 << 20
         assert billing.memory_bytes == pytest.approx(1_000_000, rel=0.1)
         assert (await router.status()).packable_bytes > 8 << 20
-        assert (await node.status()).packable_bytes > 0
+        assert (await node.status()).spill_usage.subscription_bytes > 0
