@@ -28,6 +28,8 @@ FILES = {
 """The proto files that define the methods of each service kind."""
 REPLICATION = tuple(f"forebay.store.v1.MirrorService/{name}" for name in ("Follow", "Replicate", "GetReplica"))
 """A Store allows these only to its own pods, whatever its rules say."""
+LINK = "forebay.router.v1.RouterService/Link"
+"""A Router's own pods need no rule for it."""
 
 
 @cache

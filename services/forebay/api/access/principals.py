@@ -1,4 +1,4 @@
-"""The names in the client certificates that the operator issues, and the words that stand for them in a rule."""
+"""The names in the certificates that the operator issues, and the words that stand for them in a rule."""
 
 CLIENT_DOMAIN = ".client.forebay"
 """Ends the names that the operator issues to clients."""
@@ -20,3 +20,8 @@ def client_principal(client: str, namespace: str) -> str:
 def resource_principal(kind: str, name: str, namespace: str) -> str:
     """Return the principal of a Shovel, Compaction or ScheduledBackup. No client has it: their names have no dots."""
     return client_principal(f"{name}.{kind.lower()}", namespace)
+
+
+def server_principal(kind: str, name: str, namespace: str) -> str:
+    """Return the principal with which the pods of a service call each other."""
+    return f"{name}-{kind.lower()}.{namespace}.svc"

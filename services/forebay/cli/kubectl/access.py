@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from forebay.api.access.expansion import expanded, rules_of
 from forebay.api.access.methods import forms
-from forebay.api.access.principals import client_principal
+from forebay.api.access.principals import client_principal, server_principal
 from forebay.api.v1alpha1 import AccessRule, Service
 from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.kubectl.cluster import PLURALS, SERVICES, resolve_service, suggest
@@ -15,7 +15,7 @@ from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
-from forebay.hosting.service_methods import service_methods
+from forebay.hosting.service_methods import LINK, REPLICATION, service_methods
 from forebay.pb.store.v1 import store_pb2
 from forebay.runtime import PermissionDeniedError
 from forebay.runtime.security.access import Authorizer, Caller, is_unlisted_client
@@ -73,7 +73,7 @@ def check_access(kubectl: Kubectl, reference: str, caller: str, method: str, out
     if is_unlisted and is_listed_elsewhere(kubectl, principal.partition(".")[0]):
         is_unlisted = False
         echo(OTHER_CLIENT_NOTE, err=True)
-    denial = denial_reason(rules_of(service), principal, full, is_unlisted=is_unlisted)
+    denial = denial_at(service, principal, full, is_unlisted=is_unlisted)
     if output is Output.JSON:
         print_json({"principal": principal, "method": full, "allowed": not denial, "reason": denial})
     elif not denial:
@@ -88,6 +88,16 @@ def is_listed_elsewhere(kubectl: Kubectl, client: str) -> bool:
     """Return whether a service of the namespace lists a client. Raises `KubectlError`."""
     services = kubectl.items(",".join(PLURALS[kind] for kind in SERVICES))
     return any(client in each.get("spec", {}).get("clients", ()) for each in services)
+
+
+def denial_at(service: Service, principal: str, method: str, *, is_unlisted: bool = False) -> str:
+    """Like `denial_reason`, for the rules of a service and for what its pods may call without a rule."""
+    is_own_pod = principal == server_principal(service.kind, service.metadata.name, service.metadata.namespace)
+    if is_own_pod and method in (LINK, *REPLICATION):
+        return ""
+    if method in REPLICATION:
+        return f"{principal} may not call {method}: only the Store's own pods may call it"
+    return denial_reason(rules_of(service), principal, method, is_unlisted=is_unlisted)
 
 
 def denial_reason(rules: Sequence[AccessRule], principal: str, method: str, *, is_unlisted: bool = False) -> str:

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from forebay.api.access.expansion import rules_of
-from forebay.api.access.principals import KUBECTL, client_principal, resource_principal
+from forebay.api.access.principals import KUBECTL, client_principal, resource_principal, server_principal
 from forebay.api.access.roles import ROLES
 from forebay.api.v1alpha1 import Service, Store
 from forebay.cli.kubectl.access import OPERATOR
@@ -99,17 +99,13 @@ def _identities(service: Service, resources: Sequence[Resource]) -> Iterator[tup
         if _has_client_certificate(each):
             yield each.title, "its client certificate", resource_principal(each.kind, each.name, namespace)
         if each.kind in SERVICES:
-            yield each.title, "its server certificate", _server_name(each.kind, each.name, namespace)
+            yield each.title, "its server certificate", server_principal(each.kind, each.name, namespace)
 
 
 def _has_client_certificate(resource: Resource) -> bool:
     if resource.kind == "Compaction":
         return resource.spec.get("targetRef", {}).get("kind") != "Spill" and "userRef" not in resource.spec
     return resource.kind in ("Shovel", "ScheduledBackup")
-
-
-def _server_name(kind: str, name: str, namespace: str) -> str:
-    return f"{name}-{kind.lower()}.{namespace}.svc"
 
 
 def _users(service: Service, resources: Sequence[Resource]) -> Iterator[Caller]:
@@ -128,6 +124,6 @@ def _needs_without_rules(service: Service) -> dict[str, str]:
     """Return what the operator and the service's own pods may always call, by principal."""
     needs = {OPERATOR: "configuration and status"}
     if service.kind == "Router" or (isinstance(service, Store) and service.spec.mirrors):
-        pods = _server_name(service.kind, service.metadata.name, service.metadata.namespace)
+        pods = server_principal(service.kind, service.metadata.name, service.metadata.namespace)
         needs[pods] = "what its pods need of each other"
     return needs

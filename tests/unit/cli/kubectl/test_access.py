@@ -1,8 +1,10 @@
 import pytest
 
+from forebay.api.v1alpha1 import Router
 from forebay.cli.errors import InputError
-from forebay.cli.kubectl.access import denial_reason, full_method, grants
-from unit.cli.kubectl.api_objects import outfeed_model, store_model
+from forebay.cli.kubectl.access import denial_at, denial_reason, full_method, grants
+from forebay.cli.kubectl.cluster import as_model
+from unit.cli.kubectl.api_objects import outfeed_model, router, store_model
 
 OFFER = "forebay.outfeed.v1.OutfeedService/Offer"
 APPLY = "forebay.config.v1.ConfigService/Apply"
@@ -69,3 +71,17 @@ def test_unknown_method_error_suggests_a_similar_name():
 
 def test_unlisted_client_is_denied_whatever_the_rules():
     assert "add inn to its spec.clients" in denial_reason((), "inn.news.client.forebay", OFFER, is_unlisted=True)
+
+
+@pytest.mark.parametrize("access", [[], [{"principal": "@forebay"}]])
+def test_only_the_pods_of_a_store_may_replicate_whatever_the_rules(access):
+    shop, follow = store_model(access=access), full_method("Store", "Follow")
+    assert denial_at(shop, "shop-store.news.svc", follow) == ""
+    assert "only the Store's own pods" in denial_at(shop, "kubectl.news.client.forebay", follow)
+
+
+def test_pods_of_a_router_may_only_link_without_a_rule():
+    chat = as_model(Router, router(spec={"access": [{"principal": "@forebay"}]}))
+    assert denial_at(chat, "chat-router.news.svc", full_method("Router", "Link")) == ""
+    assert "add a rule" in denial_at(chat, "chat-router.news.svc", full_method("Router", "Trace"))
+    assert "add a rule" in denial_at(chat, "other-router.news.svc", full_method("Router", "Link"))
