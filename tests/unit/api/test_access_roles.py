@@ -5,6 +5,7 @@ import pytest
 from forebay.api.access.expansion import rules_of
 from forebay.api.access.roles import RECEIVER, RESOURCE_METHODS, ROLES, SENDER, VIEWER
 from forebay.api.manifests import read_object
+from forebay.api.narrowing.services import common_access
 from forebay.api.v1alpha1 import API_VERSION, AccessRule, CompactionSpec, shovel
 from forebay.hosting.service_methods import FILES, allowed_methods, client_methods, service_methods
 from forebay_operator.compactions.needs import called_methods
@@ -166,9 +167,10 @@ def test_words_grant_nothing_to_a_release_that_reads_them_as_globs(principal, ru
     assert [allowed_methods([rule], kind, principal) for kind in FILES] == [[]] * len(FILES)
 
 
-def test_rule_for_clients_counts_once_for_each_client():
+def test_rules_count_as_expanded_so_that_a_rejected_change_can_keep_all_of_them():
     access = [{"principal": "@forebay"}, {"principal": "@clients"}]
-    clients = [f"client-{number}" for number in range(100)]
-    assert not read_store(access=access, clients=clients[1:]).violations
+    clients = [f"client-{number}" for number in range(97)]
+    rules = rules_of(read_store(access=access, clients=clients[1:]).resource)
+    assert common_access(rules, rules) == rules
     [violation] = read_store(access=access, clients=clients).violations
     assert str(violation).startswith("spec.access: has 101 rules")

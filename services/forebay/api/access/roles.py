@@ -86,3 +86,5 @@ RESOURCE_METHODS: Mapping[str, Mapping[str, Methods]] = {
     "Shovel": {},
 }
 """What `@forebay` allows the resources of each kind at most."""
+FOREBAY_RULES = 1 + max(map(len, RESOURCE_METHODS.values()))
+"""The most rules that `@forebay` stands for, including the plugin's."""

@@ -9,7 +9,8 @@ from annotated_types import MaxLen, MinLen
 from pydantic import model_validator
 from pydantic_core import PydanticCustomError
 
-from forebay.api.access.principals import CLIENTS
+from forebay.api.access.principals import CLIENTS, FOREBAY
+from forebay.api.access.roles import FOREBAY_RULES
 from forebay.api.model import Items, Model
 from forebay.api.rules import (
     AllowedWhen,
@@ -221,11 +222,12 @@ class ServiceSpec(Model):
 
     @model_validator(mode="after")
     def check_rule_count(self) -> Self:
-        """Raise a validation error if the rules would exceed their limit once `@clients` is replaced."""
-        clients = len(get_field(self, "clients"))
-        count = sum(clients if rule.principal == CLIENTS else 1 for rule in get_field(self, "access"))
+        """Raise a validation error if the rules would exceed their limit once the reserved words are replaced."""
+        weights = {CLIENTS: len(get_field(self, "clients")), FOREBAY: FOREBAY_RULES}
+        count = sum(weights.get(rule.principal, 1) for rule in get_field(self, "access"))
         if count > MAX_ACCESS_RULES:
-            problem = f"has {count:,} rules, because {CLIENTS} counts once for each client"
+            reason = f"{CLIENTS} counts once for each client, and {FOREBAY} {FOREBAY_RULES} times"
+            problem = f"has {count:,} rules, because {reason}"
             remedy = f"use at most {MAX_ACCESS_RULES}, for example with a glob for the principal"
             raise PydanticCustomError("rules", "{text}", error_context([("access", f"{problem}; {remedy}")]))
         return self
