@@ -12,6 +12,8 @@ FROM ${BASE} AS build
 # Use the base image's CA certificates, which may include a private CA.
 ENV UV_COMPILE_BYTECODE=1 UV_LINK_MODE=copy UV_NO_CACHE=1 UV_PROJECT_ENVIRONMENT=/opt/forebay UV_PYTHON_DOWNLOADS=never \
     UV_SYSTEM_CERTS=1
+# Builders may round the times of files. Python would then ignore the byte code, and compile at every start of a pod.
+ENV PYC_INVALIDATION_MODE=CHECKED_HASH
 RUN python3 -m venv /opt/uv && /opt/uv/bin/pip install --no-cache-dir --disable-pip-version-check uv==0.13.9
 WORKDIR /src
 COPY pyproject.toml uv.lock ./
@@ -57,11 +59,12 @@ COPY --from=micromamba /bin/micromamba /opt/micromamba
 RUN /opt/micromamba create --quiet --yes --root-prefix /tmp/conda --prefix /opt/python --always-copy \
       --override-channels --channel "${CONDA_CHANNEL}" "python=${SPARK_PYTHON}" pip \
  && rm -r /tmp/conda \
- && /opt/python/bin/python3 -m compileall -q -f -x '/(site-packages|tests?|idlelib)/' /opt/python/lib/python3.??
+ && /opt/python/bin/python3 -m compileall -q -f --invalidation-mode checked-hash \
+      -x '/(site-packages|tests?|idlelib)/' /opt/python/lib/python3.??
 # Trust the base image's CA certificates, which may include a private CA, instead of those of conda-forge.
 RUN if [ -f "${CA_BUNDLE}" ]; then ln -sf "${CA_BUNDLE}" /opt/python/ssl/cert.pem; fi
 ENV UV_COMPILE_BYTECODE=1 UV_LINK_MODE=copy UV_NO_CACHE=1 UV_PROJECT_ENVIRONMENT=/opt/forebay UV_PYTHON_DOWNLOADS=never \
-    UV_PYTHON=/opt/python/bin/python3 UV_SYSTEM_CERTS=1
+    UV_PYTHON=/opt/python/bin/python3 UV_SYSTEM_CERTS=1 PYC_INVALIDATION_MODE=CHECKED_HASH
 RUN /opt/python/bin/python3 -m pip install --no-cache-dir --disable-pip-version-check --target /opt/uv uv==0.13.9
 WORKDIR /src
 COPY pyproject.toml uv.lock ./

@@ -17,6 +17,15 @@ build_base() { # name tag. Large directories are copied from /context, since COP
   buildah build -q -v "$context:/context:ro" -f "$HERE/$1.Containerfile" -t "$2" "$context" >/dev/null
 }
 
+check_byte_code() { # image modules. Pods cannot save what they compile, so they would repeat it at every start.
+  local container status=0 log=$context/imports.log
+  container=$(buildah from --quiet --pull-never "$1")
+  buildah run "$container" /opt/forebay/bin/python -B -v -c "import $2" > "$log" 2>&1 || status=$?
+  buildah rm "$container" >/dev/null
+  ((status == 0)) || fail "$1 cannot import $2: $(grep 'Error: ' "$log")"
+  ! grep -m 5 '^# code object from /.*\.py$' "$log" || fail "$1 has no valid byte code for these modules"
+}
+
 # Builds must trust the same CAs as this machine.
 cp /etc/ssl/certs/ca-certificates.crt "$context/"
 
@@ -52,3 +61,5 @@ fi
 buildah images --format '{{.Name}}:{{.Tag}}' | grep -xE "($1|$2)(-[0-9a-f]{7,})?" | xargs -r buildah rmi >/dev/null || true
 make --silent image image-spark BUILDER=buildah IMAGE="$1" BASE="$base" \
   SPARK_IMAGE="$2" SPARK_BASE="$spark_base" MICROMAMBA="$micromamba"
+check_byte_code "$1" forebay.store.service
+check_byte_code "$2" forebay.client.sync,pyarrow

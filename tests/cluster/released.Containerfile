@@ -8,7 +8,10 @@ RUN sed -i "s/^Version: .*/Version: ${VERSION:?}/" /opt/forebay/lib/python3.*/si
 COPY services operator spark /released/
 RUN set -e; cd /opt/forebay/lib/python3.*/site-packages; \
     for package in forebay forebay_operator forebay_spark; do \
-      if [ -d $package ]; then rm -r $package; mv /released/$package .; /opt/forebay/bin/python -m compileall -q $package; fi; \
+      if [ -d $package ]; then \
+        rm -r $package; mv /released/$package .; \
+        /opt/forebay/bin/python -m compileall -q --invalidation-mode checked-hash $package; \
+      fi; \
     done; \
     if [ -d forebay_spark ]; then cp forebay_spark/__main__.py /opt/forebay/jobs.py; fi
 USER 10001:10001
