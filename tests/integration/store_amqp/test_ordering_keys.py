@@ -66,6 +66,19 @@ async def test_consumer_with_a_large_prefetch_gets_a_failed_message_again_before
     assert seen == {1: "abc", 2: "abbc", 3: "abc"}
 
 
+async def test_consumers_that_ask_for_their_whole_prefetch_get_it_at_once(server, connect):
+    channel = connect(server)
+    channel.queue_declare("jobs", durable=True, arguments=BY_ACCOUNT)
+    publish(channel, *"123456789")
+    channel.basic_qos(prefetch_count=4)
+    channel.basic_consume("jobs", lambda *_: None, arguments={"x-whole-prefetch": True})
+    assert channel.queue_declare("jobs", passive=True).method.message_count == 5
+    async with server.client() as store, store.consume("jobs", prefetch=5, whole_prefetch=True) as jobs:
+        assert len(await jobs.read()) == 5
+    with pytest.raises(ChannelClosedByBroker, match="x-whole-prefetch"):
+        channel.basic_consume("jobs", lambda *_: None, arguments={"x-whole-prefetch": "yes"})
+
+
 async def test_status_names_the_blocked_key_and_its_consumer(server, connect, capsys):
     channel = connect(server)
     channel.queue_declare("jobs", durable=True, arguments=BY_ACCOUNT)

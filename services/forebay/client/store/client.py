@@ -541,6 +541,7 @@ class Store(TopologyCalls, Closing):
         settings: ConsumeSettings | None = None,
         backoff: bool = False,
         forwarding: bool = False,
+        whole_prefetch: bool = False,
     ) -> Consumer:
         """Create a consumer for a queue.
 
@@ -556,6 +557,8 @@ class Store(TopologyCalls, Closing):
                 Otherwise it is delivered again first.
             forwarding: The consumer only passes messages on, so the queue's `ackTimeout` and `deliveryLimit` do not
                 apply to it. It needs `exclusive`.
+            whole_prefetch: The program works on `prefetch` deliveries at once, so a queue with an ordering key gives it
+                that many from the start. Stores before 0.8.0 ignore it.
 
         Returns:
             The consumer, to be iterated with `async for` inside `async with`.
@@ -566,6 +569,7 @@ class Store(TopologyCalls, Closing):
             raise ArgumentError("forwarding", "needs exclusive access: pass exclusive=True")
         start.backoff = bool(backoff)
         start.forwarding = bool(forwarding)
+        start.whole_prefetch = bool(whole_prefetch)
         start.priority = as_integer("priority", priority or 0, -(2**31), 2**31 - 1)
         return self._consumer(start, settings)
 

@@ -366,6 +366,7 @@ class SyncStore(SyncClient[Store]):
         settings: ConsumeSettings | None = None,
         backoff: bool = False,
         forwarding: bool = False,
+        whole_prefetch: bool = False,
     ) -> SyncConsumer:
         """Start consuming from a queue. See `Store.consume`."""
 
@@ -379,6 +380,7 @@ class SyncStore(SyncClient[Store]):
                 settings=settings,
                 backoff=backoff,
                 forwarding=forwarding,
+                whole_prefetch=whole_prefetch,
             )
             return SyncConsumer(await stream.__aenter__(), self._timeout)
 

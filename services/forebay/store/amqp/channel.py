@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from struct import Struct
 from typing import Any
 
-from forebay.api.setting_values import Count
+from forebay.api.setting_values import Boolean, Count
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.amqp.consuming import Consuming, Delivery
 from forebay.store.amqp.declarations import Declarations, Reply, Table
@@ -195,6 +195,7 @@ class Channel:
         tag = tag or f"amq.ctag-{secrets.token_urlsafe(16)}"
         self.consuming.check_tag(tag)
         priority = checked("x-priority", arguments.get("x-priority", 0), Count(-(2**31), 2**31 - 1))
+        whole_prefetch = checked("x-whole-prefetch", arguments.get("x-whole-prefetch", False), Boolean())
         if name != DIRECT_REPLY_TO:
             queue = self._link.session.queue(self._declarations.queue_name(name))
         elif not no_ack or self.publishing.reply_queue:
@@ -202,7 +203,9 @@ class Channel:
         else:
             self._set_reply_queue(tag, f"{name}.{secrets.token_urlsafe(16)}")
             queue = await self._link.session.create_private_queue(self._link.qualify(self.publishing.reply_queue))
-        self.consuming.consume(queue, tag, no_ack=no_ack, exclusive=exclusive, priority=priority)
+        self.consuming.consume(
+            queue, tag, no_ack=no_ack, exclusive=exclusive, priority=priority, whole_prefetch=whole_prefetch
+        )
         return None if no_wait else (Method.BASIC_CONSUME_OK, tag)
 
     def _basic_cancel(self, tag: str, no_wait: bool) -> Reply:

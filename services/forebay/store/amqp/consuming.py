@@ -60,7 +60,9 @@ class Consuming:
         if len(self.consumers) >= MAX_CONSUMERS:
             raise AmqpError(Code.NOT_ALLOWED, f"a channel may have {MAX_CONSUMERS} consumers: open another")
 
-    def consume(self, queue: Queue, tag: str, *, no_ack: bool, exclusive: bool, priority: int) -> None:
+    def consume(
+        self, queue: Queue, tag: str, *, no_ack: bool, exclusive: bool, priority: int, whole_prefetch: bool
+    ) -> None:
         """Start a consumer. Its deliveries begin in the next iteration of the event loop."""
         self._count(len(self.consumers) + 1)
         self._unused_prefetch.reset()
@@ -75,6 +77,7 @@ class Consuming:
             no_ack=no_ack,
             priority=priority,
             shared=None if no_ack else self._shared,
+            whole_prefetch=whole_prefetch,
         )
         subscription = self._subscribe(queue, consumer, self)
         try:

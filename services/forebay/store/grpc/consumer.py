@@ -74,6 +74,7 @@ class StreamConsumer:
             priority=start.priority,
             max_response_bytes=start.max_response_bytes,
             credit_bytes=start.credit_bytes if start.HasField("credit_bytes") else None,
+            whole_prefetch=start.whole_prefetch,
         )
         self._consumer.connection = connection or peer
         self._backoff_is_chosen = start.HasField("backoff")
@@ -85,7 +86,7 @@ class StreamConsumer:
         worker = start.worker if start.HasField("worker") else None
         self._consumer.resuming = start.resuming and worker is None
         # The workers of every release arrive like this. A buffering consumer has more credit than prefetch.
-        self._consumer.knows_its_handlers = not is_automatic and 0 < start.credit <= start.prefetch
+        self._consumer.knows_its_handlers |= not is_automatic and 0 < start.credit <= start.prefetch
         self._reports_bytes = start.HasField("credit_bytes")
         self._reported_active: bool | None = None
         self._reported_spec: object = None

@@ -292,8 +292,13 @@ async def test_burst_passes_a_consumer_whose_job_is_unusually_long(queues):
 
 @pytest.mark.parametrize(
     ("spec", "start"),
-    [({}, {"credit": 50}), ({}, {"exclusive": True}), ({"single_active_consumer": True}, {})],
-    ids=["worker", "exclusive", "single active"],
+    [
+        ({}, {"credit": 50}),
+        ({}, {"whole_prefetch": True}),
+        ({}, {"exclusive": True}),
+        ({"single_active_consumer": True}, {}),
+    ],
+    ids=["worker", "whole prefetch", "exclusive", "single active"],
 )
 async def test_consumer_has_no_bound_if_that_could_not_help(queues, spec, start):
     await queues.start(**spec)

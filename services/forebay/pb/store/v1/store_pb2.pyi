@@ -370,7 +370,7 @@ class ConsumeRequest(_message.Message):
     def __init__(self, start: _Optional[_Union[ConsumeStart, _Mapping]] = ..., credit: _Optional[int] = ..., settlements: _Optional[_Iterable[_Union[Settlement, _Mapping]]] = ..., last_seen: _Optional[int] = ..., credit_bytes: _Optional[int] = ..., flush: _Optional[bool] = ..., stop_deliveries: _Optional[bool] = ...) -> None: ...
 
 class ConsumeStart(_message.Message):
-    __slots__ = ("queue", "consumer", "prefetch", "exclusive", "no_ack", "priority", "credit", "max_response_bytes", "credit_bytes", "unlimited_prefetch", "quiet", "auto_credit", "backoff", "reply_key", "forwarding", "resuming", "worker")
+    __slots__ = ("queue", "consumer", "prefetch", "exclusive", "no_ack", "priority", "credit", "max_response_bytes", "credit_bytes", "unlimited_prefetch", "quiet", "auto_credit", "backoff", "reply_key", "forwarding", "resuming", "worker", "whole_prefetch")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     CONSUMER_FIELD_NUMBER: _ClassVar[int]
     PREFETCH_FIELD_NUMBER: _ClassVar[int]
@@ -388,6 +388,7 @@ class ConsumeStart(_message.Message):
     FORWARDING_FIELD_NUMBER: _ClassVar[int]
     RESUMING_FIELD_NUMBER: _ClassVar[int]
     WORKER_FIELD_NUMBER: _ClassVar[int]
+    WHOLE_PREFETCH_FIELD_NUMBER: _ClassVar[int]
     queue: str
     consumer: str
     prefetch: int
@@ -405,7 +406,8 @@ class ConsumeStart(_message.Message):
     forwarding: bool
     resuming: bool
     worker: WorkerStart
-    def __init__(self, queue: _Optional[str] = ..., consumer: _Optional[str] = ..., prefetch: _Optional[int] = ..., exclusive: _Optional[bool] = ..., no_ack: _Optional[bool] = ..., priority: _Optional[int] = ..., credit: _Optional[int] = ..., max_response_bytes: _Optional[int] = ..., credit_bytes: _Optional[int] = ..., unlimited_prefetch: _Optional[bool] = ..., quiet: _Optional[bool] = ..., auto_credit: _Optional[bool] = ..., backoff: _Optional[bool] = ..., reply_key: _Optional[bytes] = ..., forwarding: _Optional[bool] = ..., resuming: _Optional[bool] = ..., worker: _Optional[_Union[WorkerStart, _Mapping]] = ...) -> None: ...
+    whole_prefetch: bool
+    def __init__(self, queue: _Optional[str] = ..., consumer: _Optional[str] = ..., prefetch: _Optional[int] = ..., exclusive: _Optional[bool] = ..., no_ack: _Optional[bool] = ..., priority: _Optional[int] = ..., credit: _Optional[int] = ..., max_response_bytes: _Optional[int] = ..., credit_bytes: _Optional[int] = ..., unlimited_prefetch: _Optional[bool] = ..., quiet: _Optional[bool] = ..., auto_credit: _Optional[bool] = ..., backoff: _Optional[bool] = ..., reply_key: _Optional[bytes] = ..., forwarding: _Optional[bool] = ..., resuming: _Optional[bool] = ..., worker: _Optional[_Union[WorkerStart, _Mapping]] = ..., whole_prefetch: _Optional[bool] = ...) -> None: ...
 
 class WorkerStart(_message.Message):
     __slots__ = ("id", "stream", "incarnation", "jobs")

@@ -105,6 +105,7 @@ class Consumer:
         max_response_bytes: int = 0,
         credit_bytes: int | None = None,
         shared: SharedPrefetch | None = None,
+        whole_prefetch: bool = False,
     ) -> None:
         """`peer` identifies the client for display. The other arguments are as in ConsumeStart."""
         self.name = name
@@ -149,7 +150,7 @@ class Consumer:
         self.job_report: pb.JobReport | None = None  # What it has yet to learn about the jobs that it has named.
         self.awaits_commits = True
         """Whether its settlements are reported when they are durable, and `no_ack` waits for a durable removal."""
-        self.knows_its_handlers = False  # Whether it asks only for what it can run, so that it needs no `share`.
+        self.knows_its_handlers = whole_prefetch  # Whether it asks only for what it can run, so it needs no `share`.
         self.share: KeyShare | None = None  # Its bound in a queue with an ordering key, unless it needs none.
         self.is_bounded = False  # Whether its queue applies `share`.
         self.uncertain_below: Sequence[int] = ()
