@@ -265,6 +265,23 @@ async def test_results_that_follow_a_contested_job_still_settle_their_messages(f
     assert (sorted(f"{worker.names} {other.names}".split()), fleet.left) == (["a1", "a2", "a3", "b1"], 1)
 
 
+@pytest.mark.parametrize("how", ["restart", "crash"])
+@pytest.mark.parametrize("is_hung", [False, True])
+async def test_ack_timeout_pauses_while_a_contested_job_cannot_be_settled(fleet, how, is_hung):
+    worker = await fleet.begin("a1", delivery_limit=1, ack_timeout_ms=10_000)
+    await fleet.run(7)
+    await fleet.interrupt(how)
+    await fleet.reconnect(worker)
+    await fleet.run(1)
+    if not is_hung:
+        worker.finish("a1")
+    await fleet.run(RESERVATION_SECONDS - 1)
+    assert not worker.session.failure
+    await fleet.run(3)
+    counters = fleet.status("jobs").counters
+    assert (counters.acked, counters.delivery_limited) == ((0, 1) if is_hung else (1, 0))
+
+
 @pytest.mark.parametrize("how", ["cut", "restart"])
 @pytest.mark.parametrize("field", ["position", "taken_ms", "checksum"])
 async def test_result_never_settles_another_message(fleet, how, field):

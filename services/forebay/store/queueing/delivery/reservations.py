@@ -72,6 +72,7 @@ class NamedJob(NamedTuple):
     name: pb.JobName
     busy_since: float
     """When its `ackTimeout` began; infinite if that happens when it returns."""
+    named_at: float
     was_reserved: bool = False
 
     @property
@@ -142,7 +143,8 @@ class Reservations:
         now = self._core.clock.monotonic()
         jobs: dict[int, NamedJob] = {}
         for number, name in enumerate(start.jobs, 1):
-            job = NamedJob(stream, number, name, now - name.running_ms / 1000 if name.running_ms else inf)
+            busy_since = now - name.running_ms / 1000 if name.running_ms else inf
+            job = NamedJob(stream, number, name, busy_since, named_at=now)
             if start.incarnation in ("", incarnation) and name.position not in jobs:
                 jobs[name.position] = job
             else:
@@ -329,9 +331,11 @@ class Reservations:
         consumer.outstanding.insert(job.number, message.span)
         consumer.credit -= 1
         consumer.report_jobs().resumed.append(job.number)
-        self._on_resumed(job, message)
+        now = self._core.clock.monotonic()
+        # The worker could not settle the job while it was awaited, so that time does not count toward the `ackTimeout`.
+        self._on_resumed(job._replace(busy_since=job.busy_since + now - job.named_at), message)
         if self._has_waited_for_rivals and self.unowned.until is not None and not self.awaited:
-            self.unowned.until = self._core.clock.monotonic()
+            self.unowned.until = now
             self._core.wake()
         return True
 
