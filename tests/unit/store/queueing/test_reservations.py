@@ -282,6 +282,17 @@ async def test_ack_timeout_pauses_while_a_contested_job_cannot_be_settled(fleet,
     assert (counters.acked, counters.delivery_limited) == ((0, 1) if is_hung else (1, 0))
 
 
+async def test_contested_job_is_lost_if_its_message_is_purged(fleet):
+    worker = await fleet.begin("a1 b1", delivery_limit=1)
+    await fleet.interrupt("restart")
+    worker.finish("b1")
+    await fleet.reconnect(worker)
+    await fleet.jobs.purge()
+    await fleet.run(RESERVATION_SECONDS)
+    assert worker.runs[0].lost
+    assert not worker.tracker.expects_jobs
+
+
 @pytest.mark.parametrize("how", ["cut", "restart"])
 @pytest.mark.parametrize("field", ["position", "taken_ms", "checksum"])
 async def test_result_never_settles_another_message(fleet, how, field):

@@ -237,7 +237,12 @@ class Reservations:
 
     def _end_wait(self, now: float) -> None:
         """Return the contested jobs. Later jobs of their keys then need time to return before they are overtaken."""
-        contested = self.awaited.keys() & self.unowned.held.keys() if now < inf else ()
+        if now == inf:
+            self.unowned.end_wait()
+            return
+        purged = self.awaited.keys() - self._find_available(sorted(self.awaited), ())
+        self._turn_down([self._stop_awaiting(position) for position in purged])
+        contested = self.awaited.keys() & self.unowned.held.keys()
         self._has_waited_for_rivals = True
         for position in sorted(contested):
             self._await(self._stop_awaiting(position), self.unowned.held.pop(position))
