@@ -1,5 +1,4 @@
 # Access rules for the tour. Forebay's own parts keep working, the application `till` may send, and others are refused.
-# At the Router, a sender can also receive.
 # These are not complete manifests. Add them to the existing resources, with a field manager of their own:
 #   kubectl apply -n tour --server-side --field-manager=access -f examples/tour/access
 apiVersion: forebay.dev/v1alpha1

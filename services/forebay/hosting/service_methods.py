@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from functools import cache
 
-from forebay.api.access.methods import matches_method
+from forebay.api.access.methods import granted
 from forebay.api.v1alpha1 import AccessRule
 from forebay.backup.archive import BACKUP_KINDS
 from forebay.pb.announcer.v1 import announcer_pb2
@@ -47,7 +47,7 @@ def client_methods(kind: str) -> list[str]:
 
 
 def allowed_methods(rules: Sequence[AccessRule], kind: str, principal: str) -> list[str]:
-    """Return the methods that expanded rules allow a principal."""
+    """Return the methods, and the parts of methods, that expanded rules allow a principal."""
     caller = Caller((principal,), secure=True, loopback=False)
     globs = [glob for rule in rules if applies_to(rule, caller) for glob in rule.methods] if rules else ["*"]
-    return [method for method in client_methods(kind) if matches_method(globs, method)]
+    return [each for method in client_methods(kind) for each in granted(globs, method)]

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from operator import attrgetter
 from typing import Any, TypeVar
 
+from forebay.api.access.roles import RECEIVER
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import MAX_ADDRESS_LENGTH, MAX_NAME_LENGTH, check_name, split
 from forebay.protocols.router.endpoint.request_buffer import MAX_ITEMS
@@ -26,6 +27,7 @@ from forebay.protocols.router.skal import (
 from forebay.router.backlog import ThreadId
 from forebay.router.outlet import MAX_UNREAD_RECEIPTS
 from forebay.router.registry import ThreadRecord
+from forebay.router.role_filter import RoleFilter
 from forebay.router.switch import Switch
 
 T = TypeVar("T", pb.Receipt, pb.Signal)
@@ -69,6 +71,7 @@ class Attachment:
         """Whether the process has left cleanly."""
         self._switch = switch
         self._domain = switch.settings.domain
+        self._role: RoleFilter | None = None
         self._joined: set[tuple[str, str]] = set()
         """(group, thread) pairs."""
         self._rejoining: list[pb.Membership] = []
@@ -212,11 +215,29 @@ class Attachment:
     def revoke_names(self) -> None:
         """Remove the threads whose names the rules no longer allow."""
         revoked = {name for name in self.threads if not self._switch.settings.may_use(self.principals, name)}
-        self._switch.unknown_recipients.ended(revoked)
-        for name in revoked:
+        self._revoke({name: self._denied(name) for name in revoked})
+
+    def restrict(self, denied: frozenset[str]) -> None:
+        """Set the parts of `Attach` that the process may not use, and remove the members of groups if it must."""
+        if denied == (self._role.denied if self._role else frozenset()):
+            return
+        self._role = RoleFilter(self._switch, self.process, self.principals, denied) if denied else None
+        self._refuses_members({thread for _, thread in self._joined if thread in self.threads})
+
+    def _refuses_members(self, threads: Iterable[str]) -> bool:
+        """Return whether the process may not join groups, and if so, remove these threads: a join has no answer."""
+        if self._role is None or self._role.may_receive:
+            return False
+        self._revoke({name: self._role.refuse("join groups", RECEIVER) for name in threads})
+        return True
+
+    def _revoke(self, problems: Mapping[str, str]) -> None:
+        """Remove threads, and tell the process why, given the problem of each."""
+        self._switch.unknown_recipients.ended(problems)
+        for name, problem in problems.items():
             self._switch.remove_thread(name, self.outlet)
-            self.register(name, self.threads.pop(name), pb.REGISTRATION_STATE_DENIED, self._denied(name))
-        self._joined = {joined for joined in self._joined if joined[1] not in revoked}
+            self.register(name, self.threads.pop(name), pb.REGISTRATION_STATE_DENIED, problem)
+        self._joined = {joined for joined in self._joined if joined[1] not in problems}
 
     def _taken(self, name: str, known: ThreadRecord) -> str:
         address = f"{name}@{self._domain}"
@@ -245,6 +266,8 @@ class Attachment:
         if membership.leave:
             switch.leave(group, thread, self.outlet)
             self._joined.discard((group, thread))
+        elif self._refuses_members([thread]):
+            return
         elif is_group(group) and len(self._joined) < switch.settings.max_groups:
             switch.join(group, thread, self.outlet)
             self._joined.add((group, thread))
@@ -255,14 +278,15 @@ class Attachment:
             switch.alarms.raise_(ALARM_BAD_GROUP, f"{self.process}@{self._domain}", pb.SEVERITY_WARNING, comment)
 
     def _freight(self, freight: pb.Freight) -> None:
-        switch = self._switch
+        switch, role = self._switch, self._role
         for part, value in freight.ListFields():
             if part.name == "parcels":
-                switch.parcels([parcel for parcel in value if self._admits(parcel)], self.outlet)
+                parcels = [parcel for parcel in value if self._admits(parcel)]
+                switch.parcels(filter(role.admits_sent, parcels) if role else parcels, self.outlet)
             elif part.name == "signals":
                 switch.signals(self._answers(value, _SENDER))
             elif part.name == "receipts":
-                switch.receipts(self._answers(value, _RECIPIENT))
+                switch.receipts(self._answers(role.receipts(value) if role else value, _RECIPIENT))
 
     def _admits(self, parcel: pb.Parcel) -> bool:
         """Return whether a parcel may be forwarded. One that a later hop could not carry or read is dropped here."""
@@ -354,6 +378,8 @@ class Attachment:
         response = pb.AttachResponse()
         if not (self.outlet.fill(response.freight) or self._registrations or self._beat):
             return None
+        if self._role:
+            self._role.withhold(response.freight)
         if self._registrations:
             response.registrations.extend(self._registrations)
             self._registrations = []

@@ -78,6 +78,7 @@ class RouterService(SpillingService[Router, Selection]):
     def listening(self, server: GrpcServerInfo) -> None:
         """Prepare the sockets, which share the gRPC server's certificates and rules."""
         self._servicer.sockets = SocketListeners(server, self._servicer.attach_socket)
+        self._servicer.denied_parts = server.guard.authorizer.denied_parts
 
     async def start(self, tasks: Supervisor) -> None:
         """Lock the data directory. Raises `SettingsError` if another process is using it."""
@@ -92,6 +93,9 @@ class RouterService(SpillingService[Router, Selection]):
         if dry_run:
             environment = replace(environment, managed_url=planned_url(environment.managed_url))
         return select(document, self._identity, environment)
+
+    def _apply_users(self, selection: Selection) -> None:
+        self._servicer.apply_roles()
 
     async def _configure(self, resource: Router, selection: Selection) -> Sequence[ResourceResult]:
         violations = await self._apply_to_node(resource, selection)

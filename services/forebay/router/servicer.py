@@ -1,12 +1,13 @@
 """The gRPC handlers of `RouterService`."""
 
 import asyncio
-from collections.abc import AsyncIterator, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 import grpc
 
+from forebay.api.access.methods import ATTACH, PARTS
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceServicer as GeneratedServicer
 from forebay.pb.router.v1.router_pb2_grpc import add_RouterServiceServicer_to_server
@@ -26,8 +27,10 @@ from forebay.runtime.grpc.response_size import (
     batches,
     split,
 )
+from forebay.runtime.security.access import Caller
 
 if TYPE_CHECKING:
+    from forebay.router.attachment import Attachment
     from forebay.runtime.grpc.handlers import Handler
 
 Context = grpc.aio.ServicerContext[Any, Any]
@@ -47,8 +50,10 @@ class RouterServicer(GeneratedServicer):
         """None until the service is configured."""
         self.sockets: SocketListeners | None = None
         """None until the gRPC server listens."""
+        self.denied_parts: Callable[[Caller, str], frozenset[str]] = lambda caller, method: frozenset()
+        """See `Authorizer.denied_parts`."""
         self._ending = asyncio.Event()
-        self._streams: set[AttachStream] = set()
+        self._streams: dict[AttachStream, tuple[Attachment, Caller]] = {}
         self._links: set[LinkStream] = set()
 
     def end(self) -> None:
@@ -60,6 +65,14 @@ class RouterServicer(GeneratedServicer):
             link.end()
         if self.node:
             self.node.gateway.end_subscriptions()
+
+    def apply_roles(self) -> None:
+        """Apply changed access rules to the attached processes."""
+        for attachment, caller in self._streams.values():
+            denied = self.denied_parts(caller, ATTACH)
+            # The server ends the stream of a caller that has lost the whole method.
+            if not denied.issuperset(PARTS[ATTACH]):
+                attachment.restrict(denied)
 
     async def Send(self, request: pb.SendRequest, context: Context) -> pb.SendResponse:
         """Send messages, and wait for their receipts."""
@@ -89,31 +102,30 @@ class RouterServicer(GeneratedServicer):
         if opening.hello.wants_socket and self.sockets and (offer := self.sockets.offer()):
             await context.write(pb.AttachResponse(sockets=offer))
         else:
-            with self._attached(opening, caller_of(context).names, "grpc") as stream:
+            with self._attached(opening, caller_of(context), "grpc") as stream:
                 await stream.run(opening, request_iterator, context.write)
 
-    async def attach_socket(
-        self, opening: pb.AttachRequest, connection: Connection, principals: Sequence[str], kind: str
-    ) -> None:
+    async def attach_socket(self, opening: pb.AttachRequest, connection: Connection, caller: Caller, kind: str) -> None:
         """Attach a process that has connected to a socket."""
-        with self._attached(opening, principals, kind) as stream:
+        with self._attached(opening, caller, kind) as stream:
             await stream.run_socket(opening, connection)
 
     @contextmanager
-    def _attached(self, opening: pb.AttachRequest, principals: Sequence[str], transport: str) -> Iterator[AttachStream]:
+    def _attached(self, opening: pb.AttachRequest, caller: Caller, transport: str) -> Iterator[AttachStream]:
         processes = self._node().processes
         if self._ending.is_set():
             raise stopping()
         if not opening.HasField("hello"):
             raise invalid_field("hello", "is required in the first request")
-        attachment = processes.attach(opening.hello, principals)
+        attachment = processes.attach(opening.hello, caller.names)
+        attachment.restrict(self.denied_parts(caller, ATTACH))
         attachment.transport = transport
         stream = AttachStream(attachment, processes)
-        self._streams.add(stream)
+        self._streams[stream] = attachment, caller
         try:
             yield stream
         finally:
-            self._streams.discard(stream)
+            del self._streams[stream]
 
     async def Link(  # type: ignore[override]  # see `add_to_server`
         self, request_iterator: AsyncIterator[pb.LinkRequest], context: Context

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 import structlog
 
+from forebay.api.access.methods import ATTACH
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint.frames import FrameConnection, FrameError, unix_address
 from forebay.runtime.errors import InsecureBindError, InvalidArgumentError, UnavailableError
@@ -24,13 +25,13 @@ from forebay.runtime.network.acceptor import (
     peer_name,
 )
 from forebay.runtime.network.address import Address, check_plaintext, parse_address
+from forebay.runtime.security.access import Caller
 from forebay.runtime.security.certificates import CertificateDirectory
 from forebay.runtime.security.tls import SocketTls
 
 if TYPE_CHECKING:
     from forebay.runtime.grpc.handlers import Context
 
-METHOD = "forebay.router.v1.RouterService/Attach"
 HANDSHAKE_SECONDS = 10.0
 """Time that a connection has for TLS, and then for its hello."""
 MAX_HANDSHAKES = 256
@@ -42,8 +43,8 @@ _WILDCARDS = ("0.0.0.0", "::")  # noqa: S104 only compared
 log = structlog.stdlib.get_logger(__name__)
 
 Connection = FrameConnection[pb.AttachRequest]
-Attach = Callable[[pb.AttachRequest, Connection, Sequence[str], str], Awaitable[None]]
-"""Serves a stream, given its first request, the rest, the names in its certificate and the kind of socket."""
+Attach = Callable[[pb.AttachRequest, Connection, Caller, str], Awaitable[None]]
+"""Serves a stream, given its first request, the rest, its caller and the kind of socket."""
 
 
 class SocketListeners:
@@ -146,9 +147,9 @@ class SocketListeners:
             return
         try:
             context = SocketContext(connection.transport)
-            async with self._server.guard.around(METHOD, True, cast("Context", context)) as call:
+            async with self._server.guard.around(ATTACH, True, cast("Context", context)) as call:
                 try:
-                    await self._attach(await self._opening(connection), connection, call.caller.names, kind)
+                    await self._attach(await self._opening(connection), connection, call.caller, kind)
                 except FrameError as error:
                     raise InvalidArgumentError(str(error)) from error
         except BaseException:

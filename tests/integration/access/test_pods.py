@@ -6,7 +6,7 @@ from ipaddress import ip_address
 import pytest
 from cryptography.x509 import DNSName, IPAddress
 
-from forebay.client.router import RouterClient
+from forebay.client.router import DroppedError, Process, ProcessSettings, RouterClient
 from forebay.hosting.service_methods import allowed_methods
 from forebay.router.configuration import RouterEnvironment
 from forebay.router.service import RouterService
@@ -15,6 +15,7 @@ from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
 from support.common.harness import NAMESPACE
 from support.router.server import RouterServer
+from support.router.threads import Inbox
 
 pytestmark = pytest.mark.quick
 
@@ -39,10 +40,11 @@ async def pods(tmp_path):
     authority = CertificateAuthority()
     server = authority.write(tmp_path / "server", "server", DNSName(SERVER_NAME), IPAddress(ip_address("127.0.0.1")))
     operator = authority.write(tmp_path / "operator", "operator", DNSName("operator"), DNSName(PLUGIN))
+    till = authority.write(tmp_path / "till", "till", DNSName(TILL))
     pods = [RouterPod(tmp_path / f"main-router-{number}", "main", clients=["till"]) for number in range(2)]
     for pod in pods:
         pod.directory.mkdir()
-        pod.server_tls, pod.operator_tls = server, operator
+        pod.server_tls, pod.operator_tls, pod.till_tls = server, operator, till
     yield pods
     for pod in pods:
         await pod.close()
@@ -80,10 +82,44 @@ async def test_invalid_change_takes_away_a_role_or_a_client_and_adds_neither(pod
     pod = pods[0]
     pod.spec["access"] = ACCESS
     await pod.start()
-    receivers = [{"principal": "@clients", "methods": ["role/receiver"]}]
-    pod.spec |= {"maxThreads": -1, "access": receivers, "clients": ["till", "kiosk"]}
+    others = [{"principal": "@clients", "methods": ["role/receiver", "Attach"]}]
+    pod.spec |= {"maxThreads": -1, "access": others, "clients": ["till", "kiosk"]}
     await pod.apply()
-    assert [pod.allowed(each) for each in (TILL, TILL.replace("till", "kiosk"), PLUGIN)] == [{"Attach"}, set(), set()]
+    assert [pod.allowed(each) for each in (TILL, TILL.replace("till", "kiosk"), PLUGIN)] == [
+        {"Attach.send"},
+        set(),
+        set(),
+    ]
     pod.spec["clients"] = []
     await pod.apply()
     assert pod.allowed(TILL) == set()
+
+
+@pytest.mark.parametrize("sockets", [True, False], ids=["socket", "grpc"])
+async def test_change_of_role_applies_to_an_attached_process(pods, sockets):
+    pod = pods[0]
+
+    async def allow(*methods):
+        pod.spec["access"] = [{"principal": "@forebay"}, {"principal": "@clients", "methods": list(methods)}]
+        await pod.applied()
+
+    await pod.start()
+    async with (
+        Process.connect(pod.address, "till", tls=pod.till_tls, settings=ProcessSettings(sockets=sockets)) as till,
+        Process.connect(pod.address, "admin", tls=pod.operator_tls) as admin,
+    ):
+        desk, member = await admin.thread("desk", Inbox()), await till.thread("member", Inbox())
+        member.join("prices")
+        drawer = await till.thread("drawer", Inbox())
+        await desk.send_confirmed("prices", "m", balanced=True)
+        await allow("role/sender")
+        await eventually(member.ended.done)
+        with pytest.raises(DroppedError, match="add role/receiver"):
+            await desk.send_confirmed("drawer", "m")
+        await drawer.send_confirmed("desk", "m")
+        await allow("role/receiver")
+        with pytest.raises(DroppedError, match="add role/sender"):
+            await drawer.send_confirmed("desk", "m")
+        await allow("role/receiver", "role/sender")
+        await drawer.send_confirmed("desk", "m")
+        await desk.send_confirmed("drawer", "m")

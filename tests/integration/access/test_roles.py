@@ -10,7 +10,7 @@ from cryptography.x509 import DNSName, IPAddress
 
 from forebay.client import Store
 from forebay.client.conduitservice import ConduitClient
-from forebay.client.router import Process
+from forebay.client.router import Dropped, DroppedError, Flag, Process
 from forebay.console.server import ConsoleServer
 from forebay.console.source import Endpoint, Ref, Resource
 from forebay.runtime import PermissionDeniedError
@@ -20,6 +20,7 @@ from integration.console.installation import Installation, queue, resource
 from support.common.certificate_authority import CertificateAuthority
 from support.common.client_commands import ARTICLE
 from support.common.console import console_session
+from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.router.threads import Inbox
 
@@ -141,6 +142,61 @@ async def test_router_process_receives_what_the_command_sends(services):
     async with services.client(Process, "router", "receiver", "office") as process:
         await process.thread("desk", inbox)
         assert "delivered to desk" in await services.output("sender", "router send desk order")
+
+
+async def echo(thread, request):
+    thread.reply(request, "answer", request.body)
+
+
+async def test_router_sender_gets_replies_and_nothing_else(services):
+    inbox, prices = Inbox(), Inbox()
+    async with (
+        services.client(Process, "router", "sender", "till") as sender,
+        services.client(Process, "router", "receiver", "office") as receiver,
+        services.client(Process, "router", "kubectl", "admin") as admin,
+    ):
+        (await receiver.thread("clerk", echo)).join("clerks")
+        (await receiver.thread("board", prices)).join("prices")
+        await receiver.thread("joined")
+        till, other = await sender.thread("till", inbox), await admin.thread("other", echo)
+        assert (await till.request("clerks", "ask", b"1", balanced=True)).body == b"1"
+        assert "price" in await services.output("sender", "router send clerk ask price --reply 30")
+        await services.output("sender", "router send prices change --group")
+        await prices.wait_for_messages(1)
+        for attempt in (other.send_confirmed, other.request):
+            with pytest.raises(DroppedError, match=r"skal-drop-denied: sender\..* add role/receiver"):
+                await attempt("till", "secret")
+        # The refused messages leave no gap before the reply.
+        assert (await till.request("other", "ask", b"2")).body == b"2"
+        await admin.flush()
+        member = await sender.thread("member", inbox)
+        member.join("prices")
+        await eventually(member.ended.done)
+        assert (await till.request("clerk", "ask", b"3")).body == b"3"
+    assert inbox.messages == []
+
+
+async def test_router_receiver_sends_nothing_but_replies(services):
+    inbox, events = Inbox(), Inbox()
+    async with (
+        services.client(Process, "router", "receiver", "office") as receiver,
+        services.client(Process, "router", "kubectl", "admin") as admin,
+    ):
+        safe = await admin.thread("safe", inbox)
+        safe.join("safes")
+        clerk = await receiver.thread("teller", echo, on_event=events.on_event)
+        for recipient, balanced in (("safe", False), ("safes", True)):
+            with pytest.raises(DroppedError, match="add role/sender"):
+                await clerk.request(recipient, "open", balanced=balanced)
+        clerk.send("safe", "open", flags=Flag.REPLY)
+        clerk.multicast("safes", "open", flags=Flag.REPLY)
+        [dropped] = await events.wait_for_events(Dropped)
+        assert dropped.name == "skal-drop-denied"
+        assert (await safe.request("teller", "ask", b"1")).body == b"1"
+        for line in ("safe open", "safes open --group"):
+            result = await services.command("receiver", f"router send {line}")
+            assert (result.status, "add role/sender" in " ".join(result.err.split())) == (1, True)
+    assert inbox.messages == []
 
 
 async def test_conduit_commands_send_and_receive_durably(services):

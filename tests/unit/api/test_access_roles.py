@@ -2,7 +2,8 @@
 
 import pytest
 
-from forebay.api.access.expansion import rules_of
+from forebay.api.access.expansion import expanded, rules_of
+from forebay.api.access.methods import ATTACH, ATTACH_TO_RECEIVE, ATTACH_TO_SEND, WHOLE, granted
 from forebay.api.access.roles import RECEIVER, RESOURCE_METHODS, ROLES, SENDER, VIEWER
 from forebay.api.manifests import read_object
 from forebay.api.narrowing.services import common_access
@@ -88,7 +89,9 @@ def test_every_method_has_exactly_the_roles_that_are_assigned_to_it(kind):
     tables = [EVERYWHERE, *ASSIGNMENTS[kind]]
     assigned = {name: roles for table in tables for roles, methods in table.items() for name in methods.split()}
     found = {
-        method.rpartition("/")[2]: " ".join(role[5:] for role, methods in ROLES[kind].items() if method in methods)
+        method.rpartition("/")[2]: " ".join(
+            role[5:] for role, methods in ROLES[kind].items() if granted(methods, method)
+        )
         for method in service_methods(kind)
     }
     assert found == assigned
@@ -98,7 +101,7 @@ def test_every_method_has_exactly_the_roles_that_are_assigned_to_it(kind):
 @pytest.mark.parametrize("kind", FILES)
 def test_tables_hold_only_the_names_of_existing_methods(kind):
     for methods in (*ROLES[kind].values(), *RESOURCE_METHODS[kind].values()):
-        assert set(methods) <= set(client_methods(kind))
+        assert {WHOLE.get(each, each) for each in methods} <= set(client_methods(kind))
 
 
 @pytest.mark.parametrize("endpoint", shovel.Endpoint.__args__, ids=lambda each: each.__name__)
@@ -165,6 +168,38 @@ def test_clients_word_admits_nobody_but_the_listed_clients(principal, clients):
 )
 def test_words_grant_nothing_to_a_release_that_reads_them_as_globs(principal, rule):
     assert [allowed_methods([rule], kind, principal) for kind in FILES] == [[]] * len(FILES)
+
+
+def router_rules(*methods, principal=TILL):
+    return expanded([AccessRule(principal=principal, methods=(each,)) for each in methods], "Router", "shop", ())
+
+
+def attach_of(rules, principal=TILL):
+    return [each for each in allowed_methods(rules, "Router", principal) if each.startswith(ATTACH)]
+
+
+@pytest.mark.parametrize(
+    ("methods", "expected"),
+    [
+        ([SENDER], [ATTACH_TO_SEND]),
+        ([RECEIVER], [ATTACH_TO_RECEIVE]),
+        ([SENDER, RECEIVER], [ATTACH]),
+        ([SENDER, "Attach"], [ATTACH]),
+        (["RouterService/A*"], [ATTACH]),
+        (["*send", "Attach?*"], []),
+    ],
+)
+def test_only_a_single_role_limits_attach(methods, expected):
+    assert attach_of(router_rules(*methods)) == expected
+    assert attach_of(router_rules(*methods, principal="@forebay"), "a.shovel.shop.client.forebay") == expected
+
+
+@pytest.mark.parametrize(
+    ("other", "expected"), [("Attach", [ATTACH_TO_SEND]), ("*", [ATTACH_TO_SEND]), (RECEIVER, []), ("*send", [])]
+)
+def test_rejected_change_keeps_only_the_common_part_of_attach(other, expected):
+    assert attach_of(common_access(router_rules(SENDER), router_rules(other))) == expected
+    assert attach_of(common_access(router_rules(other), router_rules(SENDER))) == expected
 
 
 def test_rules_count_as_expanded_so_that_a_rejected_change_can_keep_all_of_them():

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from forebay.api.access.methods import matches_method
+from forebay.api.access.methods import granted
 from forebay.api.access.principals import CLIENTS, FOREBAY, KUBECTL, NOBODY, client_principal, resource_principal
 from forebay.api.access.roles import RESOURCE_METHODS, ROLES
 from forebay.api.v1alpha1 import AccessRule, Service
@@ -39,7 +39,7 @@ def with_named_clients(rules: Sequence[AccessRule], namespace: str, clients: Seq
 def _forebay_rules(globs: Sequence[str], kind: str, namespace: str) -> Iterator[AccessRule]:
     yield _rule(client_principal(KUBECTL, namespace), globs)
     for caller, needed in RESOURCE_METHODS[kind].items():
-        if methods := [method for method in needed if matches_method(globs, method)]:
+        if methods := [each for method in needed for each in granted(globs, method)]:
             yield _rule(resource_principal(caller, "*", namespace), methods)
 
 

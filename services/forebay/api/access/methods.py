@@ -1,7 +1,13 @@
 """Matches the names of gRPC methods against the globs of a rule."""
 
-from collections.abc import Iterable
+from collections.abc import Collection
 from fnmatch import fnmatchcase
+
+ATTACH = "forebay.router.v1.RouterService/Attach"
+ATTACH_TO_SEND, ATTACH_TO_RECEIVE = f"{ATTACH}.send", f"{ATTACH}.receive"
+PARTS = {ATTACH: (ATTACH_TO_SEND, ATTACH_TO_RECEIVE)}
+"""The methods of which a role grants only a part. Globs match whole methods, never parts."""
+WHOLE = {part: method for method, parts in PARTS.items() for part in parts}
 
 
 def forms(method: str) -> tuple[str, str, str]:
@@ -10,7 +16,10 @@ def forms(method: str) -> tuple[str, str, str]:
     return method, f"{service.rpartition('.')[2]}/{name}", name
 
 
-def matches_method(globs: Iterable[str], method: str) -> bool:
-    """Return whether one of the globs matches a method, given as `package.Service/Method`, in one of its forms."""
+def granted(globs: Collection[str], method: str) -> tuple[str, ...]:
+    """Return what the globs allow of `package.Service/Method`: the method itself, some of its parts, or nothing."""
     names = forms(method)
-    return any(fnmatchcase(name, glob) for glob in globs for name in names)
+    if any(fnmatchcase(name, glob) for glob in globs for name in names):
+        return (method,)
+    parts = tuple(part for part in PARTS.get(method, ()) if part in globs)
+    return (method,) if parts == PARTS.get(method) else parts

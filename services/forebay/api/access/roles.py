@@ -5,6 +5,8 @@ The tables have no globs, so that a new method is in none of them until it is ad
 
 from collections.abc import Mapping
 
+from forebay.api.access.methods import ATTACH_TO_RECEIVE, ATTACH_TO_SEND
+
 Methods = tuple[str, ...]
 
 ROLE_PREFIX = "role/"
@@ -57,9 +59,8 @@ ROLES: Mapping[str, Mapping[str, Methods]] = {
         VIEWER: (*_methods(_ANNOUNCER, "Scrape ListForwarders GetQueue ListSwarms"), *_STATUS),
     },
     "Router": {
-        # The Python client sends and receives through one Attach stream.
-        SENDER: _methods(_ROUTER, "Attach Send Request"),
-        RECEIVER: _methods(_ROUTER, "Attach Subscribe"),
+        SENDER: (ATTACH_TO_SEND, *_methods(_ROUTER, "Send Request")),
+        RECEIVER: (ATTACH_TO_RECEIVE, *_methods(_ROUTER, "Subscribe")),
         VIEWER: (*_methods(_ROUTER, "GetRouter ListThreads ListAlarms WatchAlarms"), *_STATUS),
     },
     "ConduitNode": {

@@ -6,7 +6,7 @@ from fnmatch import fnmatchcase
 from typing import Any, TypeVar
 
 from forebay.api.access.expansion import ADMIT_NOBODY, expanded, rules_of
-from forebay.api.access.methods import forms
+from forebay.api.access.methods import WHOLE, forms
 from forebay.api.access.principals import NOBODY
 from forebay.api.model import Model
 from forebay.api.narrowing.nntp_listener import with_stated_listener_rules
@@ -104,6 +104,8 @@ def _glob_includes(wide: str, narrow: str) -> bool:
 
 def _method_includes(wide: str, narrow: str) -> bool:
     """Like `_glob_includes`, but the name of a method also lies within the globs for its shorter forms."""
+    if narrow in WHOLE:
+        return wide == narrow or _method_includes(wide, WHOLE[narrow])
     is_name = set(narrow).isdisjoint("*?") and "/" in narrow
     return any(_glob_includes(wide, form) for form in (forms(narrow) if is_name else (narrow,)))
 

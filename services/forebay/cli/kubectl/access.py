@@ -5,7 +5,7 @@ from fnmatch import fnmatchcase
 from typing import NamedTuple
 
 from forebay.api.access.expansion import expanded, rules_of
-from forebay.api.access.methods import forms
+from forebay.api.access.methods import ATTACH_TO_RECEIVE, ATTACH_TO_SEND, WHOLE, forms
 from forebay.api.access.principals import client_principal, server_principal
 from forebay.api.v1alpha1 import AccessRule, Service
 from forebay.cli.errors import IncompleteError, InputError
@@ -15,7 +15,7 @@ from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
-from forebay.hosting.service_methods import LINK, REPLICATION, service_methods
+from forebay.hosting.service_methods import LINK, REPLICATION, allowed_methods, service_methods
 from forebay.pb.store.v1 import store_pb2
 from forebay.runtime import PermissionDeniedError
 from forebay.runtime.security.access import Authorizer, Caller, is_unlisted_client
@@ -26,6 +26,7 @@ OPERATOR = "operator.forebay"
 NO_RULES_NOTE = "spec.access is empty: any client with a certificate from the CA may call every method except Apply."
 USER_NOTE = "The certificateName of a StoreUser needs no rule to call StoreService; this check ignores StoreUsers."
 APPLY_NOTE = f"Only {OPERATOR} may apply configuration; health checks are open to everyone."
+LIMITS = {ATTACH_TO_SEND: "only to send", ATTACH_TO_RECEIVE: "only to receive and reply"}
 
 
 class Grant(NamedTuple):
@@ -74,14 +75,22 @@ def check_access(kubectl: Kubectl, reference: str, caller: str, method: str, out
         is_unlisted = False
         echo(OTHER_CLIENT_NOTE, err=True)
     denial = denial_at(service, principal, full, is_unlisted=is_unlisted)
+    limit = "" if denial else limit_at(service, principal, full)
     if output is Output.JSON:
-        print_json({"principal": principal, "method": full, "allowed": not denial, "reason": denial})
+        result = {"principal": principal, "method": full, "allowed": not denial, "reason": denial}
+        print_json(result | ({"limit": limit} if limit else {}))
     elif not denial:
-        echo(f"yes: {principal} may call {full}")
+        echo(f"yes: {principal} may call {full}" + (f", but {limit}" if limit else ""))
     if denial:
         if full.startswith(f"{store_pb2.DESCRIPTOR.package}.StoreService/"):
             echo(USER_NOTE, err=True)
         raise IncompleteError(denial)
+
+
+def limit_at(service: Service, principal: str, method: str) -> str:
+    """Describe the part of a method to which a role limits a principal, or return an empty string."""
+    allowed = allowed_methods(rules_of(service), service.kind, principal)
+    return next((LIMITS[each] for each in allowed if WHOLE.get(each) == method), "")
 
 
 def is_listed_elsewhere(kubectl: Kubectl, client: str) -> bool:

@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from forebay.api.access.expansion import rules_of
+from forebay.api.access.methods import PARTS
 from forebay.api.access.principals import KUBECTL, client_principal, resource_principal, server_principal
 from forebay.api.access.roles import ROLES
 from forebay.api.v1alpha1 import Service, Store
@@ -75,9 +76,11 @@ def summary(kind: str, methods: Sequence[str]) -> str:
     """Describe methods by the roles that they complete, and name the rest."""
     if list(methods) == client_methods(kind):
         return "every method"
-    complete = {role: set(needed) for role, needed in ROLES[kind].items() if set(needed) <= set(methods)}
+    allowed = set(methods).union(*(PARTS.get(method, ()) for method in methods))
+    complete = {role: set(needed) for role, needed in ROLES[kind].items() if set(needed) <= allowed}
     roles = [role for role in complete if not any(complete[role] < other for other in complete.values())]
     covered = set[str]().union(*complete.values())
+    covered |= {method for method, parts in PARTS.items() if covered.issuperset(parts)}
     return " ".join([*roles, *(method.rpartition("/")[2] for method in methods if method not in covered)])
 
 

@@ -16,6 +16,8 @@ from forebay.cli.terminal import echo, echo_body
 from forebay.client.router import (
     MAX_MESSAGE_BYTES,
     BadNameError,
+    Dropped,
+    DroppedError,
     Flag,
     Message,
     MessageTooLargeError,
@@ -25,7 +27,7 @@ from forebay.client.router import (
     Thread,
     ThreadError,
 )
-from forebay.protocols.router.events import Failure
+from forebay.protocols.router.events import Event, Failure
 from forebay.protocols.router.skal import DROP_SHUTDOWN
 
 CONNECT_TIMEOUT = 5.0
@@ -91,7 +93,8 @@ async def send_message(options: SendOptions, address: str, tls: Path | None, out
     name = options.sender or f"cli-{os.getpid()}-{secrets.token_hex(3)}"
     try:
         async with _attached(address, name, tls) as process:
-            thread = await process.thread(name)
+            events: list[Event] = []
+            thread = await process.thread(name, on_event=lambda _, event: events.append(event))
             if options.reply is not None:
                 reply = await thread.request(
                     options.recipient,
@@ -106,6 +109,8 @@ async def send_message(options: SendOptions, address: str, tls: Path | None, out
                 _print_reply(reply, output)
                 return
             await _send(thread, options, body, fields)
+            if options.group:
+                await _check_broadcast(process, thread, events)
     except (BadNameError, MessageTooLargeError, RegistrationError) as error:
         raise InputError(str(error)) from error
     except (ThreadError, TimeoutError) as error:
@@ -151,6 +156,15 @@ async def _send(thread: Thread, options: SendOptions, body: bytes, fields: dict[
             balanced=options.balanced,
             handled=options.handled is not None,
         )
+
+
+async def _check_broadcast(process: Process, thread: Thread, events: Sequence[Event]) -> None:
+    """Raise `DroppedError` if the router has refused the broadcast. It reports no other drop of one."""
+    async with asyncio.timeout(RECEIPT_TIMEOUT):
+        await process.synchronize(thread)
+    for event in events:
+        if isinstance(event, Dropped):
+            raise DroppedError(event)
 
 
 def _print_reply(reply: Message, output: Output) -> None:

@@ -19,6 +19,8 @@ DROP_DISCONNECTED = "skal-drop-disconnected"
 DROP_TOO_LARGE = "skal-drop-too-large"
 DROP_UNREADABLE = "skal-drop-unreadable"
 DROP_REJECTED = "skal-drop-rejected"
+DROP_DENIED = "skal-drop-denied"
+"""The role of the sender does not allow sending, or that of the recipient does not allow receiving."""
 DROP_EXPIRED = "skal-drop-expired"
 """Counts requests that were not handled because their senders had stopped waiting."""
 BUSY = "skal-busy"
@@ -42,6 +44,7 @@ NOTICES = (
     DROP_TOO_LARGE,
     DROP_UNREADABLE,
     DROP_REJECTED,
+    DROP_DENIED,
     DROP_EXPIRED,
     OUTCOME_UNKNOWN,
 )

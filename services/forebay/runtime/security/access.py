@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING
 
-from forebay.api.access.methods import matches_method
+from forebay.api.access.methods import PARTS, granted
 from forebay.api.access.principals import CLIENT_DOMAIN, KUBECTL
 from forebay.runtime.errors import PermissionDeniedError, UnauthenticatedError
 
@@ -47,7 +47,7 @@ def is_unlisted_client(principal: str, namespace: str, clients: Collection[str])
 
 def allows(rule: "AccessRule", caller: Caller, method: str) -> bool:
     """Return whether an expanded rule allows the caller to call `method`, given as `package.Service/Method`."""
-    return applies_to(rule, caller) and matches_method(rule.methods, method)
+    return applies_to(rule, caller) and bool(granted(rule.methods, method))
 
 
 def applies_to(rule: "AccessRule", caller: Caller) -> bool:
@@ -88,7 +88,7 @@ class Authorizer:
     def check(self, caller: Caller, method: str) -> None:
         """Raise `UnauthenticatedError` or `PermissionDeniedError` unless the caller may call the method."""
         service = method.rpartition("/")[0]
-        if service == HEALTH or (caller.loopback and not caller.secure and (self.trusts_loopback or caller.unix)):
+        if service == HEALTH or self._is_trusted(caller):
             return
         if not (self.trusts_loopback or caller.secure):
             problem = (
@@ -140,6 +140,17 @@ class Authorizer:
         if service == REFLECTION and any(applies_to(rule, caller) for rule in rules):
             return True
         return not rules or any(allows(rule, caller, method) for rule in rules)
+
+    def denied_parts(self, caller: Caller, method: str) -> frozenset[str]:
+        """Return the parts of a method that the caller may not use. The method's handler has to refuse them."""
+        rules = self._rules()
+        if not rules or self._is_trusted(caller):
+            return frozenset()
+        found = granted([glob for rule in rules if applies_to(rule, caller) for glob in rule.methods], method)
+        return frozenset(() if method in found else PARTS.get(method, ())).difference(found)
+
+    def _is_trusted(self, caller: Caller) -> bool:
+        return caller.loopback and not caller.secure and (self.trusts_loopback or caller.unix)
 
     def is_operator(self, caller: Caller) -> bool:
         """Return whether the caller is authenticated as the operator."""

@@ -2,7 +2,8 @@ import pytest
 
 from forebay.api.v1alpha1 import Router
 from forebay.cli.errors import InputError
-from forebay.cli.kubectl.access import denial_at, denial_reason, full_method, grants
+from forebay.cli.kubectl.access import denial_at, denial_reason, full_method, grants, limit_at
+from forebay.cli.kubectl.callers import callers
 from forebay.cli.kubectl.cluster import as_model
 from unit.cli.kubectl.api_objects import outfeed_model, router, store_model
 
@@ -85,3 +86,19 @@ def test_pods_of_a_router_may_only_link_without_a_rule():
     assert denial_at(chat, "chat-router.news.svc", full_method("Router", "Link")) == ""
     assert "add a rule" in denial_at(chat, "chat-router.news.svc", full_method("Router", "Trace"))
     assert "add a rule" in denial_at(chat, "other-router.news.svc", full_method("Router", "Link"))
+
+
+@pytest.mark.parametrize(
+    ("methods", "limit", "summary"),
+    [
+        (["role/sender"], "only to send", "role/sender"),
+        (["role/receiver"], "only to receive and reply", "role/receiver"),
+        (["role/sender", "role/receiver"], "", "role/sender role/receiver"),
+        (["Attach", "Send", "Request"], "", "role/sender Attach"),
+    ],
+)
+def test_limit_of_a_role_at_a_router_is_shown(methods, limit, summary):
+    service = as_model(Router, router(spec={"access": [{"principal": "till", "methods": methods}]}))
+    attach = full_method("Router", "Attach")
+    assert (denial_at(service, "till", attach), limit_at(service, "till", attach)) == ("", limit)
+    assert [each.access for each in callers(service, []) if each.name == "till"] == [summary]

@@ -250,6 +250,12 @@ class BaseProcess:
         while not thread.is_flushed():
             await self.clock.sleep(RECEIPT_POLL_SECONDS)
 
+    async def synchronize(self, thread: Thread) -> None:
+        """Wait until the router has answered what a thread has sent, even messages without receipts. Internal."""
+        await self.flushed(thread)
+        # Registering a thread again changes nothing, and is answered in order.
+        await self._registrations.register(thread, self._running, attached=self._stream.attached.is_set())
+
     # Called by the stream and by threads.
 
     def welcome(self, welcome: pb.Welcome) -> None:
@@ -283,10 +289,8 @@ class BaseProcess:
             and not known
             and (thread := self.threads.get(registration.name))
         ):
-            # Another thread took the name while this process was disconnected.
-            log.error(
-                "thread stopped: the router refused its name", thread=thread.address, problem=registration.problem
-            )
+            # Another thread took the name while this process was disconnected, or the rules do not allow this one.
+            log.error("thread stopped: the router refused it", thread=thread.address, problem=registration.problem)
             thread.stop()
             self._refused.add(thread)
 
