@@ -200,7 +200,7 @@ class Attachment:
         # The same incarnation means the same thread, whose process has failed over from another router.
         if (known := switch.registry.entries.get(name)) and known.incarnation != incarnation:
             return pb.REGISTRATION_STATE_TAKEN, self._taken(name, known)
-        if len(switch.registry) >= switch.settings.max_threads:
+        if not known and len(switch.registry) >= switch.settings.max_threads:
             problem = f"the domain has {len(switch.registry)} threads, the maximum: stop some, or raise spec.maxThreads"
             switch.refusals.record("TOO_MANY_THREADS", problem, self.process)
             return pb.REGISTRATION_STATE_FULL, problem

@@ -1,6 +1,7 @@
 """Registration of processes and thread names."""
 
 from contextlib import AsyncExitStack, asynccontextmanager
+from unittest.mock import patch
 
 import pytest
 
@@ -8,6 +9,7 @@ from forebay.client.channels import open_channel, service_errors
 from forebay.client.router import BadNameError, Process, ProcessSettings, RegistrationError, ThreadEndedError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
+from forebay.router.attachment import Attachment
 from forebay.router.settings import NameRule, RouterSettings
 from forebay.runtime import InvalidArgumentError, ResourceExhaustedError, UnavailableError
 from support.common.eventually import eventually
@@ -57,6 +59,18 @@ async def test_registration_beyond_max_threads_is_refused():
         await one.thread("bob")
         with pytest.raises(RegistrationError, match="the domain has 1 threads"):
             await one.thread("carol")
+
+
+async def test_synchronizing_at_max_threads_is_no_refusal():
+    settings = RouterSettings(grace=0.0, max_threads=1)
+    async with running_router(settings) as router, Process.connect(router.address, "one") as one:
+        bob = await one.thread("bob")
+        with patch.object(router.switch.refusals, "record") as record:
+            await one.synchronize(bob)
+        record.assert_not_called()
+        # Routers before 0.8.0 count the thread a second time.
+        with patch.object(Attachment, "_validate", return_value=(pb.REGISTRATION_STATE_FULL, "too many threads")):
+            await one.synchronize(bob)
 
 
 async def test_attachment_beyond_max_processes_is_refused():

@@ -254,7 +254,12 @@ class BaseProcess:
         """Wait until the router has answered what a thread has sent, even messages without receipts. Internal."""
         await self.flushed(thread)
         # Registering a thread again changes nothing, and is answered in order.
-        await self._registrations.register(thread, self._running, attached=self._stream.attached.is_set())
+        try:
+            await self._registrations.register(thread, self._running, attached=self._stream.attached.is_set())
+        except RegistrationError as error:
+            # Routers before 0.8.0 count the thread a second time, but keep it.
+            if error.state != pb.REGISTRATION_STATE_FULL:
+                raise
 
     # Called by the stream and by threads.
 
