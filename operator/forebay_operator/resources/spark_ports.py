@@ -11,7 +11,11 @@ UI_PORT, UI_TLS_OFFSET = 4040, 400
 """Spark's defaults."""
 MAX_PORT = 65535
 SCRAPED_PORT = "prometheus.io/port"
-_JAVA_OPTIONS = re.compile(r"spark\.(driver|executor)\.(extra|default)JavaOptions")
+_JAVA_OPTIONS = re.compile(
+    r"spark\.(driver|executor)\.(extra|default)JavaOptions"
+    r"|(spark\.(executorEnv|kubernetes\.driverEnv)\.)?(JDK_JAVA|JAVA_TOOL|_JAVA)_OPTIONS"
+)
+"""The Spark properties and the environment variables from which Java takes options."""
 _ANNOTATION = re.compile(
     rf"spark\.kubernetes\.(driver|driver\.service|executor)\.annotation\.{re.escape(SCRAPED_PORT)}"
 )
@@ -45,7 +49,8 @@ def _ui_ports(spec: CompactionSpec) -> Iterator[int | None]:
 def _metrics_ports(spec: CompactionSpec) -> Iterator[str]:
     if spec.pod and spec.pod.annotations:
         yield spec.pod.annotations.get(SCRAPED_PORT, "")
-    for key, value in spec.spark_conf.items():
+    variables = spec.pod.variables if spec.pod else {}
+    for key, value in (variables | spec.spark_conf).items():
         if _ANNOTATION.fullmatch(key):
             yield value
         elif _JAVA_OPTIONS.fullmatch(key):

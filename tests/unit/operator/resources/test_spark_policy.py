@@ -44,6 +44,8 @@ def test_spill_compaction_admits_only_its_own_pods():
         ({"spark.executor.extraJavaOptions": f"{EXPORTER}0.0.0.0:8091:/etc/jmx.yaml"}, [8091]),
         ({"spark.executor.extraJavaOptions": f"{EXPORTER}[::]:8092:/etc/jmx.yaml"}, [8092]),
         ({"spark.driver.extraJavaOptions": "-Dcom.sun.management.jmxremote.port=9010"}, [9010]),
+        ({"spark.executorEnv.JAVA_TOOL_OPTIONS": f"{EXPORTER}8093:/etc/jmx.yaml"}, [8093]),
+        ({"spark.kubernetes.driverEnv.JDK_JAVA_OPTIONS": f"{EXPORTER}8094:/etc/jmx.yaml"}, [8094]),
         ({"spark.driver.port": "7000", "spark.blockManager.port": "7001"}, []),
     ],
 )
@@ -53,6 +55,11 @@ def test_configured_ui_and_metrics_ports_stay_reachable(conf, ports):
 
 def test_port_in_the_pods_scrape_annotation_stays_reachable():
     assert open_ports(pod={"annotations": {"prometheus.io/port": "8090"}}) == {8090: None}
+
+
+@pytest.mark.parametrize("variable", ["JDK_JAVA_OPTIONS", "JAVA_TOOL_OPTIONS"])
+def test_port_in_the_java_options_of_the_pods_environment_stays_reachable(variable):
+    assert open_ports(pod={"env": [{"name": variable, "value": f"{EXPORTER}8090:/etc/jmx.yaml"}]}) == {8090: None}
 
 
 def test_ui_of_a_run_with_credentials_for_a_service_stays_closed():
