@@ -13,14 +13,14 @@ SILENCE = timedelta(minutes=5)
 
 def is_lost(pod: Body, now: datetime) -> bool:
     """Return whether an unfinished pod has outlasted its deletion, or its node has been silent for too long."""
-    silent = _silent_since(pod)
+    silent = silent_since(pod)
     return _outlasts_deletion(pod, now) or (silent is not None and now >= silent + SILENCE)
 
 
 def silent_node(pod: Body, now: datetime) -> str:
     """Return the node of an unfinished pod if it has stopped reporting, however recently; otherwise an empty string."""
     is_finished = pod.get("status", {}).get("phase") in ("Succeeded", "Failed")
-    if is_finished or not (_silent_since(pod) or _outlasts_deletion(pod, now)):
+    if is_finished or not (silent_since(pod) or _outlasts_deletion(pod, now)):
         return ""
     return str(pod.get("spec", {}).get("nodeName", ""))
 
@@ -31,7 +31,7 @@ def _outlasts_deletion(pod: Body, now: datetime) -> bool:
     return killed is not None and now >= killed + TERMINATION_MARGIN
 
 
-def _silent_since(pod: Body) -> datetime | None:
+def silent_since(pod: Body) -> datetime | None:
     """Return when the node controller marked the pod unready. Unlike a kubelet, it leaves ContainersReady alone."""
     conditions = {each["type"]: each for each in pod.get("status", {}).get("conditions", ())}
     ready, containers = conditions.get("Ready", {}), conditions.get("ContainersReady", {})

@@ -81,7 +81,7 @@ class RunObjects:
         active = {run.name for run in runs if not run.state.is_final}
         pods = [pod for pod in self.pods if waits_for_ended or run_name(pod) in active]
         pods += [pod for pod in self.lost if run_name(pod) in active]
-        return lost_node_issue(filter(is_driver, pods), now)
+        return lost_node_issue([pod for pod in pods if is_driver(pod)], now)
 
     def pending_pods(self, runs: Sequence[Run]) -> list[Body]:
         """Return the pods of active runs that have not started."""

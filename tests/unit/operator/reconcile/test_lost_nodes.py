@@ -80,6 +80,15 @@ def test_pod_that_was_already_unready_is_reported_once_it_outlasts_its_deletion(
     assert REMEDY in lost_node_issue([unready], NOW + timedelta(seconds=30)).message
 
 
+def test_pod_that_only_fails_to_stop_is_no_proof_that_its_node_is_silent():
+    stuck, silent = on_node(pod("run"), containers_ready="False"), on_node(pod("run"))
+    for each in (stuck, silent):
+        each["metadata"]["deletionTimestamp"] = format_time(NOW)
+    later = NOW + timedelta(minutes=1)
+    assert "the node does not respond or cannot stop the pod," in lost_node_issue([stuck], later).message
+    assert "the node does not respond," in lost_node_issue([silent], later).message
+
+
 def test_finished_pod_that_a_finalizer_keeps_is_not_reported():
     finished = on_node(pod("run", phase="Succeeded"), containers_ready="False")
     finished["metadata"]["deletionTimestamp"] = format_time(NOW)
