@@ -29,6 +29,7 @@ INVALID_VALUES = {
     "spark-version": ({"spark": {"version": "4"}}, "spark/version"),
     "spark-resources": ({"spark": {"resources": {}}}, "resources"),
     "peer": ({"networkPolicy": {"clients": [{"podSelector": {"app": "a"}}]}}, "networkPolicy/clients/0/podSelector"),
+    "prefix": ({"networkPolicy": {"metrics": [{"ipBlock": {"cidr": "192.0.2.0/244"}}]}}, "metrics/0/ipBlock/cidr"),
     "port": ({"networkPolicy": {"apiServerPorts": [70000]}}, "networkPolicy/apiServerPorts/0"),
     "null": ({"image": {"tag": None, "repository": 5}}, "image/repository"),
 }
