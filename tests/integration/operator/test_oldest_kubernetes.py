@@ -76,7 +76,7 @@ def objects_with_every_option():
         *make.objects_of_store(store),
         backup_job(backup, store, run(name="daily"), make.settings()),
         spark_job(spark_run(report), spark_settings()),
-        spark_policy(report),
+        spark_policy(report, spark_settings()),
         *driver_rbac(report, spark_settings()),
     ]
     return [body for body in objects if body["kind"] != "ServiceMonitor"]
