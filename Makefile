@@ -110,7 +110,7 @@ test-all: venv ## Run the slow tests and those against external programs too (SC
 test-slow: venv ## Run only the tests that `make test` leaves out
 	$(ALL_TESTS) -m 'slow or external'
 
-EXTENDED := test-explore test-threads test-schedules test-workloads fuzz conformance test-delta-spark soak test-released test-peers test-upgrades
+EXTENDED := test-explore test-threads test-schedules test-workloads fuzz conformance test-delta-spark soak test-released test-peers test-upgrades test-lockdown
 
 .PHONY: test-extended
 test-extended: ## Run everything that a release requires besides .ci/run; takes hours (root)
@@ -134,7 +134,13 @@ test-peers: venv ## Run the tests marked `extended`: against older releases, Tra
 test-upgrades: cluster cluster-images ## Upgrade from the releases before the last one, on a test cluster that it starts and deletes (root)
 	tests/cluster/released-images.sh $(IMAGE) $(OLDER_RELEASES)
 	tests/cluster/released-images.sh $(SPARK_IMAGE) $(wordlist 4,$(words $(OLDER_RELEASES)),$(OLDER_RELEASES))
-	. tests/cluster/lib.sh && trap tests/cluster/down.sh EXIT && KUBECONFIG=$$DIR/admin.conf $(E2E_TESTS) -m extended
+	. tests/cluster/lib.sh && trap tests/cluster/down.sh EXIT && KUBECONFIG=$$DIR/admin.conf $(E2E_TESTS) -m extended -k upgrade
+
+.PHONY: test-lockdown
+test-lockdown: ## Run the tour with enforced NetworkPolicies, and lose a node, on a test cluster that it starts and deletes (root)
+	@# Not prerequisites, which make builds only once, although test-upgrades deletes the cluster.
+	$(MAKE) --jobs=1 cluster cluster-images
+	. tests/cluster/lib.sh && trap tests/cluster/down.sh EXIT && KUBECONFIG=$$DIR/admin.conf $(E2E_TESTS) -m extended -k 'not upgrade'
 
 .PHONY: test-schedules
 test-schedules: venv ## Simulate COUNT fault schedules of a mirrored Store (default 10,000), from the seed FIRST

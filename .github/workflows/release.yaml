@@ -32,6 +32,7 @@ jobs:
           - soak
           - test-peers
           - test-upgrades
+          - test-lockdown
           - test-released
     uses: ./.github/workflows/debian.yaml
     with:

@@ -40,6 +40,9 @@ class ApiReader:
         found = self._read(f"{root(version)}/namespaces/{namespace}/{resource['name']}?{query}")
         return [{"apiVersion": version, "kind": resource["kind"], **item} for item in found["items"]]
 
+    def namespaces(self) -> list[dict]:
+        return self._read("/api/v1/namespaces")["items"]
+
     def _find(self, kind: str) -> tuple[str, dict]:
         """Return the API version and the description of a resource, given any name that kubectl accepts."""
         with self._discovering:

@@ -58,6 +58,11 @@ def example() -> Body:
     return body
 
 
+def has_ready_executor(shop: ClusterNamespace) -> bool:
+    executors = shop.cluster.items("pods", NAMESPACE, "app.kubernetes.io/component=executor")
+    return any(condition(pod, "Ready", any_generation=True).get("status") == "True" for pod in executors)
+
+
 def test_archive_whose_driver_a_quota_refuses_is_not_ready_and_names_the_quota(shop: ClusterNamespace):
     def refused() -> Body:
         ready = condition(shop.get("compaction", NAME), "Ready")
@@ -86,6 +91,8 @@ async def test_evicted_archive_has_written_its_table_and_has_not_failed(shop: Cl
         await eventually(is_empty, within=RUN_SECONDS, every=1)
     expected = sorted(("orders", body.decode()) for body in numbered(BATCH))
     until(lambda: sorted(table_rows(shop, TABLE)) == expected, RUN_SECONDS, every=10)
+    # Otherwise the operator would report that no executor has registered.
+    until(lambda: has_ready_executor(shop))
     evicted = evict_run(shop, NAME, run)
     # That depends on whether the Spark operator saw the driver's exit before its pod was gone.
     assert evicted["state"] in ("Succeeded", "Cancelled"), evicted

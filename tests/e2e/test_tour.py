@@ -5,9 +5,7 @@ The tests run in order, on one installation.
 
 import json
 import os
-import shlex
 import subprocess
-import sys
 from collections.abc import Iterator
 from email.utils import formatdate
 from pathlib import Path
@@ -16,17 +14,16 @@ import grpc
 import pytest
 
 from e2e.cluster import Body, Cluster, until
-from e2e.guide import run_script
 from e2e.namespace import KINDS, ClusterNamespace, condition
 from e2e.plugin import PLUGIN, plugin
-from e2e.release import IMAGE, OPERATOR, SPARK_IMAGE, Release, in_new_namespaces
+from e2e.release import OPERATOR, Release
+from e2e.tour import OPTIONS, checked_section, make, tour_release
 from forebay.api.quantities import parse_size
 from forebay.client import Outcome
 from support.common.direct import blocking_channel
 from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
-from support.common.manual import assert_shown_output
-from support.common.tour import VARYING, assert_memory_was_freed
+from support.common.tour import assert_memory_was_freed
 from support.spark.spark_operator import SparkOperator
 
 NAMESPACE = "forebay-e2e-tour"
@@ -36,19 +33,12 @@ TAKEN = {str(Outcome.OUTCOME_ACCEPTED), str(Outcome.OUTCOME_DUPLICATE)}
 
 @pytest.fixture(scope="module")
 def release(cluster: Cluster) -> Iterator[Release]:
-    """The release that the page installs."""
-    with in_new_namespaces(Release(cluster, [NAMESPACE], NAMESPACE, "forebay")) as release:
-        try:
-            yield release
-        finally:
-            # After a failure, its ClusterRoles and its admission policy would outlast the namespace.
-            release.helm("uninstall", release.helm_name, "--ignore-not-found")
+    with tour_release(cluster, NAMESPACE) as release:
+        yield release
 
 
 @pytest.fixture(scope="module")
 def namespace(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> ClusterNamespace:
-    """It exists before the tour, to enforce pod security. With this label, the tour takes it for its own."""
-    cluster("label", "namespace", NAMESPACE, "app.kubernetes.io/created-by=forebay-tour")
     return ClusterNamespace(cluster, NAMESPACE, tmp_path_factory.mktemp("tour"))
 
 
@@ -56,29 +46,13 @@ def namespace(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempP
 def printed(namespace: ClusterNamespace) -> str:
     """The output of the only run of `make tour`."""
     with SparkOperator(namespace.cluster, NAMESPACE):
-        return make(namespace, "tour", f"--images {IMAGE} {SPARK_IMAGE} --engine SparkApplication")
+        return make(namespace, "tour", OPTIONS)
 
 
 @pytest.fixture(scope="module")
 def tour(namespace: ClusterNamespace, printed: str) -> ClusterNamespace:
     """The namespace after the tour."""
     return namespace
-
-
-def make(namespace: ClusterNamespace, target: str, arguments: str = "") -> str:
-    # Otherwise it would install a second virtual environment, unless the tests run in `.venv`.
-    command = ["make", "-C", str(CHECKOUT), f"VENV={sys.prefix}", "--old-file=venv-commands"]
-    command += [target, f"NAMESPACE={NAMESPACE}", f"ARGS=--yes {arguments}"]
-    result = run_script(namespace, shlex.join(command))
-    assert "Warning" not in result.stderr, result.stderr
-    return result.stdout
-
-
-def checked_section(printed: str, heading: str) -> str:
-    """Assert that the tour printed what a section of the page shows, and return that part of the output."""
-    output = printed.partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
-    assert_shown_output("tour", heading, output, VARYING)
-    return output
 
 
 async def all_arrive(tour: ClusterNamespace, outcomes: dict[str, str]) -> None:
