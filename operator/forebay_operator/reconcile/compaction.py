@@ -32,7 +32,7 @@ from forebay_operator.compactions import (
 from forebay_operator.compactions.executors import ExecutorWait
 from forebay_operator.compactions.run import parse_time
 from forebay_operator.conditions import CompactionProgress, ResourceIssue, compaction_status, is_paused, paused_status
-from forebay_operator.errors import ConflictError, MissingError, ReconcileError
+from forebay_operator.errors import ConflictError, MissingError, NameTakenError, ReconcileError
 from forebay_operator.kube import KubeClient, kind_of
 from forebay_operator.kube.kinds import COMPACTION, OUTFEED, SPILL, STORE, STORE_QUEUE, STORE_USER
 from forebay_operator.pods import PodView
@@ -48,6 +48,7 @@ from forebay_operator.reconcile.spill_level import reducible_bytes
 from forebay_operator.reconcile.spill_purger import DETACHED_AT
 from forebay_operator.resources import SparkRun, spark_application, spark_job, spark_policy
 from forebay_operator.resources.spark_account import driver_rbac
+from forebay_operator.resources.spark_pods import has_credentials
 from forebay_operator.settings import Settings
 from forebay_operator.workers import Outcome
 
@@ -218,7 +219,7 @@ class CompactionReconciler:
             authorities = await check_storage(self._context, compaction)
             if not isinstance(target.resource, Spill):
                 await ensure_access(self._context, compaction, [target.resource, *target.additional_stores])
-            await self._context.objects.ensure(spark_policy(compaction, self._context.settings), depth)
+            await self._ensure_policy(compaction, depth)
             for body in driver_rbac(compaction, self._context.settings):
                 await self._context.objects.ensure(body, depth)
             if decision.start:
@@ -243,6 +244,14 @@ class CompactionReconciler:
                     await ensure_certificate(self._context, compaction, stores)
             return
         observed.until = decision.until
+
+    async def _ensure_policy(self, compaction: Compaction, depth: Depth) -> None:
+        try:
+            await self._context.objects.ensure(spark_policy(compaction, self._context.settings), depth)
+        except NameTakenError:
+            # The other runs had no policy before 0.8.0, so their users may have written one with this name.
+            if has_credentials(compaction.spec):
+                raise
 
     async def _start(self, run: SparkRun) -> Run:
         """Create a run's object, or adopt the one that an interrupted reconcile created."""

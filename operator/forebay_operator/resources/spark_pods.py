@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from forebay.api.pods.builder import USER, build_pod
 from forebay.api.pods.container import ContainerSpec, Volume, claim_volume, secret_volume
-from forebay.api.v1alpha1 import Compaction, Job, Outfeed, Spill
+from forebay.api.v1alpha1 import Compaction, CompactionSpec, Job, Outfeed, Spill
 from forebay.api.v1alpha1.compaction import OUTFEED_DATA
 from forebay.api.v1alpha1.workload import PodOptions
 from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY
@@ -62,6 +62,11 @@ def run_template(
     return template
 
 
+def has_credentials(spec: CompactionSpec) -> bool:
+    """Return whether the runs get a client certificate or the credentials of an object storage."""
+    return bool(called_methods(spec) or spec.object_storage)
+
+
 def spark_policy(compaction: Compaction, settings: Settings) -> Body:
     """Build the NetworkPolicy of a Compaction's runs.
 
@@ -74,7 +79,7 @@ def spark_policy(compaction: Compaction, settings: Settings) -> Body:
         # For the operator, in whichever namespace it runs. The port is read-only, like the health port of a service.
         ingress.append(ingress_rule(STATUS_PORT, *admitted_peers(compaction, Audience.METRICS, [ANY_POD], settings)))
     # The UI of a run with a client certificate or storage credentials needs a policy from its user.
-    if not (called_methods(spec) or spec.object_storage):
+    if not has_credentials(spec):
         monitors = admitted_peers(compaction, Audience.METRICS, (), settings)
         ingress += [ingress_rule(port, *monitors) for port in monitoring_ports(spec)]
     return network_policy(compaction, ROLE, CompactionNames.of(compaction).policy, ingress)

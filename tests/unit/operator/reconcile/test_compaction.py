@@ -6,7 +6,7 @@ from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.util.spill_usage import SpillUsage
 from forebay_operator.compactions import State
 from forebay_operator.errors import ConflictError, InvalidError, UnavailableError
-from forebay_operator.kube.kinds import COMPACTION, EVENT, JOB, POD, SPARK_APPLICATION, SPILL
+from forebay_operator.kube.kinds import COMPACTION, EVENT, JOB, NETWORK_POLICY, POD, SPARK_APPLICATION, SPILL
 from forebay_operator.pods import PodView
 from forebay_operator.queue import Depth, Key
 from support.kube.compaction_objects import pod, terminated_status
@@ -519,6 +519,15 @@ async def test_foreign_object_with_the_runs_name_is_reported_and_not_modified(en
     await env.settle()
     assert env.ready(COMPACTION, "nightly") == ("False", "NameTaken")
     assert env.kube.get(SPARK_APPLICATION, "nightly-1-202611280000")["spec"] == {}
+
+
+async def test_users_own_policy_for_compact_spill_stays_and_blocks_no_run(env):
+    own = {"apiVersion": NETWORK_POLICY.api_version, "kind": NETWORK_POLICY.kind, "spec": {"podSelector": {}}}
+    env.kube.put({**own, "metadata": {"name": "nightly-compaction", "namespace": NAMESPACE}})
+    env.compact()
+    await env.settle()
+    assert len(env.runs()) == 1
+    assert env.kube.get(NETWORK_POLICY, "nightly-compaction")["spec"] == own["spec"]
 
 
 @pytest.mark.slow
