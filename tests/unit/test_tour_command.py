@@ -165,7 +165,8 @@ def test_images_are_built_and_loaded_into_a_local_cluster_without_a_question(mac
 )
 def test_failed_import_into_k3d_stops_the_tour_although_k3d_reports_success(machine, problem):
     machine.use("k3d-lab", "https://0.0.0.0:6443")
-    machine.answers["k3d image import"] = f'echo "ERRO[0001] {problem}" >&2; echo Successfully imported'
+    line = f"ERRO[0001] {problem}"  # codespell:ignore
+    machine.answers["k3d image import"] = f'echo "{line}" >&2; echo Successfully imported'
     assert f"k3d did not import localhost/forebay:tour: {problem}" in machine.run(status=1)
     assert machine.changes()[-1].startswith("k3d image import")
 
