@@ -1,5 +1,7 @@
 # Access rules for the tour. Forebay's own parts keep working, the application `till` may send, and others are refused.
-# These are not complete manifests. Add them to the existing resources, with a field manager of their own:
+# These are not complete manifests. Switch the existing resources to server-side apply first, or kubectl removes their
+# other fields. Then add the rules with a field manager of their own:
+#   kubectl apply -n tour --server-side -f examples/tour
 #   kubectl apply -n tour --server-side --field-manager=access -f examples/tour/access
 apiVersion: forebay.dev/v1alpha1
 kind: Store
