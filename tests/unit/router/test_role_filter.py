@@ -53,7 +53,7 @@ def test_sender_acknowledges_only_the_replies_that_it_was_given(pair):
 
 
 @pytest.mark.parametrize("was_member", [False, True])
-def test_member_without_the_receiver_role_is_removed_and_told_the_remedy(pair, was_member):
+def test_router_removes_a_group_member_that_lacks_the_receiver_role(pair, was_member):
     a, b = pair
     if was_member:
         join(b)

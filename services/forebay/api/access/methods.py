@@ -4,7 +4,8 @@ from collections.abc import Collection
 from fnmatch import fnmatchcase
 
 ATTACH = "forebay.router.v1.RouterService/Attach"
-ATTACH_TO_SEND, ATTACH_TO_RECEIVE = f"{ATTACH}.send", f"{ATTACH}.receive"
+ATTACH_TO_SEND = f"{ATTACH}.send"
+ATTACH_TO_RECEIVE = f"{ATTACH}.receive"
 PARTS = {ATTACH: (ATTACH_TO_SEND, ATTACH_TO_RECEIVE)}
 """The methods of which a role grants only a part. Globs match whole methods, never parts."""
 WHOLE = {part: method for method, parts in PARTS.items() for part in parts}

@@ -10,7 +10,9 @@ from forebay.api.access.methods import ATTACH_TO_RECEIVE, ATTACH_TO_SEND
 Methods = tuple[str, ...]
 
 ROLE_PREFIX = "role/"
-SENDER, RECEIVER, VIEWER = "role/sender", "role/receiver", "role/viewer"
+SENDER = "role/sender"
+RECEIVER = "role/receiver"
+VIEWER = "role/viewer"
 
 _STORE = "forebay.store.v1.StoreService"
 _OUTFEED = "forebay.outfeed.v1.OutfeedService"
