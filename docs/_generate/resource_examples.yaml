@@ -71,6 +71,7 @@ kind: Announcer
 metadata: {name: lan}
 spec:
   externalService: {type: ClusterIP} # the default is a load balancer
+  forwarding: {workers: 200} # enough for a client with thousands of torrents
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: Forwarder

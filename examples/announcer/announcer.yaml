@@ -12,7 +12,8 @@ spec:
   announces:
     interval: 30m
   forwarding:
-    workers: 10
+    # A worker sends one request at a time. The default of 10 is too few for a client with thousands of torrents.
+    workers: 200
     overflow: spill
 ---
 # Stores pending forwarding jobs in Redis, so that they survive a restart.

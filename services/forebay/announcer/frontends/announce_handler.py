@@ -33,6 +33,10 @@ OVERLOAD_INTERVAL = 300
 """The same for a known client while the queue is long, which frequent announces would make longer."""
 LOOP_RETRY_SECONDS = 3600.0
 """Time for which a forwarder that leads back to this announcer is not sent the same torrent again."""
+BUSY_PROBLEM = (
+    "new clients are refused because too many forwarding jobs wait: "
+    "raise spec.forwarding.workers, unless `forebay announcer forwarders` shows that the trackers fail"
+)
 
 _Response = TypeVar("_Response")
 
@@ -198,6 +202,7 @@ class AnnounceHandler:
             if self.forwarders:
                 self.table.check_capacity(announce)  # a refused announce must not be forwarded
             if self._forward is not None and (refusal := self._forward(announce, self.table.knows, now)) is not None:
+                self.on_refusal("TRACKER_BUSY", BUSY_PROBLEM, announce.address)
                 # Do not register the client, so that its retry counts as a first announce again.
                 raise RefusedError("the tracker is busy", refusal.retry_after)
             return self.table.announce(announce, now)

@@ -46,6 +46,10 @@ WRONG_KINDS = {
     re.compile(r"\x00"): "is not a text file",
 }
 """Files that are likely to be given by mistake, and what to say about them."""
+WORKERS_ADVICE = (
+    "Set spec.forwarding.workers to 200 in announcer.yaml, unless the trackers limit concurrent requests.\n"
+    "With the default, a client that starts thousands of torrents has some of its announces refused."
+)
 _STRAY_BYTES = {0xDC00 + byte: bytes([byte]).decode("cp1252", "replace") for byte in range(0x80, 0x100)}
 """The Windows-1252 character for each escaped byte. Unlike Latin-1, it has no control characters or line breaks."""
 _STRAY_BYTE_IN_SETTING = re.compile(r"(?![ \t]*#)(?:(?![ \t]#).)*?[\udc80-\udcff]")
@@ -65,6 +69,8 @@ class ImportResult:
     """Location, setting and reason of each setting that was not converted exactly."""
     broker: str = ""
     """The kind of broker, if the result is a Store. It can then be merged into a directory."""
+    advice: str = ""
+    """A change to the result that the user should consider."""
 
 
 @dataclass(frozen=True)
@@ -99,6 +105,9 @@ class ImportReport:
         else:
             echo(f"Nothing has changed since the last import into {self.directory}.")
         print_notes(self.imported.notes)
+        if self.imported.advice:
+            echo()
+            echo(self.imported.advice)
 
 
 def notes_as_json(notes: Sequence[Note]) -> list[dict[str, str]]:
@@ -266,6 +275,7 @@ def _convert_forwarders(sources: Sequence[Source], name: str) -> ImportResult:
         frozenset(files),
         [(each["kind"], each["metadata"]["name"]) for each in (announcer, *forwarders)],
         [*notes],
+        advice=WORKERS_ADVICE,
     )
 
 

@@ -121,3 +121,9 @@ def test_import_with_an_invalid_resource_name_writes_nothing(tmp_path, name, tex
     with pytest.raises(InputError, match=r"metadata\.name"):
         import_files([tmp_path / name], tmp_path / "out", "Not Valid", Output.TABLE)
     assert not (tmp_path / "out").exists()
+
+
+def test_import_keeps_the_default_number_of_workers_and_advises_more(tmp_path, capsys):
+    announcer, _ = read_files([imported(tmp_path, ONE_FORWARDER)]).resources
+    assert announcer.spec.forwarding.workers == 10
+    assert "Set spec.forwarding.workers to 200 in announcer.yaml" in capsys.readouterr().out

@@ -1,0 +1,47 @@
+"""One client starts many torrents, and healthy trackers answer each request within a round."""
+
+from itertools import islice
+
+import pytest
+import yaml
+from structlog.testing import capture_logs
+
+from forebay.announcer.announce import Event
+from forebay.announcer.errors import RefusedError
+from support.announcer.dispatcher_harness import DispatcherHarness, announce, spec
+from support.common.environment import CHECKOUT
+
+TORRENTS, TRACKERS, ANNOUNCES_PER_ROUND = 1500, 10, 25
+ROUND_SECONDS = 0.1
+
+
+def refused_announces(workers):
+    harness = DispatcherHarness(TRACKERS, workers=workers)
+    for first in range(0, TORRENTS, ANNOUNCES_PER_ROUND):
+        for torrent in range(first, first + ANNOUNCES_PER_ROUND):
+            harness.handle_announce(str(torrent), event=Event.STARTED, initial=True)
+        running = list(islice(iter(harness.take, None), workers))
+        harness.now += ROUND_SECONDS
+        for job in running:
+            harness.done(job)
+    return harness.counters.rate_limited + harness.counters.refused_full
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("example", ["announcer", "tour"])
+def test_example_has_enough_workers_for_a_starting_client(example):
+    manifest = next(yaml.safe_load_all((CHECKOUT / "examples" / example / "announcer.yaml").read_text()))
+    assert refused_announces(manifest["spec"]["forwarding"]["workers"]) == 0
+
+
+async def test_refusals_cause_one_warning_that_names_the_setting(make_tracker):
+    tracker = make_tracker(spec(), forwarding={"queueSize": 10})
+    for torrent in range(10):
+        tracker.handler.register(announce(str(torrent)), 0.0)
+    with capture_logs() as logs:
+        for _ in range(2):
+            with pytest.raises(RefusedError, match="busy"):
+                tracker.handler.register(announce("refused"), 0.0)
+    [warning] = logs
+    assert (warning["log_level"], warning["reason"]) == ("warning", "TRACKER_BUSY")
+    assert "raise spec.forwarding.workers" in warning["problem"]
