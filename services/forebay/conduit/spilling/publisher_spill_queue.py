@@ -40,6 +40,7 @@ class PublisherHandle:
 
     def __init__(self, runtime: NodeRuntime, number: int, counters: SampleCounters) -> None:
         self.number = number
+        self.watches = runtime.engine.watches
         self._runtime = runtime
         self._publisher = runtime.core.publisher(number)
         self._counters = counters
@@ -207,6 +208,12 @@ class PublisherSpillQueue:
         self._incoming_bytes += sum(map(len, samples))
         self._taken += len(samples)
         self._wake()
+
+    def wake_on_acknowledgement(self) -> None:
+        """Schedule a transfer for when the oldest sent entries are acknowledged or lost."""
+        if self.pending:
+            receipt = self._sent[0].receipt
+            self.handle.watches.when(lambda: receipt.settled, self._wake)
 
     def capacity_available(self) -> None:
         """Record that the window has space."""

@@ -19,9 +19,6 @@ if TYPE_CHECKING:
     from forebay.runtime.clock import Clock
     from forebay.spill import Spill
 
-POLL_INTERVAL = 0.1
-"""Seconds between checks for the peers' acknowledgements."""
-
 log = structlog.stdlib.get_logger(__name__)
 
 
@@ -41,8 +38,6 @@ class SpillManager(SpillPump[PublisherSpillQueue]):
         """Queues by publisher number."""
         self._served: dict[PublisherSpillQueue, None] = {}
         """The same queues, as an ordered set."""
-        self._polled: set[PublisherSpillQueue] = set()
-        """The queues that wait for acknowledgements."""
 
     @property
     def waiting(self) -> int:
@@ -72,24 +67,18 @@ class SpillManager(SpillPump[PublisherSpillQueue]):
     def _queues(self) -> Collection[PublisherSpillQueue]:
         return self._served
 
-    def _poll_later(self, queue: PublisherSpillQueue) -> None:
-        if not self._polled:
-            asyncio.get_running_loop().call_later(POLL_INTERVAL, self._poll)
-        self._polled.add(queue)
-
-    def _poll(self) -> None:
-        while self._polled:
-            self._wake_queue(self._polled.pop())
-
     def _needs_redis(self) -> bool:
         return any(spill_queue.busy for spill_queue in self._queues())
 
     async def _transfer(self, queue: PublisherSpillQueue, *, write: bool) -> None:
         if self._spill.available:
             queue.check_lease()
-        await queue.transfer(write=write)
-        if queue.pending:
-            self._poll_later(queue)
+        try:
+            await queue.transfer(write=write)
+        finally:
+            # The queue may have become settled, even if Redis then failed.
+            queue.handle.watches.changed()
+        queue.wake_on_acknowledgement()
         if write and queue.retiring and (queue.settled or not queue.handle.exists):
             await queue.close()
             if not queue.settled:

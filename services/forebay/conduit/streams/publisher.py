@@ -22,8 +22,6 @@ if TYPE_CHECKING:
 
 MAX_SAMPLES = 65_536
 """Maximum samples per batch."""
-POLL_INTERVAL = 0.01
-"""Seconds between checks whether a publisher is drained."""
 
 
 class Publisher:
@@ -68,16 +66,13 @@ class Publisher:
 
     async def drained(self) -> None:
         """Wait until all accepted samples are acknowledged, stored or lost. Raises `UnknownPublisherError`."""
-        while self._spill_queue and not self._spill_queue.settled:
-            await self._pause()
-        self._check_exists()
+        await self._until(lambda: self._spill_queue is None or self._spill_queue.settled)
         receipt = self.handle.flush()
-        while not receipt.settled or self._runtime.core.undelivered(self.handle.settings.rid):
-            await self._pause()
+        await self._until(lambda: receipt.settled and not self._runtime.core.undelivered(self.handle.settings.rid))
         await self._stored(self.handle.settings.rid)
 
-    async def _pause(self) -> None:
-        await asyncio.sleep(POLL_INTERVAL)
+    async def _until(self, condition: Callable[[], bool]) -> None:
+        await self.handle.watches.until(lambda: not self.handle.exists or condition())
         self._check_exists()
 
     def _check_exists(self) -> None:

@@ -137,8 +137,15 @@ class Node:
             self._outbox.append(self._offloaded.popleft())
         for problem in self.sessions.problems.take(now):
             self._listener.peer_problem(problem, self.sessions.problems.counts[problem.kind])
-        self._publisher_manager.notify_capacity()
+        self.notify_capacity()
         return self.wake_at
+
+    def notify_capacity(self) -> bool:
+        """Notify the listener of spilling publishers that have space again, and return whether there were any.
+
+        It is notified once each time the window was full. Call this on the writing thread. Housekeeping does that too.
+        """
+        return self._publisher_manager.notify_capacity()
 
     def report_losses(self) -> None:
         """Pass the losses that are not reported yet to the listener. Housekeeping does that too."""

@@ -222,13 +222,16 @@ class PublisherManager:
         """Return the time at which `housekeep` next has work."""
         return min(self.loopback.due(), now + POLL_INTERVAL if self._holding else inf)
 
-    def notify_capacity(self) -> None:
-        """Notify the listener of spilling publishers that have space again, once each time the window was full."""
+    def notify_capacity(self) -> bool:
+        """See `Node.notify_capacity`."""
+        notified = False
         for number in list(self._spilling):
             publisher = self.publisher(number)
             if all(writer.has_room(1, 1) for writer in self._writers(publisher)) and self.loopback.has_room(publisher):
                 self._spilling.discard(number)
                 self._listener.capacity_available(number)
+                notified = True
+        return notified
 
     def _can_write(self, publisher: Publisher, now: float) -> bool:
         """Return whether a publisher's route is ready, switching conduits if needed."""

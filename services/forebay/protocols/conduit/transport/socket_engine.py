@@ -12,9 +12,9 @@ from forebay.protocols.conduit.conduits.barrier import Barrier
 from forebay.protocols.conduit.session.problems import ProblemKind
 from forebay.protocols.conduit.transport.membership import Membership
 from forebay.protocols.conduit.transport.network_watch import CHECK_INTERVAL, NetworkWatch
-from forebay.protocols.conduit.transport.notifier import Notifier
 from forebay.protocols.conduit.transport.tcp import TcpStreams
 from forebay.protocols.conduit.transport.udp import UdpSocket, open_unicast
+from forebay.protocols.conduit.transport.watches import Watches
 from forebay.protocols.conduit.wire.locators import Locator
 
 if TYPE_CHECKING:
@@ -34,6 +34,8 @@ class SocketEngine:
         self.prepare: Callable[[], None] = lambda: None
         """Called before a datagram, a timer or a closed connection changes the core."""
         self.network = NetworkWatch(settings)
+        self.watches = Watches()
+        """Conditions that are tested whenever the core may have changed."""
         self._settings = settings
         self._udp: UdpSocket | None = None
         self._membership: Membership | None = None
@@ -44,7 +46,6 @@ class SocketEngine:
         self._streams = TcpStreams(self, settings.max_streams)
         self._timer: asyncio.TimerHandle | None = None
         self._due = inf
-        self._acknowledged = Notifier()
 
     @property
     def udp_address(self) -> tuple[str, int]:
@@ -96,6 +97,7 @@ class SocketEngine:
 
     def advance(self) -> None:
         """Send the core's outgoing datagrams and reschedule the timer. Call this after any call into the core."""
+        self.watches.changed()
         self._send(self.core.outgoing())
         self._set_timer(self.core.wake_at)
 
@@ -120,13 +122,10 @@ class SocketEngine:
     async def drained(self) -> None:
         """Wait until the reliable samples written so far are acknowledged or lost, or until the engine closes."""
         held = self.core.held_writes()
-        while self._is_open and any(write.pending for write in held):
-            await self._acknowledged.wait()
+        await self._until_or_closed(lambda: not any(write.pending for write in held))
         self.core.flush(time.monotonic())
         self.advance()
-        barrier = Barrier(self.core.transmission.busy())
-        while self._is_open and not barrier.passed():
-            await self._acknowledged.wait()
+        await self._until_or_closed(Barrier(self.core.transmission.busy()).passed)
         # Samples that were lost as they were written have nothing to wait for.
         self.core.report_losses()
 
@@ -134,9 +133,11 @@ class SocketEngine:
         """Like `drained`, for the samples of one publisher, so that the subscribers of others do not delay it."""
         self.core.flush(time.monotonic())
         self.advance()
-        while self._is_open and not receipt.settled:
-            await self._acknowledged.wait()
+        await self._until_or_closed(lambda: receipt.settled)
         self.core.report_losses()
+
+    async def _until_or_closed(self, condition: Callable[[], bool]) -> None:
+        await self.watches.until(lambda: not self._is_open or condition())
 
     def received(self, datagrams: list[tuple[bytes, Hashable]]) -> None:
         """Pass datagrams to the core and send its replies."""
@@ -146,11 +147,14 @@ class SocketEngine:
             answers = core.receive(datagram, source, now)
             if answers:
                 self._send(answers)
-        self._acknowledged.wake()
+        self.watches.changed()
         due = core.wake_at
         try:
             if due <= now:
                 due = core.housekeep(now)
+            elif core.notify_capacity():
+                # An acknowledgement frees window space without making housekeeping due. The listener may have written.
+                due = core.wake_at
         finally:
             self._send(core.outgoing())
             self._set_timer(due)
@@ -200,7 +204,6 @@ class SocketEngine:
             self.core.housekeep(time.monotonic())
         finally:
             # An exception in an application handler must not stop the node.
-            self._acknowledged.wake()
             self.advance()
 
     def _send(self, batch: Iterable[AddressedDatagram]) -> None:
@@ -224,7 +227,7 @@ class SocketEngine:
             self._membership.close()
         if self._network_timer:
             self._network_timer.cancel()
-        self._acknowledged.wake()
+        self.watches.changed()
         await self._streams.close()
         # Closing the connections may have rescheduled the timer.
         if self._timer:

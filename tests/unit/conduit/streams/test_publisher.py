@@ -1,0 +1,96 @@
+"""`Publisher.drained` waits for no timer. The window and the spool are fakes."""
+
+import asyncio
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from forebay.conduit.spilling.spill_manager import SpillManager
+from forebay.conduit.streams.publisher import Publisher
+from forebay.protocols.conduit.errors import UnknownPublisherError
+from forebay.protocols.conduit.transport.watches import Watches
+from support.common.fake_clock import FakeClock, settle
+from unit.conduit.spilling.test_publisher_spill_queue import FakeSpool, FakeWindow, numbered
+
+
+class FakeHandle(FakeWindow):
+    number = 0
+    exists = True
+    settings = Mock()
+    flush = FakeWindow.receipt
+
+    def __init__(self):
+        super().__init__()
+        self.watches = Watches()
+
+    async def change(self, **state):
+        """Change the state as a datagram would, and let the tasks react."""
+        vars(self).update(state)
+        self.watches.changed()
+        await settle(50)
+
+
+@pytest.fixture
+def handle():
+    return FakeHandle()
+
+
+@pytest.fixture
+def spool():
+    spool = FakeSpool()
+    spool.held = True
+    return spool
+
+
+@pytest.fixture
+async def spill_queue(handle, spool):
+    """A queue whose three samples have passed through the spool, and are not acknowledged yet."""
+    manager = SpillManager(Mock(available=True, spool=lambda _: spool), "node", FakeClock())
+    running = asyncio.ensure_future(manager.run())
+    queue = manager.create_queue(handle, "owner", 1000)
+    queue.put(numbered(3))
+    await settle()
+    handle.room = 3
+    queue.capacity_available()
+    await settle()
+    assert (len(handle.sent), len(spool.stored_entries)) == (3, 3)
+    yield queue
+    running.cancel()
+    await asyncio.wait([running])
+
+
+async def start_draining(handle, spill_queue=None):
+    runtime = Mock(**{"core.undelivered.return_value": 0})
+    draining = asyncio.ensure_future(Publisher(runtime, handle, Mock(), spill_queue, Mock(), AsyncMock()).drained())
+    await settle()
+    return draining
+
+
+async def test_drained_returns_with_the_last_acknowledgement(handle):
+    handle.sent = numbered(3)
+    draining = await start_draining(handle)
+    await handle.change(acknowledged=2)
+    assert not draining.done()
+    await handle.change(acknowledged=3)
+    assert draining.result() is None
+
+
+async def test_acknowledgement_of_spilled_samples_deletes_them_and_ends_the_wait(handle, spool, spill_queue):
+    draining = await start_draining(handle, spill_queue)
+    await handle.change(acknowledged=2)
+    assert not draining.done()
+    await handle.change(acknowledged=3)
+    assert (draining.result(), spool.stored_entries) == (None, [])
+
+
+async def test_acknowledgement_of_spilled_samples_ends_the_wait_although_redis_fails(handle, spool, spill_queue):
+    draining = await start_draining(handle, spill_queue)
+    spool.unavailable = True
+    await handle.change(acknowledged=3)
+    assert draining.result() is None
+
+
+async def test_drained_fails_when_its_publisher_is_removed(handle, spill_queue):
+    draining = await start_draining(handle, spill_queue)
+    await handle.change(exists=False)
+    assert isinstance(draining.exception(), UnknownPublisherError)
