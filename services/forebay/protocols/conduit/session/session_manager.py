@@ -33,7 +33,8 @@ from forebay.protocols.conduit.session.identity import (
     with_session,
 )
 from forebay.protocols.conduit.session.paths import PINGS_PER_INTERVAL, begin_check, can_move, has_just_left, host
-from forebay.protocols.conduit.session.peer import Peer, PeerState, PeerTable
+from forebay.protocols.conduit.session.peer import Peer, PeerState
+from forebay.protocols.conduit.session.peer_limit import PeerLimit
 from forebay.protocols.conduit.session.plain_resets import PlainResets
 from forebay.protocols.conduit.session.problems import PeerProblems, ProblemKind, describe_close
 from forebay.protocols.conduit.session.settings import lease_seconds
@@ -118,7 +119,8 @@ class SessionManager:
         ones.
         """
         self.settings = settings
-        self.peers = PeerTable(settings.max_peers)
+        self._limit = PeerLimit(settings.max_peers)
+        self.peers = self._limit.peers
         self.fresh: deque[Peer] = deque()
         """Newly established peers that housekeeping has not processed yet."""
         self.static_peers: dict[Hashable, bytes] = dict.fromkeys(settings.static_peers, b"")
@@ -325,11 +327,15 @@ class SessionManager:
         if known and known.state is PeerState.OPENING:
             known.greeted |= greeted
             return self._resend_open(known, now)
+        can_challenge = self.extras != NO_EXTRAS
+        if self._limit.is_reached and not (can_challenge and self._limit.may_be_peer(source)):
+            self._record_full(source)
+            return []
         peer = self._add(source)
         if peer is None:
             return []
         peer.previous, peer.greeted = previous, greeted
-        if self.extras != NO_EXTRAS:
+        if can_challenge:
             peer.challenge = self._random.randbytes(CHALLENGE_BYTES)
         peer.state = PeerState.OPENING
         return [self.retry_open(peer, now)]
@@ -361,6 +367,8 @@ class SessionManager:
             return self._accept_again(known, session, source, now)
         if bits != self._number_bits and not (client and bits in CLIENT_NUMBER_BITS):
             return self._refuse_width(bits, source, message.peer_id)
+        if not (known or self.at(source)) and self._limit.is_reached:
+            return self._refuse_at_limit(source, message.peer_id)
         peer = self._slot_for(known, message.peer_id, source)
         if peer is None:
             return [AddressedMessage(self.close_message(CloseReason.NO_RESOURCES), source, message.peer_id)]
@@ -396,6 +404,8 @@ class SessionManager:
                 return []
             # The peer had a session at another address.
             peer.previous = self._replace(elsewhere)
+        if self._limit.is_reached:
+            return self._refuse_at_limit(source, message.accepter)
         self._establish(peer, message.accepter, message.lease, message.properties, now)
         return []
 
@@ -425,6 +435,8 @@ class SessionManager:
 
     def _establish_accepted(self, opening: Peer, message: Accept, proof: bytes, now: float) -> Peer | None:
         """Establish the session that a proof names, if its ACCEPT is lost or late on another path."""
+        if self._limit.is_reached:
+            return None
         for other in self.peers:
             is_named = proof == resume_proof(opening.challenge, other.session)
             if is_named and other.state is PeerState.OPENING and other is not opening:
@@ -502,7 +514,8 @@ class SessionManager:
         """Handle a KEEPALIVE: renew the lease, and follow the peer if its address changed."""
         if self._is_own(message.peer_id, source):
             return []
-        peer = self._established(message.peer_id)
+        if peer := self._established(message.peer_id):
+            self._limit.forget(source)
         if peer is None or (peer.address != source and (peer.resumable or not can_move(peer, source))):
             return self._reopen(at, now) if (at := self.at(source)) else self.open_session(source, now)
         if peer.address != source and not has_just_left(peer, source, self.settings, now):
@@ -594,13 +607,22 @@ class SessionManager:
         self._session = (self._session + 1) & MASK
         peer = self.peers.add(source, self._session)
         if peer is None:
-            self.refused += 1
-            cause = f"refused because all {self.settings.max_peers} slots are in use: raise limits.peers or max_peers"
-            self.problems.record(ProblemKind.PEER_LIMIT, source, b"", cause)
-            if suspended := [each for each in self.peers if each.suspended]:
-                # The slot is free when the new peer tries again.
-                min(suspended, key=lambda each: each.suspended_at).expire("its slot is needed", CloseReason.OK)
+            self._record_full(source)
         return peer
+
+    def _refuse_at_limit(self, source: Hashable, peer_id: bytes) -> list[AddressedMessage]:
+        """Refuse a new peer, and give up any attempt to open a session with it."""
+        if opening := self.peers.by_address(source):
+            opening.expire("the limit of peers is reached")
+            self.peers.detach(opening)
+        self._record_full(source, peer_id)
+        return [AddressedMessage(self.close_message(CloseReason.NO_RESOURCES), source, peer_id)]
+
+    def _record_full(self, source: Hashable, peer_id: bytes = b"") -> None:
+        self.refused += 1
+        cause = f"refused because all {self.settings.max_peers} slots are in use: raise limits.peers or max_peers"
+        self.problems.record(ProblemKind.PEER_LIMIT, source, b"", cause)
+        self._limit.refuse(source, peer_id)
 
     def _reopen(self, peer: Peer, now: float) -> list[AddressedMessage]:
         """Replace a session after finding a different peer, or a different session, at its address."""

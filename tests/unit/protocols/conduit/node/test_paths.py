@@ -3,6 +3,7 @@
 import pytest
 
 from forebay.protocols.conduit.wire.locators import Locator
+from forebay.protocols.conduit.wire.messages import CloseReason
 from support.conduit.simulated_network import GROUP, Impairments, SimNet, numbered
 from support.conduit.wan import RID, start, subscribe
 
@@ -51,6 +52,11 @@ class Paths(SimNet):
             self.run(0.2)
         self.run_until(lambda: self.device.node.settled and self.hub.node.settled, limit=30.0)
         assert self.hub.received[RID] == self.device.received[RID + 1] == samples
+
+    def rebind_device(self, address):
+        """Replace all paths by one on which the hub sees the device at `address`."""
+        self.failed = set()
+        self._routes = {("device", "hub"): (address, "hub", 0.01), ("hub", address): ("hub", "device", 0.01)}
 
     @property
     def path(self):
@@ -170,3 +176,62 @@ def test_heavy_loss_on_both_paths_loses_no_sample(seed):
     net.start_pair(DIRECT, TCP)
     net.exchange(20.0)
     assert "reconnected" not in net.changes
+
+
+@second_paths
+@directions
+@pytest.mark.parametrize("resume_period", [0.0, 60.0])
+def test_full_nodes_keep_a_session_whose_path_fails(second, directions, resume_period):
+    net = Paths({DIRECT: 0.01, second: 0.02})
+    net.start_pair(DIRECT, second, session={"max_peers": 1, "resume_period": resume_period})
+    net.failed = {DIRECT[each] for each in directions}
+    net.exchange(FAILOVER_SECONDS)
+    assert (net.path, net.changes) == (second, ["connected"] * 2)
+    assert net.hub.node.sessions.refused == net.device.node.sessions.refused == 0
+
+
+@pytest.mark.parametrize("outage", [0.0, 10.0], ids=["connected", "suspended"])
+def test_full_node_keeps_a_session_whose_peer_gets_a_new_address(outage):
+    net = Paths({DIRECT: 0.01})
+    net.start_pair(DIRECT, session={"max_peers": 1})
+    net.failed = set(DIRECT)
+    net.run(outage)
+    net.rebind_device("new address")
+    net.exchange(2.0)
+    assert net.path == ("hub", "new address")
+
+
+def test_full_node_challenges_another_node_only_once():
+    net = SimNet()
+    first, other = start(net, "first"), start(net, "other")
+    hub = start(net, "hub", "first", session={"max_peers": 1})
+    net.run(1.0)
+    hub.node.seek(["first", "other"])
+    net.pump(hub)
+    net.run(20.0)
+    assert (hub.peers, hub.listener.changes) == ({first.peer_id}, ["connected"])
+    assert other.listener.changes == ["connected", "disconnected"]
+    assert "limit of peers" in other.listener.problems[0].cause
+    net.kill("first")
+    net.run_until(lambda: hub.peers == {other.peer_id}, limit=20.0)
+
+
+def test_node_that_contacts_several_at_once_stays_within_its_limit():
+    net = SimNet()
+    others = [start(net, name) for name in "abcd"]
+    hub = start(net, "hub", *"abcd", session={"max_peers": 2})
+    net.run(10.0)
+    assert hub.listener.changes == ["connected"] * 2
+    assert {each.peer_id for each in others if each.peers} == hub.peers
+
+
+def test_full_node_follows_its_peer_to_an_address_at_which_it_has_refused_another():
+    net = Paths({DIRECT: 0.01})
+    net.start_pair(DIRECT, session={"max_peers": 1})
+    other = start(net, "other").node.sessions
+    [opening] = other.open_session("hub", net.now)
+    [refusal] = net.hub.node.sessions.on_open(opening.message, "reused address", net.now)
+    assert refusal.message.reason == CloseReason.NO_RESOURCES
+    net.rebind_device("reused address")
+    net.exchange(2.0)
+    assert net.path == ("hub", "reused address")
