@@ -1,4 +1,9 @@
-"""The router's table of active alarms, with change notifications."""
+"""The router's table of active alarms, with change notifications.
+
+Each change has a revision that exceeds the last known one, and the latest change wins at every router. A cleared alarm
+is remembered, so that a peer that has missed its end cannot raise it again. A change without a revision, such as one
+from release 0.7.0, always applies.
+"""
 
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
@@ -11,7 +16,7 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.errors import NotFoundError, Resource
 
 MAX_ALARMS = 10_000
-"""Active alarms above which the oldest is dropped."""
+"""Active alarms above which the oldest is dropped. As many cleared ones are remembered."""
 
 Key = tuple[str, str]
 """Name and origin."""
@@ -26,6 +31,7 @@ class AlarmBoard:
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._on: OrderedDict[Key, pb.Alarm] = OrderedDict()
+        self._off: OrderedDict[Key, pb.Alarm] = OrderedDict()
         self._watchers: set[Watcher] = set()
 
     def raised(self) -> list[pb.Alarm]:
@@ -38,53 +44,85 @@ class AlarmBoard:
 
     def change(self, alarm: pb.Alarm) -> None:
         """Raise or clear an alarm according to its `on` field."""
-        if not alarm.on:
-            self._clear((alarm.name, alarm.origin))
-            return
         key = (alarm.name, alarm.origin)
+        if not alarm.on:
+            self.clear_if_raised(*key)
+            return
         known = self._on.get(key)
-        changed = pb.Alarm()
-        changed.CopyFrom(alarm)
+        changed = _copy(alarm)
         if not alarm.HasField("time"):
             self._stamp(changed, known)
-        self._on[key] = changed
-        if len(self._on) > MAX_ALARMS:
-            self._on.popitem(last=False)
-        if known is None:
-            log.warning("alarm raised", name=alarm.name, origin=alarm.origin, comment=alarm.comment)
+        changed.revision = known.revision if known else 0
         if changed != known:
-            self._notify(changed)
+            changed.revision = self._next_revision(key)
+            self._raise(changed)
+
+    def merge(self, alarm: pb.Alarm) -> pb.Alarm | None:
+        """Apply a peer's change. If a later one is known, return that instead, because the peer has missed it."""
+        key = (alarm.name, alarm.origin)
+        known = self._latest(key)
+        if alarm.revision and known and _rank(alarm) <= _rank(known):
+            return known if _rank(alarm) < _rank(known) else None
+        if not alarm.on:
+            self._clear(key, alarm.revision)
+        elif alarm != known:
+            self._raise(_copy(alarm))
+        return None
+
+    def _latest(self, key: Key) -> pb.Alarm | None:
+        return self._on.get(key) or self._off.get(key)
+
+    def _next_revision(self, key: Key) -> int:
+        """Return the time in milliseconds, which orders changes on both sides of a cut, or more if a clock is ahead."""
+        known = self._latest(key)
+        return max(self._now_ms(), known.revision + 1 if known else 1)
+
+    def _now_ms(self) -> int:
+        return int(self._clock.wall() * 1000)
+
+    def _raise(self, alarm: pb.Alarm) -> None:
+        key = (alarm.name, alarm.origin)
+        if key not in self._on:
+            log.warning("alarm raised", name=alarm.name, origin=alarm.origin, comment=alarm.comment)
+        self._off.pop(key, None)
+        _put(self._on, key, alarm)
+        self._notify(alarm)
 
     def _stamp(self, alarm: pb.Alarm, known: pb.Alarm | None) -> None:
         """Set the alarm's time. An alarm that is raised again keeps its original time."""
         if known:
             alarm.time.CopyFrom(known.time)
         else:
-            alarm.time.FromMilliseconds(int(self._clock.wall() * 1000))
+            alarm.time.FromMilliseconds(self._now_ms())
 
     def clear(self, name: str, origin: str) -> pb.Alarm:
         """Clear an alarm and return it. Raises `NotFoundError` if it is not active."""
-        alarm = self._clear((name, origin))
+        alarm = self._on.get((name, origin))
         if alarm is None:
             raise NotFoundError(
                 f"alarm {name} of {origin} is not active: see ListAlarms for the active ones",
                 resource=Resource("Alarm", name),
             )
+        self.clear_if_raised(name, origin)
         return alarm
 
     def clear_if_raised(self, name: str, origin: str) -> None:
         """Clear an alarm if it is active."""
-        self._clear((name, origin))
+        if (key := (name, origin)) in self._on:
+            self._clear(key, self._next_revision(key))
 
-    def _clear(self, key: Key) -> pb.Alarm | None:
-        alarm = self._on.pop(key, None)
-        if alarm is None:
-            return None
-        alarm.on = False
-        alarm.time.FromMilliseconds(int(self._clock.wall() * 1000))
-        log.info("alarm cleared", name=alarm.name, origin=alarm.origin)
-        self._notify(alarm)
-        return alarm
+    def forget(self, name: str, origin: str) -> None:
+        """Clear an alarm whose origin is out of reach. A peer at which it is still active can raise it again."""
+        self._clear((name, origin), 0)
+
+    def _clear(self, key: Key, revision: int) -> None:
+        if revision:
+            _put(self._off, key, pb.Alarm(name=key[0], origin=key[1], revision=revision))
+        if alarm := self._on.pop(key, None):
+            alarm.on, alarm.revision = False, revision
+            alarm.time.FromMilliseconds(self._now_ms())
+            log.info("alarm cleared", name=alarm.name, origin=alarm.origin)
+            self._notify(alarm)
 
     def _notify(self, alarm: pb.Alarm) -> None:
         for watcher in list(self._watchers):
@@ -102,3 +140,20 @@ class AlarmBoard:
             yield
         finally:
             self._watchers.discard(watcher)
+
+
+def _copy(alarm: pb.Alarm) -> pb.Alarm:
+    copy = pb.Alarm()
+    copy.CopyFrom(alarm)
+    return copy
+
+
+def _rank(alarm: pb.Alarm) -> tuple[int, bool, str]:
+    """Order changes alike at all routers. Release 0.7.0 clears an alarm without raising its revision."""
+    return alarm.revision, not alarm.on, alarm.comment if alarm.on else ""
+
+
+def _put(alarms: OrderedDict[Key, pb.Alarm], key: Key, alarm: pb.Alarm) -> None:
+    alarms[key] = alarm
+    if len(alarms) > MAX_ALARMS:
+        alarms.popitem(last=False)

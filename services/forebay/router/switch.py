@@ -434,16 +434,17 @@ class Switch:
         self.held_broadcasts.discard(outlet, name)
         for group in self.groups.drop(name, outlet):
             self._group_changed(group, here=False)
-        if self.forget_thread(name, outlet):
+        if self.registry.remove(name, outlet):
+            # A thread that has crashed cannot clear this alarm. One that returns raises it again.
+            self.alarms.clear_if_raised(ALARM_RECIPIENT_STALLED, f"{name}@{self.settings.domain}")
             for observer in self.observers:
                 observer.thread_removed(name)
 
     def forget_thread(self, name: str, outlet: Outlet) -> bool:
-        """Remove a local or remote thread from the registry if it is at `outlet`, and return whether it was."""
+        """Remove a remote thread from the registry if it is at `outlet`, and return whether it was."""
         if not self.registry.remove(name, outlet):
             return False
-        # A thread that has crashed cannot clear this alarm. One that returns raises it again.
-        self.alarms.clear_if_raised(ALARM_RECIPIENT_STALLED, f"{name}@{self.settings.domain}")
+        self.alarms.forget(ALARM_RECIPIENT_STALLED, f"{name}@{self.settings.domain}")
         return True
 
     def join(self, group: str, thread: str, outlet: Outlet) -> None:

@@ -238,7 +238,7 @@ class Neighbor:
         if request.HasField("routes"):
             neighbors.learn_routes(self, request.routes.routes)
         if request.alarms and self.inside:
-            neighbors.learn_alarms(request.alarms)
+            neighbors.learn_alarms(self, request.alarms)
         if request.HasField("freight"):
             neighbors.learn_freight(self, request.freight)
 
@@ -333,7 +333,10 @@ class NeighborTable:
         """What was received from abandoned neighbors, by key and incarnation, with the time of expiry."""
         self._table: RouteTable[Neighbor] = RouteTable(self.domain)
         self._best: dict[str, RouteEntry[Neighbor]] = {}
-        self._learning = False
+        self._displaced: dict[str, ThreadRecord] = {}
+        """Threads of peers whose name another peer has announced for a different thread. Either one may keep it."""
+        self._alarm_source: Neighbor | None = None
+        """The peer whose alarms are being applied."""
         self._last_heartbeat = switch.clock.monotonic()
         switch.alarms.watch(self._alarm_changed)
 
@@ -467,8 +470,9 @@ class NeighborTable:
         switch.links.discard(neighbor.outlet)
         switch.peers.discard(neighbor.outlet)
         switch.groups.remove_all(neighbor.outlet)
+        self._discard_displaced(neighbor)
         for entry in switch.registry.at(neighbor.outlet):
-            switch.forget_thread(entry.name, neighbor.outlet)
+            self._forget_thread(entry.name, neighbor)
             switch.unknown_recipients.expect([entry.name], RESTART_FACTOR)
         self._table.remove(neighbor)
         self._select_routes()
@@ -490,10 +494,11 @@ class NeighborTable:
             named = {entry.name for entry in changes.added}
             gone = [entry.name for entry in switch.registry.at(outlet) if entry.name not in named]
             switch.groups.remove_all(outlet)
+            self._discard_displaced(neighbor)
         else:
             gone = list(changes.removed)
         for name in gone:
-            switch.forget_thread(name, outlet)
+            self._forget_thread(name, neighbor)
         for added in changes.added:
             self._learn_thread(neighbor, added)
         for group in changes.groups_added:
@@ -511,7 +516,22 @@ class NeighborTable:
         known = switch.registry.entries.get(added.name)
         if known and known.outlet in switch.outlets and not self._yields(known, entry):
             return
+        is_conflict = known and known.outlet is not entry.outlet and known.incarnation != entry.incarnation
+        if known and is_conflict and known.outlet in switch.peers:
+            self._displaced[entry.name] = known
         switch.learn_thread(entry)
+
+    def _forget_thread(self, name: str, neighbor: Neighbor) -> None:
+        """Remove a peer's thread, and restore the one that it has displaced."""
+        was_registered = self._switch.forget_thread(name, neighbor.outlet)
+        displaced = self._displaced.get(name)
+        if displaced and displaced.outlet is neighbor.outlet:
+            del self._displaced[name]
+        elif displaced and was_registered:
+            self._switch.learn_thread(self._displaced.pop(name))
+
+    def _discard_displaced(self, neighbor: Neighbor) -> None:
+        self._displaced = {name: each for name, each in self._displaced.items() if each.outlet is not neighbor.outlet}
 
     def _yields(self, ours: ThreadRecord, theirs: ThreadRecord) -> bool:
         """Resolve a name conflict in favor of the older thread, and return whether the local thread lost."""
@@ -544,20 +564,23 @@ class NeighborTable:
             if neighbor.state is LinkState.UP and (changed or neighbor is newcomer):
                 neighbor.send_routes(advertised_routes(best, neighbor.domain, inside=neighbor.inside))
 
-    def learn_alarms(self, alarms: Iterable[pb.Alarm]) -> None:
-        """Apply a peer's alarms. They are not forwarded, because the routers of a domain form a full mesh."""
-        self._learning = True
+    def learn_alarms(self, neighbor: Neighbor, alarms: Iterable[pb.Alarm]) -> None:
+        """Apply a peer's alarms, and correct those that are outdated."""
+        self._alarm_source = neighbor
         try:
             for alarm in alarms:
-                self._switch.alarms.change(alarm)
+                if later := self._switch.alarms.merge(alarm):
+                    neighbor.send_alarm(later)
         finally:
-            self._learning = False
+            self._alarm_source = None
 
     def _alarm_changed(self, alarm: pb.Alarm) -> None:
-        if not self._learning:
-            for neighbor in self._known.values():
-                if neighbor.inside and neighbor.state is LinkState.UP:
-                    neighbor.send_alarm(alarm)
+        """Tell the peers. A learned change is passed on too, because a peer may be cut off from its source."""
+        if self._alarm_source and not alarm.revision:
+            return  # it could circulate forever
+        for neighbor in self._known.values():
+            if neighbor.inside and neighbor.state is LinkState.UP and neighbor is not self._alarm_source:
+                neighbor.send_alarm(alarm)
 
     def learn_freight(self, neighbor: Neighbor, freight: pb.Freight) -> None:
         """Forward the parcels, signals, receipts and crash notices that a neighbor sent."""

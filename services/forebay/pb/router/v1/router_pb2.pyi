@@ -507,7 +507,7 @@ class Registration(_message.Message):
     def __init__(self, name: _Optional[str] = ..., incarnation: _Optional[int] = ..., state: _Optional[_Union[RegistrationState, str]] = ..., problem: _Optional[str] = ...) -> None: ...
 
 class Alarm(_message.Message):
-    __slots__ = ("name", "severity", "on", "auto_off", "origin", "time", "comment")
+    __slots__ = ("name", "severity", "on", "auto_off", "origin", "time", "comment", "revision")
     NAME_FIELD_NUMBER: _ClassVar[int]
     SEVERITY_FIELD_NUMBER: _ClassVar[int]
     ON_FIELD_NUMBER: _ClassVar[int]
@@ -515,6 +515,7 @@ class Alarm(_message.Message):
     ORIGIN_FIELD_NUMBER: _ClassVar[int]
     TIME_FIELD_NUMBER: _ClassVar[int]
     COMMENT_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
     name: str
     severity: Severity
     on: bool
@@ -522,7 +523,8 @@ class Alarm(_message.Message):
     origin: str
     time: _timestamp_pb2.Timestamp
     comment: str
-    def __init__(self, name: _Optional[str] = ..., severity: _Optional[_Union[Severity, str]] = ..., on: _Optional[bool] = ..., auto_off: _Optional[bool] = ..., origin: _Optional[str] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., comment: _Optional[str] = ...) -> None: ...
+    revision: int
+    def __init__(self, name: _Optional[str] = ..., severity: _Optional[_Union[Severity, str]] = ..., on: _Optional[bool] = ..., auto_off: _Optional[bool] = ..., origin: _Optional[str] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., comment: _Optional[str] = ..., revision: _Optional[int] = ...) -> None: ...
 
 class LinkRequest(_message.Message):
     __slots__ = ("hello", "threads", "routes", "freight", "number", "received", "alarms", "base", "epoch", "fragment", "sent_ms")
