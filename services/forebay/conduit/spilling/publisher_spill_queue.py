@@ -15,6 +15,7 @@ from collections import deque
 from itertools import islice
 from typing import TYPE_CHECKING, NamedTuple
 
+from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
 from forebay.protocols.conduit.errors import UnknownPublisherError
 from forebay.protocols.conduit.transport.notifier import Notifier
 from forebay.spill import Kind
@@ -40,11 +41,12 @@ class PublisherHandle:
 
     def __init__(self, runtime: NodeRuntime, number: int, counters: SampleCounters) -> None:
         self.number = number
-        self.watches = runtime.engine.watches
         self._runtime = runtime
         self._publisher = runtime.core.publisher(number)
         self._counters = counters
         self._discarded = 0
+        self.removal = self._publisher.removal
+        """Woken when the publisher is removed."""
 
     @property
     def settings(self) -> PublisherSettings:
@@ -155,6 +157,7 @@ class PublisherSpillQueue:
         self._sent: deque[_SentBatch] = deque()
         self._sent_ids: set[bytes] = set()
         self._progress = Notifier()
+        self._settling = Waiters()
 
     @property
     def busy(self) -> bool:
@@ -180,6 +183,10 @@ class PublisherSpillQueue:
     def has_room(self) -> bool:
         """Whether the write buffer has space, and either Redis is usable or the buffer is empty."""
         return self._incoming_bytes < self.limit and (self.usable or not self._incoming)
+
+    def obstacle(self) -> Obstacle | None:
+        """Return what to wait for until the queue is settled."""
+        return None if self.settled else Obstacle(self._settling)
 
     async def until_room(self) -> None:
         """Wait until `has_room` is true."""
@@ -209,11 +216,14 @@ class PublisherSpillQueue:
         self._taken += len(samples)
         self._wake()
 
-    def wake_on_acknowledgement(self) -> None:
+    def _wake_on_acknowledgement(self) -> None:
         """Schedule a transfer for when the oldest sent entries are acknowledged or lost."""
-        if self.pending:
-            receipt = self._sent[0].receipt
-            self.handle.watches.when(lambda: receipt.settled, self._wake)
+        if not self.pending:
+            return
+        if obstacle := self._sent[0].receipt.obstacle():
+            obstacle.waiters.add(self._wake, obstacle.position)
+        else:
+            self._wake()
 
     def capacity_available(self) -> None:
         """Record that the window has space."""
@@ -222,6 +232,15 @@ class PublisherSpillQueue:
 
     async def transfer(self, *, write: bool = True) -> None:
         """Send the samples that fit into the window. With `write`, store the rest in Redis. Raises `SpillError`."""
+        try:
+            await self._transfer(write=write)
+        finally:
+            # The queue may have become settled, even if Redis then failed.
+            if self.settled:
+                self._settling.wake()
+        self._wake_on_acknowledgement()
+
+    async def _transfer(self, *, write: bool) -> None:
         if (self._incoming or self._recovering) and not self._loaded:
             # Load first: the samples in Redis are older.
             await self._load()

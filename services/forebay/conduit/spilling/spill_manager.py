@@ -73,12 +73,7 @@ class SpillManager(SpillPump[PublisherSpillQueue]):
     async def _transfer(self, queue: PublisherSpillQueue, *, write: bool) -> None:
         if self._spill.available:
             queue.check_lease()
-        try:
-            await queue.transfer(write=write)
-        finally:
-            # The queue may have become settled, even if Redis then failed.
-            queue.handle.watches.changed()
-        queue.wake_on_acknowledgement()
+        await queue.transfer(write=write)
         if write and queue.retiring and (queue.settled or not queue.handle.exists):
             await queue.close()
             if not queue.settled:

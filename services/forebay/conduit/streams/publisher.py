@@ -11,12 +11,14 @@ from forebay.conduit.streams.attachments import Quota
 from forebay.conduit.streams.outcomes import BatchOutcome
 from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.errors import ConduitError, SampleTooLargeError, UnknownPublisherError, WindowFullError
+from forebay.protocols.conduit.transport.watches import until_clear
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
     from forebay.conduit.spilling.publisher_spill_queue import PublisherHandle, PublisherSpillQueue
     from forebay.conduit.streams.sample_counters import SampleCounters
+    from forebay.protocols.conduit.conduits.waiters import Obstacle
     from forebay.protocols.conduit.transport.discovery import Discovery
     from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 
@@ -66,13 +68,16 @@ class Publisher:
 
     async def drained(self) -> None:
         """Wait until all accepted samples are acknowledged, stored or lost. Raises `UnknownPublisherError`."""
-        await self._until(lambda: self._spill_queue is None or self._spill_queue.settled)
+        if self._spill_queue:
+            await self._until_clear(self._spill_queue.obstacle)
+        self._check_exists()
         receipt = self.handle.flush()
-        await self._until(lambda: receipt.settled and not self._runtime.core.undelivered(self.handle.settings.rid))
+        await self._until_clear(receipt.obstacle)
+        await self._until_clear(lambda: self._runtime.core.local_obstacle(self.handle.settings.rid))
         await self._stored(self.handle.settings.rid)
 
-    async def _until(self, condition: Callable[[], bool]) -> None:
-        await self.handle.watches.until(lambda: not self.handle.exists or condition())
+    async def _until_clear(self, find_obstacle: Callable[[], Obstacle | None]) -> None:
+        await until_clear(lambda: find_obstacle() if self.handle.exists else None, self.handle.removal)
         self._check_exists()
 
     def _check_exists(self) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from math import inf
 from typing import TYPE_CHECKING
 
+from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
 from forebay.protocols.conduit.subscribers import Delivery, deliver, offer
 
 if TYPE_CHECKING:
@@ -24,7 +25,7 @@ POLL_INTERVAL = 0.01
 class _Backlog:
     """The samples of one writer that local subscribers have not accepted yet."""
 
-    __slots__ = ("due", "nbytes", "payloads", "reliable", "rid", "taken", "targets")
+    __slots__ = ("due", "nbytes", "payloads", "reliable", "rid", "taken", "targets", "waiters")
 
     def __init__(self, rid: int, targets: Callable[[], SampleTargets], *, reliable: bool) -> None:
         self.rid = rid
@@ -35,6 +36,8 @@ class _Backlog:
         self.due = -inf
         self.taken: set[int] = set()
         """Subscriptions that have already received the first sample."""
+        self.waiters = Waiters()
+        """Woken when the backlog is empty."""
 
     def remove(self, count: int) -> None:
         self.nbytes -= sum(map(len, self.payloads[:count]))
@@ -63,6 +66,13 @@ class Loopback:
     def undelivered(self, rid: int) -> int:
         """Return how many samples of a resource local subscribers have not accepted yet."""
         return sum(len(each.payloads) for each in self._backlogs.values() if rid and each.rid == rid)
+
+    def obstacle(self, rid: int) -> Obstacle | None:
+        """Return what to wait for while samples of a resource are undelivered."""
+        for backlog in self._backlogs.values() if rid else ():
+            if backlog.rid == rid and backlog.payloads:
+                return Obstacle(backlog.waiters)
+        return None
 
     def add(
         self,
@@ -102,6 +112,7 @@ class Loopback:
                     raise
                 if not backlog.payloads:
                     del self._backlogs[writer]
+                    backlog.waiters.wake()
 
     def due(self) -> float:
         """Return the time at which `housekeep` next has work."""

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.conduits.item_encoder import Unnumbered
     from forebay.protocols.conduit.conduits.publisher import Publisher, PublisherSettings, Write
     from forebay.protocols.conduit.conduits.publisher_route import Receipt, WriteCapacity
+    from forebay.protocols.conduit.conduits.waiters import Obstacle
     from forebay.protocols.conduit.conduits.writer import ConduitWriter
     from forebay.protocols.conduit.declarations.events import DeclarationEvent
     from forebay.protocols.conduit.listener import Listener
@@ -217,6 +218,10 @@ class Node:
     def undelivered(self, rid: int) -> int:
         """Return how many local samples of a resource are waiting for local subscribers."""
         return self._publisher_manager.loopback.undelivered(rid)
+
+    def local_obstacle(self, rid: int) -> Obstacle | None:
+        """Return what to wait for while local samples of a resource are waiting for local subscribers."""
+        return self._publisher_manager.loopback.obstacle(rid)
 
     def spill_ended(self, publisher: int) -> None:
         """Resume direct writes for a publisher whose spill queue is empty."""

@@ -20,6 +20,7 @@ from forebay.protocols.conduit.conduits.publisher_route import (
 )
 from forebay.protocols.conduit.conduits.receipts import Origin
 from forebay.protocols.conduit.conduits.settings import HEADER_BYTES
+from forebay.protocols.conduit.congested_publishers import CongestedPublishers
 from forebay.protocols.conduit.errors import ConduitError, UnknownPublisherError, WindowFullError
 from forebay.protocols.conduit.loopback import Loopback
 from forebay.protocols.conduit.slots import Slots
@@ -62,7 +63,7 @@ class PublisherManager:
         self._wake = wake
         self._publishers: Slots[Publisher] = Slots()
         self._routes: dict[Publisher, PublisherRoute] = {}
-        self._spilling: set[int] = set()
+        self._spilling = CongestedPublishers(self._full_writer, self._has_local_room)
         self._holding: set[int] = set()
 
     @property
@@ -98,6 +99,7 @@ class PublisherManager:
         if publisher.named:
             self._declarations.unpublish(publisher.settings, now)
         self._publishers.remove(number).removed = True
+        publisher.removal.wake()
         self._spilling.discard(number)
         self._holding.discard(number)
         held = self._routes.pop(publisher).held
@@ -207,6 +209,7 @@ class PublisherManager:
 
     def housekeep(self, now: float) -> None:
         """Deliver to local subscribers, and release the held writes whose route is ready."""
+        self._spilling.local_samples_delivered()
         self.loopback.housekeep(now)
         for number in list(self._holding):
             publisher = self.publisher(number)
@@ -224,14 +227,16 @@ class PublisherManager:
 
     def notify_capacity(self) -> bool:
         """See `Node.notify_capacity`."""
-        notified = False
-        for number in list(self._spilling):
-            publisher = self.publisher(number)
-            if all(writer.has_room(1, 1) for writer in self._writers(publisher)) and self.loopback.has_room(publisher):
-                self._spilling.discard(number)
-                self._listener.capacity_available(number)
-                notified = True
-        return notified
+        ready = self._spilling.take_ready((self._declarations.routing.generation, self._transmission.generation))
+        for number in ready:
+            self._listener.capacity_available(number)
+        return bool(ready)
+
+    def _full_writer(self, number: int) -> ConduitWriter | None:
+        return next((each for each in self._writers(self.publisher(number)) if not each.has_room(1, 1)), None)
+
+    def _has_local_room(self, number: int) -> bool:
+        return self.loopback.has_room(self.publisher(number))
 
     def _can_write(self, publisher: Publisher, now: float) -> bool:
         """Return whether a publisher's route is ready, switching conduits if needed."""

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from forebay.conduit.spilling.publisher_spill_queue import PublisherSpillQueue
+from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
 from forebay.spill.errors import SpillFullError, SpillUnavailableError
 
 
@@ -105,6 +106,9 @@ class Receipt:
     def lost(self):
         return self.number in self.window.forfeited
 
+    def obstacle(self):
+        return None if self.settled else Obstacle(self.window.waiters, self.number)
+
 
 class FakeWindow:
     """Accepts a limited number of samples. The test controls their acknowledgement."""
@@ -117,6 +121,7 @@ class FakeWindow:
         self.has_one_subscriber = True
         self.forfeited = range(0)
         self.endings = 0
+        self.waiters = Waiters()
 
     def send(self, samples):
         taken = samples[: self.room]

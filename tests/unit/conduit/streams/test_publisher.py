@@ -7,8 +7,8 @@ import pytest
 
 from forebay.conduit.spilling.spill_manager import SpillManager
 from forebay.conduit.streams.publisher import Publisher
+from forebay.protocols.conduit.conduits.waiters import Waiters
 from forebay.protocols.conduit.errors import UnknownPublisherError
-from forebay.protocols.conduit.transport.watches import Watches
 from support.common.fake_clock import FakeClock, settle
 from unit.conduit.spilling.test_publisher_spill_queue import FakeSpool, FakeWindow, numbered
 
@@ -21,12 +21,14 @@ class FakeHandle(FakeWindow):
 
     def __init__(self):
         super().__init__()
-        self.watches = Watches()
+        self.removal = Waiters()
 
     async def change(self, **state):
         """Change the state as a datagram would, and let the tasks react."""
         vars(self).update(state)
-        self.watches.changed()
+        self.waiters.wake(self.acknowledged)
+        if not self.exists:
+            self.removal.wake()
         await settle(50)
 
 
@@ -60,7 +62,7 @@ async def spill_queue(handle, spool):
 
 
 async def start_draining(handle, spill_queue=None):
-    runtime = Mock(**{"core.undelivered.return_value": 0})
+    runtime = Mock(**{"core.local_obstacle.return_value": None})
     draining = asyncio.ensure_future(Publisher(runtime, handle, Mock(), spill_queue, Mock(), AsyncMock()).drained())
     await settle()
     return draining

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from forebay.protocols.conduit.conduits.waiters import Obstacle
+
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
@@ -28,6 +30,16 @@ class Barrier:
         """Return whether the receivers have acknowledged all of it or lost their sessions."""
         self._locate()
         return not self._waiting and all(self._acknowledged(conduit, end) for conduit, end in self._ends.items())
+
+    def obstacle(self) -> Obstacle | None:
+        """Return what to wait for next, or None if the barrier is passed. Only for a barrier without `peer`."""
+        self._locate()
+        for writes in self._waiting.values():
+            return writes[-1].obstacle()
+        for conduit, end in self._ends.items():
+            if not self._acknowledged(conduit, end):
+                return Obstacle(conduit.waiters, min(end, conduit.end))
+        return None
 
     def _locate(self) -> None:
         """Record the end of each conduit whose waiting writes have entered the window."""

@@ -8,6 +8,7 @@ from math import inf
 from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.conduits.item_encoder import SampleEncoder
+from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
 from forebay.protocols.conduit.errors import WindowFullError
 
 if TYPE_CHECKING:
@@ -62,6 +63,7 @@ class Publisher:
         "lost",
         "named",
         "number",
+        "removal",
         "removed",
         "settings",
         "spilled",
@@ -89,6 +91,8 @@ class Publisher:
         """Samples that a subscriber had not acknowledged when its session ended, once per subscriber."""
         self.removed = False
         """Whether the publisher was removed, so that its number may belong to another."""
+        self.removal = Waiters()
+        """Woken when it is removed."""
 
     def name(self, rid: int) -> None:
         """Change the publisher's resource ID."""
@@ -117,6 +121,7 @@ class Write:
 
     __slots__ = (
         "_items",
+        "_waiters",
         "deadline",
         "done",
         "dropped",
@@ -132,6 +137,7 @@ class Write:
     def __init__(self, items: Sequence[object], deadline: float = inf) -> None:
         """`deadline` is the time at which pending items expire."""
         self._items = items
+        self._waiters: Waiters | None = None
         self.deadline = deadline
         self.done: Callable[[Write], None] = ignore
         self.progressed: Callable[[Write], None] = ignore
@@ -160,6 +166,19 @@ class Write:
         """Number of items waiting for window space."""
         return len(self._items) - self.written - self.dropped - self.spilled - self.expired - self.failed
 
+    def obstacle(self) -> Obstacle | None:
+        """Return what to wait for while items are pending."""
+        if not self.pending:
+            return None
+        self._waiters = self._waiters or Waiters()
+        return Obstacle(self._waiters)
+
+    def finish(self) -> None:
+        """Report that no item is pending any more."""
+        self.done(self)
+        if self._waiters:
+            self._waiters.wake()
+
     def follow(self, other: Write) -> None:
         """Take over the outcome of another write of the same items."""
         self.written, self.dropped = other.written, other.dropped
@@ -169,17 +188,17 @@ class Write:
         if other.pending:
             other.done = self.follow
         else:
-            self.done(self)
+            self.finish()
 
     def drop(self) -> None:
         """Count the pending items as dropped and complete the write."""
         self.dropped += self.pending
-        self.done(self)
+        self.finish()
 
     def expire(self) -> None:
         """Count the pending items as expired and complete the write."""
         self.expired += self.pending
-        self.done(self)
+        self.finish()
 
     def fail(self, error: ConduitError) -> None:
         """Complete the write with an error that can no longer be raised to the caller."""
@@ -187,7 +206,7 @@ class Write:
             self.written = error.accepted
         self.error = error
         self.failed = self.pending
-        self.done(self)
+        self.finish()
 
 
 def ignore(_write: Write) -> None:

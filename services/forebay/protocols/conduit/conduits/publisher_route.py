@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, NamedTuple
 
+from forebay.protocols.conduit.conduits.waiters import Obstacle
+
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
@@ -106,8 +108,17 @@ class Receipt:
     @property
     def settled(self) -> bool:
         """Whether every subscriber has acknowledged the samples or lost its session."""
+        return self.obstacle() is None
+
+    def obstacle(self) -> Obstacle | None:
+        """Return what to wait for next, or None if the receipt is settled."""
         positions = self._locate()
-        return positions is not None and all(each.window.base >= end or not each.members for each, end in positions)
+        if positions is None:
+            return self._waiting.obstacle() if self._waiting else None
+        for conduit, end in positions:
+            if conduit.window.base < end and conduit.members:
+                return Obstacle(conduit.waiters, end)
+        return None
 
     @property
     def lost(self) -> bool:

@@ -23,6 +23,7 @@ from forebay.protocols.conduit.conduits.receipts import Origin, OriginLog
 from forebay.protocols.conduit.conduits.sequence_space import SequenceSpace
 from forebay.protocols.conduit.conduits.settings import GROWN_WINDOW_SAMPLES, SAFE_DATAGRAM_BYTES, ConduitSettings
 from forebay.protocols.conduit.conduits.transmit_window import TransmitWindow
+from forebay.protocols.conduit.conduits.waiters import Waiters
 from forebay.protocols.conduit.wire.encoder import conduit_marker, encode_synch
 from forebay.protocols.conduit.wire.messages import AckNack, SelectiveAck, Synch
 
@@ -149,6 +150,8 @@ class TransmitConduit:
         self.members = ConduitMembers()
         self.window = _new_window(settings, self.numbers, first, selective=link.selective)
         self.origins = OriginLog()
+        self.waiters = Waiters()
+        """Woken with the window's base, and all of them when the last member leaves."""
         self.suspended = False
         """Whether the peer's session is suspended, so that nothing is sent."""
         self.retransmitted = 0
@@ -338,6 +341,7 @@ class TransmitConduit:
             if not self.members:
                 self.fragmenter.give_up()
                 self.origins.release(self.fragmenter.end)
+                self.waiters.wake()
         return lost
 
     def resume(self) -> None:
@@ -392,6 +396,7 @@ class TransmitConduit:
         if floor > self.window.base:
             self.window.release(floor)
             self.origins.release(floor)
+            self.waiters.wake(floor)
 
     def _flight_time(self) -> float:
         """Return for how long an unreliable datagram, which nothing acknowledges, counts as in flight."""

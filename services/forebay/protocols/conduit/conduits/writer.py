@@ -201,5 +201,5 @@ class ConduitWriter:
         if write.pending:
             write.progressed(write)
             return True
-        write.done(write)
+        write.finish()
         return False

@@ -131,6 +131,8 @@ class RoutingTable:
 
     def __init__(self, remotes: Mapping[int, PeerDeclarations]) -> None:
         self.lock = RLock()
+        self.generation = 0
+        """Changes whenever the result of a lookup may have."""
         self.names = IdResolver()
         self.uses = QosUsage()
         self.durable = DurablePatterns()
@@ -150,6 +152,7 @@ class RoutingTable:
 
     def changed(self) -> None:
         """Invalidate the cached lookups."""
+        self.generation += 1
         self._targets = {}
         self._recipients = {}
 

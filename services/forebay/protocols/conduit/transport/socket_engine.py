@@ -9,12 +9,13 @@ from math import inf
 from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.conduits.barrier import Barrier
+from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
 from forebay.protocols.conduit.session.problems import ProblemKind
 from forebay.protocols.conduit.transport.membership import Membership
 from forebay.protocols.conduit.transport.network_watch import CHECK_INTERVAL, NetworkWatch
 from forebay.protocols.conduit.transport.tcp import TcpStreams
 from forebay.protocols.conduit.transport.udp import UdpSocket, open_unicast
-from forebay.protocols.conduit.transport.watches import Watches
+from forebay.protocols.conduit.transport.watches import until_clear
 from forebay.protocols.conduit.wire.locators import Locator
 
 if TYPE_CHECKING:
@@ -34,8 +35,6 @@ class SocketEngine:
         self.prepare: Callable[[], None] = lambda: None
         """Called before a datagram, a timer or a closed connection changes the core."""
         self.network = NetworkWatch(settings)
-        self.watches = Watches()
-        """Conditions that are tested whenever the core may have changed."""
         self._settings = settings
         self._udp: UdpSocket | None = None
         self._membership: Membership | None = None
@@ -46,6 +45,7 @@ class SocketEngine:
         self._streams = TcpStreams(self, settings.max_streams)
         self._timer: asyncio.TimerHandle | None = None
         self._due = inf
+        self._closing = Waiters()
 
     @property
     def udp_address(self) -> tuple[str, int]:
@@ -97,7 +97,6 @@ class SocketEngine:
 
     def advance(self) -> None:
         """Send the core's outgoing datagrams and reschedule the timer. Call this after any call into the core."""
-        self.watches.changed()
         self._send(self.core.outgoing())
         self._set_timer(self.core.wake_at)
 
@@ -121,11 +120,11 @@ class SocketEngine:
 
     async def drained(self) -> None:
         """Wait until the reliable samples written so far are acknowledged or lost, or until the engine closes."""
-        held = self.core.held_writes()
-        await self._until_or_closed(lambda: not any(write.pending for write in held))
+        for write in self.core.held_writes():
+            await self._until_clear(write.obstacle)
         self.core.flush(time.monotonic())
         self.advance()
-        await self._until_or_closed(Barrier(self.core.transmission.busy()).passed)
+        await self._until_clear(Barrier(self.core.transmission.busy()).obstacle)
         # Samples that were lost as they were written have nothing to wait for.
         self.core.report_losses()
 
@@ -133,11 +132,11 @@ class SocketEngine:
         """Like `drained`, for the samples of one publisher, so that the subscribers of others do not delay it."""
         self.core.flush(time.monotonic())
         self.advance()
-        await self._until_or_closed(lambda: receipt.settled)
+        await self._until_clear(receipt.obstacle)
         self.core.report_losses()
 
-    async def _until_or_closed(self, condition: Callable[[], bool]) -> None:
-        await self.watches.until(lambda: not self._is_open or condition())
+    async def _until_clear(self, find_obstacle: Callable[[], Obstacle | None]) -> None:
+        await until_clear(lambda: find_obstacle() if self._is_open else None, self._closing)
 
     def received(self, datagrams: list[tuple[bytes, Hashable]]) -> None:
         """Pass datagrams to the core and send its replies."""
@@ -147,7 +146,6 @@ class SocketEngine:
             answers = core.receive(datagram, source, now)
             if answers:
                 self._send(answers)
-        self.watches.changed()
         due = core.wake_at
         try:
             if due <= now:
@@ -227,7 +225,7 @@ class SocketEngine:
             self._membership.close()
         if self._network_timer:
             self._network_timer.cancel()
-        self.watches.changed()
+        self._closing.wake()
         await self._streams.close()
         # Closing the connections may have rescheduled the timer.
         if self._timer:
