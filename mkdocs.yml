@@ -31,12 +31,14 @@ plugins:
           options:
             heading_level: 3
             inherited_members: true
+            members_order: source
             merge_init_into_class: true
             filters: ["!^_"]
             extensions:
               - docs/_generate/error_members.py
               - docs/_generate/former_names.py
               - docs/_generate/internal_members.py
+              - docs/_generate/member_order.py
             separate_signature: true
             line_length: 88
             show_root_heading: true

@@ -33,7 +33,7 @@ def unit(field: FieldInfo) -> str:
 def default(field: FieldInfo) -> str:
     """Return the Default cell of a field."""
     if field.is_required():
-        return "required"
+        return "**Required**"
     default_value = field.get_default(call_default_factory=True)
     first = default_value[0] if isinstance(default_value, tuple) and default_value else default_value
     if first is None or isinstance(first, BaseModel) or first in ((), {}, ""):
