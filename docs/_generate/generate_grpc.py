@@ -32,8 +32,8 @@ Each service serves its own API, `ConfigService` and the standard health service
 | ConduitNode | [`ConduitService`](#conduitservice) | 7449 | `Attach`, then `DeclarePublisher` or `DeclareSubscriber` |
 | Shovel | [`ShovelService`](#shovelservice) | 7680 | `GetShovel` |
 
-- **Security.** Without TLS a service listens on loopback only. With TLS it requires a client certificate. A Store
-  also takes [passwords](../store/users.md#grpc-clients). See
+- **Security.** Without TLS, a service listens on loopback by default. With TLS, it requires a client certificate.
+  A Store also takes [passwords](../store/users.md#grpc-clients). See
   [Security](../operations/security.md).
 - **Errors** carry a `google.rpc.Status` in the `grpc-status-details-bin` trailer. `ErrorInfo` gives a stable reason,
   `BadRequest` the invalid fields, and `RetryInfo` the time to wait before a retry.
