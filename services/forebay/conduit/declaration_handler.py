@@ -12,7 +12,7 @@ from forebay.conduit.request_parsing import parse_mode, parse_publisher, parse_q
 from forebay.conduit.streams.attachments import Quota
 from forebay.conduit.streams.declarations import Resource, SimpleDeclaration, Subscriber
 from forebay.conduit.streams.publisher import Publisher
-from forebay.conduit.streams.subscriber_queue import SubscriberQueue
+from forebay.conduit.streams.subscriber_queue import GuardedQueue, SubscriberQueue
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime.errors import AlreadyExistsError, NotFoundError, invalid_field
 
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from forebay.conduit.spilling.publisher_spill_queue import PublisherHandle
     from forebay.conduit.streams.answer_stream import AnswerStream
     from forebay.conduit.streams.attachments import Attachment, Declared
-    from forebay.protocols.conduit.subscribers import Delivery
 
 MAX_GUARDED_WRITES = 16
 
@@ -99,7 +98,7 @@ class DeclarationHandler:
             subscriber = Subscriber(node.runtime, SubscriberQueue(limit, slow, node.limits.queued_bytes))
             subscriber.number = self._participant.declare_subscriber(
                 resource,
-                partial(self._put_guarded, subscriber.queue, guard) if guard else subscriber.queue.put,
+                GuardedQueue(subscriber.queue, partial(self._admits, guard)) if guard else subscriber.queue,
                 time.monotonic(),
                 mode=mode,
                 period=period,
@@ -139,10 +138,10 @@ class DeclarationHandler:
         attachments = self._node.attachments
         return [(attachments.get(self._client, each.publisher, Publisher).handle, each.size) for each in writes]
 
-    def _put_guarded(self, queue: SubscriberQueue, guard: list[tuple[PublisherHandle, int]], delivery: Delivery) -> int:
+    def _admits(self, guard: list[tuple[PublisherHandle, int]]) -> bool:
         # The number of a publisher that was removed may belong to another by now.
         writes = tuple((handle.number, size) for handle, size in guard if handle.exists)
-        return queue.put(delivery) if self._node.runtime.core.admits(writes) else 0
+        return self._node.runtime.core.admits(writes)
 
     def _declare(self, quota: Quota, limit: int, make: Callable[[], Declared], field: str) -> int:
         with translate_errors(field):

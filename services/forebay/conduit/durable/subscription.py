@@ -20,7 +20,7 @@ from forebay.conduit.durable.subscription_log import SubscriptionLog
 from forebay.conduit.durable.table_writer import TableWriter
 from forebay.conduit.errors import RETRY_SECONDS
 from forebay.protocols.conduit.conduits.ack_holds import Hold
-from forebay.protocols.conduit.subscribers import DurableHandler
+from forebay.protocols.conduit.subscribers import BufferedHandler, DurableHandler
 from forebay.runtime.errors import NotFoundError, UnavailableError, invalid_field
 from forebay.spill import SpillError
 from forebay.spill.batch_rows import batch_memory
@@ -44,7 +44,7 @@ BUFFER_BYTES = 4 << 20
 """Samples and payload bytes that may wait in memory for the next write."""
 
 
-class DurableSubscription(TableWriter, DurableHandler):
+class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
     """It is also the handler of its subscriber in the core."""
 
     def __init__(
@@ -101,23 +101,40 @@ class DurableSubscription(TableWriter, DurableHandler):
         """Take samples and return how many. The senders keep the rest."""
         if self.closed:
             return 0
-        usable = self.loaded and self._spill.available and not self.problem
-        blocks = self.log.state.overflow is Overflow.BLOCK
-        available = BUFFER_SAMPLES - self._buffered if self._buffered_bytes < BUFFER_BYTES else 0
-        if blocks:
-            available = min(available, self._capacity) if usable else 0
-        payloads = delivery.payloads[: max(0, available)]
+        usable = self._is_usable
+        payloads = delivery.payloads[: self._free_samples]
         if payloads:
             if usable:
                 self._runtime.core.reception.holds.take(self._holds[-1])
             self._append(delivery._replace(payloads=payloads))
-        if blocks or usable or len(payloads) == len(delivery.payloads):
+        if not self._drops_overflow or len(payloads) == len(delivery.payloads):
             self.check_lease()
             return len(payloads)
         dropped = len(delivery.payloads) - len(payloads)
         self.log.state.dropped += dropped
         self._report(dropped, "the Spill is unavailable")
         return len(delivery.payloads)
+
+    def capacity(self, payloads: list[bytes]) -> int:
+        """Return how many of the samples it would take or drop."""
+        if self.closed:
+            return 0
+        return len(payloads) if self._drops_overflow else min(len(payloads), self._free_samples)
+
+    @property
+    def _is_usable(self) -> bool:
+        return self.loaded and self._spill.available and not self.problem
+
+    @property
+    def _drops_overflow(self) -> bool:
+        return self.log.state.overflow is not Overflow.BLOCK and not self._is_usable
+
+    @property
+    def _free_samples(self) -> int:
+        free = BUFFER_SAMPLES - self._buffered if self._buffered_bytes < BUFFER_BYTES else 0
+        if self.log.state.overflow is Overflow.BLOCK:
+            free = min(free, self._capacity) if self._is_usable else 0
+        return max(0, free)
 
     def record_missed(self, count: int) -> None:
         """Count unreliable samples that it has refused, which no sender keeps."""

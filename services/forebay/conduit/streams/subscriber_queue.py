@@ -2,15 +2,27 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import deque
 from enum import Enum
+from itertools import accumulate
 from math import inf
 from typing import TYPE_CHECKING
+
+from forebay.conduit.settings import ClientSettings
+from forebay.protocols.conduit.subscribers import BufferedHandler
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from forebay.protocols.conduit.subscribers import Delivery
+
+MAX_MERGE_BACKLOG = 4096
+"""Queued samples at which publishers stop merging."""
+HEADROOM_BYTES = 8 << 20
+"""Bounds the samples by which merging raises the limit. It is twice what gRPC buffers for a stream."""
+FRAMING_BYTES = 8
+"""What each sample counts in `HEADROOM_BYTES` besides its payload."""
 
 
 class Slow(Enum):
@@ -24,8 +36,12 @@ class Slow(Enum):
     """Refuse the samples, so that their senders keep them."""
 
 
-class SubscriberQueue:
-    """Deliveries in arrival order."""
+class SubscriberQueue(BufferedHandler):
+    """Deliveries in arrival order. It is the handler of its subscriber in the core.
+
+    Merged samples arrive earlier than they would in requests of their own, and fill gRPC's buffers before the queue
+    shows that the subscriber is behind. The limit rises by their number, so that they never cause an overflow.
+    """
 
     def __init__(self, limit: int, slow: Slow, max_bytes: float = inf) -> None:
         """`limit` is the capacity in samples. The queue is also full once it holds `max_bytes`."""
@@ -38,12 +54,40 @@ class SubscriberQueue:
         self.samples = 0
         """Number of queued samples."""
         self._limit = limit
+        self._configured_limit = limit
         self._free_bytes = max_bytes
+        is_small = limit < ClientSettings.queued_samples or max_bytes < ClientSettings.queued_bytes
+        self._takes_merged = slow is not Slow.DROP and not is_small
         self._slow = slow
         self._waiting: deque[Delivery] = deque()
 
+    @property
+    def allows_merging(self) -> bool:
+        """Whether publishers may merge their batches."""
+        return self.overrun or (self._takes_merged and self.samples < MAX_MERGE_BACKLOG)
+
+    def expect_merged(self, count: int, nbytes: int) -> None:
+        """Raise the limit for `count` merged samples with a total of `nbytes`."""
+        if self._takes_merged and count:
+            headroom = MAX_MERGE_BACKLOG + HEADROOM_BYTES * count // (nbytes + FRAMING_BYTES * count)
+            self._limit = max(self._limit, min(self._limit + count, self._configured_limit + headroom))
+
+    def capacity(self, payloads: list[bytes]) -> int:
+        """Return how many leading samples it accepts without ending its stream."""
+        if self.overrun or self._slow is Slow.DROP:
+            return len(payloads)
+        fitting = payloads[: self._limit - self.samples]
+        if sum(map(len, fitting)) < self._free_bytes:
+            return len(fitting)
+        # The sample that reaches the limit of bytes is still accepted.
+        return bisect_left(list(accumulate(map(len, fitting[:-1]), initial=0)), self._free_bytes) if fitting else 0
+
+    def __call__(self, delivery: Delivery) -> int:
+        """See `put`."""
+        return self.put(delivery)
+
     def put(self, delivery: Delivery) -> int:
-        """Queue a delivery and return how many samples were accepted. This is the core's subscriber handler."""
+        """Queue a delivery and return how many samples were accepted."""
         if self.overrun:
             return len(delivery.payloads)
         over = self.samples + len(delivery.payloads) - self._limit
@@ -119,6 +163,22 @@ class SubscriberQueue:
                 self._waiting.appendleft(oldest._replace(payloads=oldest.payloads[count:]))
                 return
             count -= len(oldest.payloads)
+
+
+class GuardedQueue(BufferedHandler):
+    """A subscriber's queue that takes samples only while `admits` returns True."""
+
+    def __init__(self, queue: SubscriberQueue, admits: Callable[[], bool]) -> None:
+        self._queue = queue
+        self._admits = admits
+
+    def capacity(self, payloads: list[bytes]) -> int:
+        """See `SubscriberQueue.capacity`."""
+        return self._queue.capacity(payloads) if self._admits() else 0
+
+    def __call__(self, delivery: Delivery) -> int:
+        """See `SubscriberQueue.put`."""
+        return self._queue.put(delivery) if self._admits() else 0
 
 
 def _fitting(payloads: list[bytes], samples: int, nbytes: int) -> int:

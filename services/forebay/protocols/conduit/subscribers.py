@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from typing import TYPE_CHECKING, NamedTuple, Protocol, runtime_checkable
 
 from forebay.protocols.conduit.wire.messages import SubscriptionMode
@@ -41,6 +42,14 @@ class CountsMissed(Protocol):
     def record_missed(self, count: int) -> None:
         """Record refused samples that will not be offered again."""
         ...
+
+
+class BufferedHandler(ABC):
+    """A handler that knows beforehand what it accepts, so that it can get whole batches beside other subscribers."""
+
+    @abstractmethod
+    def capacity(self, payloads: list[bytes]) -> int:
+        """Return a number of leading samples that the next call is certain to accept."""
 
 
 class DurableHandler:
@@ -83,15 +92,23 @@ def deliver(
     """Deliver samples and return how many leading ones every subscriber accepted.
 
     `taken` records who already has the next sample, so that nobody gets it twice because another subscriber refused it.
+    No subscriber gets further ahead than that.
     """
     if len(subscriptions) == 1 and not subscriptions[0].guard and not taken:
         accepted = subscriptions[0].handler(delivery)
         return len(delivery.payloads) if accepted is None else accepted
-    for position, payload in enumerate(delivery.payloads):
-        if not _give(delivery._replace(payloads=[payload]), subscriptions, admits, taken):
-            return position
+    buffers = [each.handler for each in subscriptions if isinstance(each.handler, BufferedHandler) and not each.guard]
+    payloads, position = delivery.payloads, 0
+    while position < len(payloads):
+        count = 1
+        if buffers and len(buffers) == len(subscriptions) and not taken:
+            rest = payloads[position:]
+            count = max(1, min(each.capacity(rest) for each in buffers))
+        if not _give(delivery._replace(payloads=payloads[position : position + count]), subscriptions, admits, taken):
+            break
         taken.clear()
-    return len(delivery.payloads)
+        position += count
+    return position
 
 
 def offer(delivery: Delivery, subscriptions: Sequence[Subscription], admits: Callable[[Guard], bool]) -> int:
@@ -115,7 +132,7 @@ def _give(
     for subscription in subscriptions:
         if subscription.number in taken:
             continue
-        if not admits(subscription.guard) or subscription.handler(delivery) == 0:
+        if (subscription.guard and not admits(subscription.guard)) or subscription.handler(delivery) == 0:
             return False
         taken.add(subscription.number)
     return True

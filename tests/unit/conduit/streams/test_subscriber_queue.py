@@ -2,7 +2,8 @@
 
 import pytest
 
-from forebay.conduit.streams.subscriber_queue import Slow, SubscriberQueue
+from forebay.conduit.settings import ClientSettings
+from forebay.conduit.streams.subscriber_queue import MAX_MERGE_BACKLOG, Slow, SubscriberQueue
 from forebay.protocols.conduit.subscribers import Delivery
 
 
@@ -83,3 +84,31 @@ def test_slow_subscriber_policy_also_applies_at_the_byte_limit(slow, accepted, r
     assert sum(queue.put(Delivery(b"", 1, "/a", [bytes([each]) * 1000])) for each in b"abcd") == accepted
     assert bytes(each.payloads[0][0] for each in queue.drain(100, 10_000)) == retained
     assert (queue.overrun, queue.missed) == (slow is Slow.END, 2 * (slow is Slow.DROP))
+
+
+def default_queue():
+    return SubscriberQueue(ClientSettings.queued_samples, Slow.END, ClientSettings.queued_bytes)
+
+
+def test_queue_that_falls_behind_stops_the_merging_until_it_is_read():
+    queue = default_queue()
+    queue.put(Delivery(b"peer", 1, "/a", [b""] * MAX_MERGE_BACKLOG))
+    assert not queue.allows_merging
+    queue.drain(1, 1000)
+    assert queue.allows_merging
+
+
+@pytest.mark.parametrize(("merged", "headroom"), [(0, 0), (5000, 5000), (10**9, MAX_MERGE_BACKLOG + 8192)])
+def test_merged_samples_raise_the_limit_up_to_a_bound(merged, headroom):
+    queue, sample = default_queue(), bytes(1016)
+    queue.expect_merged(merged, merged * len(sample))
+    queue.put(Delivery(b"peer", 1, "/a", [sample] * (ClientSettings.queued_samples + headroom)))
+    assert not queue.overrun
+    queue.put(delivery(0, 1))
+    assert queue.overrun
+
+
+def test_lowered_limit_is_never_raised():
+    queue = SubscriberQueue(5, Slow.HOLD)
+    queue.expect_merged(10, 10)
+    assert queue.put(delivery(0, 10)) == 5
