@@ -45,7 +45,8 @@ from forebay.outfeed.sending import replies
 from forebay.pb.router.v1 import router_pb2
 from forebay.protocols.conduit.errors import InvalidUriError
 from forebay.protocols.conduit.uri import pattern, syntax
-from forebay.protocols.conduit.wire import decoder
+from forebay.protocols.conduit.wire import decoder, runs
+from forebay.protocols.conduit.wire.messages import Data
 from forebay.protocols.router import message
 from forebay.protocols.router.endpoint.frames import FrameError, FrameSplitter
 from forebay.runtime import AddressError, parse_address
@@ -156,6 +157,7 @@ def tracker_requests(data):
         http_query.read_announce(data, bytes(4))
     with suppress(announcer_errors.RequestError):
         http_query.read_scrape(data)
+    http_query.read_refresh(data)
     if len(data) >= udp_packet.MIN_ANNOUNCE_BYTES:
         udp_packet.read_scrape(data)
         with suppress(announcer_errors.RequestError):
@@ -202,9 +204,14 @@ def settings(data):
         parse_url(text(data))
 
 
-@target(*(bytes([head, 1, 2, 1, 0, 1, 0, 1, 0]) for head in range(32)))
+@target(*(bytes([head, 1, 2, 1, 0, 1, 0, 1, 0]) for head in range(32)), b"G\1\2\1a", b"R\0\3G\1\2\2ab")
 def conduit_datagrams(data):
-    decoder.decode(data, 14)
+    messages, _ = decoder.decode(data, 14)
+    previous = Data(0, True, False, 0, 1, None, b"ab")
+    if payloads := runs.read_sample_run([data], previous, (1 << 14) - 1).payloads:
+        assert payloads == [each.payload for each in messages]
+    if chunks := runs.read_fragment_run([data], 0, 3, previous, (1 << 14) - 1).payloads:
+        assert chunks == [each.chunk.payload for each in messages]
 
 
 @target(b'{"manifests": [{"kind": "Store", "metadata": {"name": "a"}}, {}], "texts": {"a/b": {"c": "d"}}}')

@@ -71,17 +71,17 @@ async def test_blocked_udp_address_is_not_awaited_if_its_port_answers_by_tcp(gat
 async def test_gateway_answers_from_its_second_address_if_the_first_fails(
     gateway, monkeypatch, direction, is_connected
 ):
-    send = UdpSocket.send
+    send = UdpSocket.send_all
 
-    def send_unless_failed(sock, datagram, address):
+    def send_unless_failed(sock, datagrams, address):
         ancillary = sock.reply_addresses and sock.reply_addresses.get(address)
         source = socket.inet_ntoa(ancillary[0][2][4:8]) if ancillary else ""
         if {"to": address[0], "from": source}[direction] != FIRST:
-            send(sock, datagram, address)
+            send(sock, datagrams, address)
 
     monkeypatch.setattr(reply_addresses, "MIN_SWITCH_INTERVAL", 0.15)
     async with device_of(*udp_paths(gateway)) as device:
         if is_connected:
             await check_delivery(device, gateway)
-        monkeypatch.setattr(UdpSocket, "send", send_unless_failed)
+        monkeypatch.setattr(UdpSocket, "send_all", send_unless_failed)
         await eventually(lambda: [peer.address[0] for peer in device._runtime.peers] == [SECOND], within=20.0)

@@ -25,7 +25,7 @@ async def connected():
         (transport,) = streams._open.values()
         sent = 0
         while not transport.get_write_buffer_size():
-            streams.send(bytes(1000), Locator("tcp", *peer.getsockname()))
+            streams.send_all([bytes(1000)], Locator("tcp", *peer.getsockname()))
             sent += 1000
         yield streams, transport, peer, sent
 

@@ -26,31 +26,31 @@ class Gatherer:
     That stays true only while nothing else happens to the node, so call `flush` before any other use of the core.
     """
 
-    __slots__ = ("_bytes", "_count", "_largest", "_last", "_publisher", "_runtime", "_samples", "_until")
+    __slots__ = ("_bytes", "_largest", "_last", "_publisher", "_runtime", "_samples", "_until")
 
     def __init__(self, runtime: NodeRuntime) -> None:
         self._runtime = runtime
         self._publisher = -1
         """The publisher whose writes are being gathered, or -1."""
         self._samples: list[bytes] = []
-        self._count = self._bytes = self._largest = 0
+        self._bytes = self._largest = 0
         self._until = -inf
         self._last = -1, -inf
         """Publisher and time of the latest write that was not gathered."""
 
     def add(self, publisher: int, samples: Sequence[bytes]) -> bool:
         """Gather a write and return True, or return False if it has to go to the core."""
-        if publisher != self._publisher:
+        if publisher != self._publisher or monotonic() > self._until:
             return False
-        size = 0
+        free = self._bytes
         for sample in samples:
             # The caller may change a mutable buffer once the write has returned.
-            if type(sample) is not bytes or len(sample) > self._largest:
+            if type(sample) is not bytes or (size := len(sample)) > self._largest:
                 return False
-            size += len(sample) + HEADER_BYTES
-        if size > self._bytes or len(self._samples) + len(samples) > self._count or monotonic() > self._until:
+            free -= size + HEADER_BYTES
+        if free < 0:
             return False
-        self._bytes -= size
+        self._bytes = free
         self._samples += samples
         return True
 
@@ -65,8 +65,10 @@ class Gatherer:
         if not (in_burst or (last == publisher and now - at < MAX_SECONDS)):
             return
         self.flush()
-        self._count, self._bytes, largest = self._runtime.core.write_capacity(publisher, now)
-        if self._count:
+        count, nbytes, largest = self._runtime.core.write_capacity(publisher, now)
+        if count:
+            # Each sample takes at least its header, so one limit covers both.
+            self._bytes = min(nbytes, count * HEADER_BYTES)
             self._publisher, self._largest, self._until = publisher, min(largest, MAX_SAMPLE_BYTES), now + MAX_SECONDS
             asyncio.get_running_loop().call_soon(self.flush)
 

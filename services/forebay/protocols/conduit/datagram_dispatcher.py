@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import groupby
+from operator import itemgetter
 from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.protocols.conduit.session.session_manager import AddressedMessage, Audience
@@ -14,6 +16,8 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.conduits.transmit import OutgoingDatagram
     from forebay.protocols.conduit.session.peer import Peer, PeerTable
     from forebay.protocols.conduit.wire.messages import Acknowledgement
+
+_PEER = itemgetter(0)
 
 
 class AddressedDatagram(NamedTuple):
@@ -49,11 +53,11 @@ class DatagramDispatcher:
     def outgoing(self, outgoing: Sequence[OutgoingDatagram], now: float) -> list[AddressedDatagram]:
         """Address the datagrams of conduits."""
         found: list[AddressedDatagram] = []
-        for index, datagram in outgoing:
+        for index, group in groupby(outgoing, _PEER):
             if index is None:
-                found.append(self._to_group(datagram, now))
+                found += [self._to_group(datagram, now) for _, datagram in group]
             elif (peer := self._peers.at(index)) is not None:
-                found.append(self._to(peer, peer.address, peer.peer_id, datagram, now))
+                found += [self._to(peer, peer.address, peer.peer_id, datagram, now) for _, datagram in group]
         return found
 
     def answers(self, peer: Peer, answers: Iterable[Acknowledgement], now: float) -> list[AddressedDatagram]:
@@ -70,9 +74,10 @@ class DatagramDispatcher:
     ) -> AddressedDatagram:
         if peer:
             peer.sent = now
-        return AddressedDatagram(
-            address, datagram if self._authenticator is None else self._authenticator.sign(datagram, receiver)
-        )
+        if self._authenticator is not None:
+            datagram = self._authenticator.sign(datagram, receiver)
+        # In half the time of the named tuple's own constructor.
+        return tuple.__new__(AddressedDatagram, (address, datagram))
 
     def _to_group(self, datagram: bytes, now: float) -> AddressedDatagram:
         self._peers.group_sent = now

@@ -15,6 +15,8 @@ from forebay.protocols.conduit.wire.messages import (
     Accept,
     AckNack,
     Close,
+    Data,
+    Fragment,
     Hello,
     KeepAlive,
     Message,
@@ -28,7 +30,7 @@ from forebay.protocols.conduit.wire.messages import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Sequence
+    from collections.abc import Callable, Hashable, Iterator, Sequence
 
     from forebay.protocols.conduit.authenticator import Authenticator
     from forebay.protocols.conduit.conduits.receive_manager import ReceiveManager
@@ -43,6 +45,8 @@ RESCOUT_INTERVAL = 0.1
 SESSION_MESSAGES = STATE_CHANGING | {Scout, Ping, Pong}
 SESSIONLESS = frozenset({Scout, Hello, Open, Close, Ping})
 """Messages that a peer may send without a session, and that therefore do not resume one."""
+MAX_RUN_BYTES = 64 << 10
+"""Size of the datagrams that may become one delivery. It bounds the delay of their acknowledgement."""
 
 
 class DatagramReceiver:
@@ -72,29 +76,69 @@ class DatagramReceiver:
         self._authenticator = authenticator
         self._scouted_at = -inf
 
-    def receive(self, datagram: bytes | memoryview, source: Hashable, now: float) -> list[AddressedDatagram]:
-        """Process a datagram and return the replies."""
+    def receive(self, datagrams: Sequence[tuple[bytes, Hashable]], now: float) -> Iterator[list[AddressedDatagram]]:
+        """Process datagrams, each with its source, and yield the replies as they arise."""
         if self._authenticator is not None:
-            verified = self._authenticator.verify(bytes(datagram))
+            datagrams, replies = self._verify(self._authenticator, datagrams, now)
+            yield replies
+        position = 0
+        while position < len(datagrams):
+            datagram, source = datagrams[position]
+            replies, last = self._receive_one(datagram, source, now)
+            yield replies
+            position += 1
+            if position < len(datagrams) and isinstance(last, (Data, Fragment)):
+                count, replies = self._receive_run(last, _following(datagrams, position, source), source, now)
+                yield replies
+                position += count
+
+    def _verify(
+        self, authenticator: Authenticator, datagrams: Sequence[tuple[bytes, Hashable]], now: float
+    ) -> tuple[list[tuple[bytes, Hashable]], list[AddressedDatagram]]:
+        """Return the content of the authentic datagrams, and the replies to the others."""
+        authentic: list[tuple[bytes, Hashable]] = []
+        replies: list[AddressedDatagram] = []
+        for datagram, source in datagrams:
+            verified = authenticator.verify(datagram)
             if verified is OWN:
                 with self._sessions.lock:
                     addressed = self._sessions.on_own_datagram(source)
-                return self._dispatch.addressed(addressed, now)
-            if isinstance(verified, Rejection):
-                return self._refuse(verified, source, now)
-            datagram = verified
+                replies += self._dispatch.addressed(addressed, now)
+            elif isinstance(verified, Rejection):
+                replies += self._refuse(verified, source, now)
+            else:
+                authentic.append((verified, source))
+        return authentic, replies
+
+    def _receive_run(
+        self, previous: Data | Fragment, datagrams: Iterator[bytes], source: Hashable, now: float
+    ) -> tuple[int, list[AddressedDatagram]]:
+        """Process the leading datagrams that only continue after a message. Return their number, and the replies."""
+        peer = self._sessions.peers.by_address(source)
+        if peer is None or not peer.enter():
+            return 0, []
+        try:
+            count, answers = self._reception.continued(peer, previous, datagrams, now)
+            return count, self._dispatch.answers(peer, answers, now)
+        finally:
+            self._leave(peer)
+
+    def _receive_one(
+        self, datagram: bytes, source: Hashable, now: float
+    ) -> tuple[list[AddressedDatagram], Message | None]:
+        """Process any datagram. Return the replies, and its last message if it belongs to a session."""
         peer = self._sessions.peers.by_address(source)
         if peer and datagram == peer.keepalive and peer.connected:
             # All that an idle fleet sends.
             peer.hear(now)
-            return []
+            return [], None
         # An unknown address may be a peer with long sequence numbers that has moved.
         bits = (peer.number_bits or self._number_bits) if peer and peer.peer_id else LONG_NUMBER_BITS
         messages, malformed = decode(datagram, bits, peer.long_conduit if peer else -1)
         # The rest of a damaged datagram is recovered like a lost one.
         self.malformed += malformed is not None
         if peer is None or not peer.enter():
-            return self._handle_unknown(messages, source, now)
+            return self._handle_unknown(messages, source, now), None
         try:
             if not peer.suspended:
                 peer.hear(now)
@@ -103,10 +147,13 @@ class DatagramReceiver:
                 self._wake()
             sent = self._handle(peer, messages, source, now)
         finally:
-            peer.leave()
-            if peer.state is not PeerState.ESTABLISHED:
-                self._wake()
-        return sent
+            self._leave(peer)
+        return sent, messages[-1] if messages else None
+
+    def _leave(self, peer: Peer) -> None:
+        peer.leave()
+        if peer.state is not PeerState.ESTABLISHED:
+            self._wake()
 
     def _refuse(self, refused: Rejection, source: Hashable, now: float) -> list[AddressedDatagram]:
         """Scout the sender of a datagram with a bad MAC: it may not know that this node restarted with a new ID."""
@@ -194,6 +241,17 @@ class DatagramReceiver:
                 return sessions.on_keepalive(message, source, now)
             case _:
                 return []
+
+
+def _following(datagrams: Sequence[tuple[bytes, Hashable]], first: int, source: Hashable) -> Iterator[bytes]:
+    """Yield the consecutive datagrams of one source from index `first`, up to `MAX_RUN_BYTES`."""
+    size = 0
+    for position in range(first, len(datagrams)):
+        datagram, other = datagrams[position]
+        size += len(datagram)
+        if other != source or size > MAX_RUN_BYTES:
+            return
+        yield datagram
 
 
 def _run(messages: Sequence[NumberedMessage], position: int) -> Sequence[NumberedMessage]:

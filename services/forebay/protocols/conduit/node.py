@@ -25,7 +25,7 @@ from forebay.protocols.conduit.uri.syntax import check_uri
 from forebay.protocols.conduit.wire.messages import CloseReason, Ping, SubscriptionMode
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable, Mapping, Sequence
+    from collections.abc import Hashable, Iterator, Mapping, Sequence
     from random import Random
 
     from forebay.protocols.conduit.conduits.ack_holds import Hold
@@ -107,12 +107,16 @@ class Node:
 
     def receive(self, datagram: bytes | memoryview, source: Hashable, now: float) -> list[AddressedDatagram]:
         """Process a datagram and return the replies to send."""
-        sent = self.datagram_receiver.receive(datagram, source, now)
-        if sent and self.settings.offload_replies:
-            self._offloaded += sent
-            self.wake()
-            return []
-        return sent
+        return [each for replies in self.receive_all([(bytes(datagram), source)], now) for each in replies]
+
+    def receive_all(self, datagrams: Sequence[tuple[bytes, Hashable]], now: float) -> Iterator[list[AddressedDatagram]]:
+        """Process datagrams, each with its source, and yield the replies to send. This costs less than `receive`."""
+        for replies in filter(None, self.datagram_receiver.receive(datagrams, now)):
+            if self.settings.offload_replies:
+                self._offloaded += replies
+                self.wake()
+            else:
+                yield replies
 
     def housekeep(self, now: float) -> float:
         """Do all work that is due and return the next due time. Collect the datagrams with `outgoing`."""
@@ -205,7 +209,13 @@ class Node:
 
     def write_capacity(self, publisher: int, now: float) -> WriteCapacity:
         """Return how much a publisher can write without waiting, if nothing else happens to the node before that."""
-        return self._publisher_manager.write_capacity(publisher, now)
+        capacity = self._publisher_manager.write_capacity(publisher, now)
+        if not capacity.samples or not (settings := self.publisher(publisher).settings).always_waits:
+            return capacity
+        conduit, peers = self.declarations.route(settings), self.declarations.own.targets(settings.rid).peers
+        writers = [] if conduit is None else self.transmission.reaching(conduit, peers)
+        eager = min((each.conduit.eager_bytes(now) for each in writers), default=0)
+        return capacity._replace(nbytes=capacity.nbytes + eager)
 
     def receipt(self, publisher: int) -> Receipt:
         """Return a receipt for everything that a publisher has written so far. Raises `UnknownPublisherError`."""

@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+from bisect import bisect_right
+from itertools import accumulate
 from typing import TYPE_CHECKING, TypeVar
 
+from forebay.protocols.conduit.conduits.item_encoder import MESSAGE_ENCODER
 from forebay.protocols.conduit.errors import SampleTooLargeError
-from forebay.protocols.conduit.wire.encoder import encode, encode_fragment
+from forebay.protocols.conduit.wire.encoder import encode
+from forebay.protocols.conduit.wire.extension_codec import fragment_marker
 from forebay.protocols.conduit.wire.fragments import split_payload
-from forebay.protocols.conduit.wire.messages import Fragment
+from forebay.protocols.conduit.wire.messages import Data
+from forebay.protocols.conduit.wire.samples import encode_samples
 from forebay.protocols.conduit.wire.vle import vle_size
 
 if TYPE_CHECKING:
@@ -16,7 +21,7 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.conduits.item_encoder import ItemEncoder
     from forebay.protocols.conduit.conduits.sequence_space import SequenceSpace
     from forebay.protocols.conduit.conduits.settings import ConduitSettings
-    from forebay.protocols.conduit.wire.messages import Data, WriteData
+    from forebay.protocols.conduit.wire.messages import WriteData
 
 T = TypeVar("T")
 
@@ -157,18 +162,19 @@ class _FragmentSeries:
         return self.count - self._position
 
     def take(self, count: int, nbytes: int) -> list[bytes]:
-        taken: list[bytes] = []
-        for chunk in self._chunks[self._position : self._position + count]:
-            message = self._encoded(self._position, chunk)
-            nbytes -= len(message)
-            if nbytes < 0:
-                break
-            taken.append(message)
-            self._position += 1
+        if len(self._chunks[self._position]) >= nbytes:
+            return []
+        # Encode few more than fit: their payloads alone take this much.
+        count = min(count, 1 + nbytes // len(self._chunks[0]))
+        taken = self._encoded(self._chunks[self._position : self._position + count])
+        del taken[bisect_right(list(accumulate(map(len, taken))), nbytes) :]
+        self._position += len(taken)
         return taken
 
-    def _encoded(self, position: int, chunk: bytes) -> bytes:
-        mask, out = self._numbers.mask, bytearray()
-        numbered = self._message._replace(number=self._base + position & mask, payload=chunk)
-        encode_fragment(out, Fragment(self._base & mask, self.count, numbered))
-        return bytes(out)
+    def _encoded(self, chunks: Sequence[bytes]) -> list[bytes]:
+        message, numbers, first = self._message, self._numbers, self._base + self._position
+        marker = fragment_marker(self._base & numbers.mask, self.count)
+        if isinstance(message, Data) and message.prid is None and not message.s:
+            return encode_samples(first, numbers.mask, message.rid, chunks, reliable=message.reliable, marker=marker)
+        parts = [message._replace(payload=chunk) for chunk in chunks]
+        return [marker + each for each in MESSAGE_ENCODER.encode(first, numbers, parts)]

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from bisect import bisect_right
-from itertools import accumulate
 from typing import TYPE_CHECKING, Protocol, TypeAlias, TypeVar
 
 from forebay.protocols.conduit.wire.encoder import encode
@@ -50,7 +48,7 @@ class SampleEncoder:
         self._overhead = 1 + vle_size(id_to_wire(rid))
 
     def encode(self, first: int, numbers: SequenceSpace, items: Sequence[bytes]) -> list[bytes]:  # noqa: D102
-        return encode_samples(numbers.encoded(first, len(items)), self._rid, items, reliable=self._reliable)
+        return encode_samples(first, numbers.mask, self._rid, items, reliable=self._reliable)
 
     def largest(self, items: Sequence[bytes], number: int) -> int:  # noqa: D102
         return self.size(max(map(len, items), default=0), number)
@@ -86,10 +84,3 @@ def _encoded(message: Unnumbered, number: int) -> bytes:
     out = bytearray()
     encode(out, message._replace(number=number))
     return bytes(out)
-
-
-def take_fitting(messages: list[bytes], nbytes: int) -> list[bytes]:
-    """Return the longest prefix of `messages` that fits into `nbytes`."""
-    if sum(map(len, messages)) <= nbytes:
-        return messages
-    return messages[: bisect_right(list(accumulate(map(len, messages))), nbytes)]

@@ -52,6 +52,11 @@ class PublisherSettings:
     history: int = 0
     """Number of recent reliable samples to retain for late subscribers that request them."""
 
+    @property
+    def always_waits(self) -> bool:
+        """Whether samples wait for window space, however long that takes."""
+        return self.reliable and self.congestion is Congestion.BLOCK and self.deadline == inf
+
 
 class Publisher:
     """A publisher's settings and counters."""

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from forebay.protocols.conduit.wire.fragments import IncompleteSample, Reassembler
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
     from forebay.protocols.conduit.session.peer import Peer
     from forebay.protocols.conduit.settings import NodeSettings
@@ -87,6 +87,17 @@ class Reassembly:
                 channel.nbytes = 0
             return True, sample
 
+    def inner_left(self, previous: Fragment) -> int:
+        """Return how many fragments `add_inner` can add after a reliable one."""
+        with self._lock:
+            channel = self._channels.get((previous.conduit, True))
+            return channel.reassembler.inner_left(previous) if channel else 0
+
+    def add_inner(self, conduit: int, chunks: Sequence[bytes]) -> None:
+        """Add the payloads of reliable fragments that are neither the first nor the last of their sample."""
+        with self._lock:
+            self._channels[conduit, True].reassembler.add_inner(chunks)
+
     def delivered(self, fragment: Fragment) -> None:
         """Release the sample that this fragment completed."""
         with self._lock:
@@ -160,7 +171,7 @@ class ReassemblyManager:
 
     def add(self, peer: Peer, fragment: Fragment, now: float) -> tuple[bool, Data | WriteData | None]:
         """Call `Reassembly.add`. Without memory, an unreliable sample is lost and a reliable one is retransmitted."""
-        reassembly = self._peers.get(peer) or self._reassembly(peer)
+        reassembly = self.of(peer)
         accepted, sample = reassembly.add(fragment, peer.bits(fragment.conduit) or self._settings.number_bits, now)
         if not fragment.reliable:
             self._timed[peer] = reassembly
@@ -169,6 +180,10 @@ class ReassemblyManager:
                 SampleLoss(peer.peer_id, fragment.conduit, False, fragment.total, 0, "the reassembly buffer is full")
             )
         return accepted, sample
+
+    def of(self, peer: Peer) -> Reassembly:
+        """Return a peer's reassembly, which is created on first use."""
+        return self._peers.get(peer) or self._reassembly(peer)
 
     def delivered(self, peer: Peer, fragment: Fragment) -> None:
         """Release the sample that this fragment completed."""

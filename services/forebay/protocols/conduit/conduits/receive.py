@@ -129,6 +129,11 @@ class ReceiveConduit:
         """Whether some sent samples have not been delivered yet."""
         return self.synched and self.known != self.expected
 
+    @property
+    def mask(self) -> int:
+        """The largest sequence number."""
+        return self._numbers.mask
+
     def successor(self) -> ReceiveConduit:
         """Return the state for a new session in which the sender continues its numbering, to avoid duplicates."""
         successor = ReceiveConduit(self._numbers, self._max_held, self._round_trip, self._max_bytes)
@@ -160,9 +165,16 @@ class ReceiveConduit:
         while held and (sample_held := held.get(expected)) is not None:
             ready.append(sample_held)  # type: ignore[arg-type]
             expected = (expected + 1) & mask
-        if self._numbers.distance(expected, self.known) > 0:
-            self.known = expected
+        self._reach(expected)
         return ready
+
+    def continues(self, number: int) -> bool:
+        """Return whether the expected sample is the one after `number`, and none is buffered."""
+        return self.synched and not self._held and self.expected == (number + 1) & self._numbers.mask
+
+    def arrive_in_order(self, count: int) -> None:
+        """Like `arrive`, for the next `count` samples of a conduit that `continues`."""
+        self._reach((self.expected + count) & self._numbers.mask)
 
     def accept(self, ready: int, accepted: int) -> None:
         """Record that the first `accepted` of `ready` samples were delivered."""
@@ -240,6 +252,10 @@ class ReceiveConduit:
         return SelectiveAck(
             conduit, self.expected, self.refused, announced, self._ranges.listed() if self._held else ()
         )
+
+    def _reach(self, number: int) -> None:
+        if self._numbers.distance(number, self.known) > 0:
+            self.known = number
 
     def _answer(self, mask: int | None, now: float) -> AckReply:
         if mask is not None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import islice
 from math import inf
 from typing import TYPE_CHECKING, Protocol, cast
 
@@ -28,9 +29,10 @@ from forebay.protocols.conduit.wire.messages import (
     Migrate,
     WriteData,
 )
+from forebay.protocols.conduit.wire.runs import Run, read_fragment_run, read_sample_run
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Sequence
+    from collections.abc import Callable, Hashable, Iterable, Sequence
 
     from forebay.protocols.conduit.session.peer import Peer
     from forebay.protocols.conduit.settings import NodeSettings
@@ -106,6 +108,32 @@ class ReceiveManager:
         if conduit.closed:
             self._end(peer, first.conduit)
         return answers
+
+    def continued(
+        self, peer: Peer, previous: Data | Fragment, datagrams: Iterable[bytes], now: float
+    ) -> tuple[int, list[Acknowledgement]]:
+        """Process, as if they were one, the leading datagrams that only continue the stream after a message.
+
+        Return their number, and the ACKNACKs to send.
+        """
+        sample = previous.chunk if isinstance(previous, Fragment) else previous
+        if not isinstance(sample, Data) or not sample.reliable or sample.prid is not None:
+            return 0, []
+        conduit = self._conduits.get(peer, {}).get(sample.conduit)
+        if conduit is None or not conduit.busy.acquire(blocking=False):
+            return 0, []
+        try:
+            if not conduit.continues(sample.number):
+                return 0, []
+            if isinstance(previous, Fragment):
+                run = self._continue_fragments(peer, conduit, previous, sample, datagrams)
+            else:
+                run = self._continue_samples(peer, conduit, sample, datagrams)
+        finally:
+            conduit.busy.release()
+        if not run.datagrams:
+            return 0, []
+        return run.datagrams, self._answer(peer, sample.conduit, conduit, now, asked=run.asked)
 
     def synch(self, peer: Peer, message: Synch, now: float) -> tuple[list[Acknowledgement], bool]:
         """Process a SYNCH. Return the ACKNACKs to send, and whether it casts doubt on the session."""
@@ -229,6 +257,38 @@ class ReceiveManager:
                     conduit.hold(ready[position:])
                 return
 
+    def _continue_samples(self, peer: Peer, conduit: ReceiveConduit, previous: Data, datagrams: Iterable[bytes]) -> Run:
+        run = read_sample_run(datagrams, previous, conduit.mask)
+        if not (count := len(run.payloads)):
+            return run
+        self.reassembly.interrupted(peer, previous.conduit, reliable=True)
+        conduit.arrive_in_order(count)
+        self.holds.delivering = peer.peer_id, previous.conduit
+        try:
+            accepted = self._deliver_samples(peer, previous, run.payloads[:], conduit.taken)
+        finally:
+            self.holds.delivering = None
+        conduit.accept(count, accepted)
+        if accepted < count:
+            self.refused += 1
+            if peer.acknowledges_selectively(previous.conduit):
+                refused = enumerate(run.payloads[accepted:], conduit.expected)
+                conduit.hold([previous._replace(number=at & conduit.mask, payload=each) for at, each in refused])
+        return run
+
+    def _continue_fragments(
+        self, peer: Peer, conduit: ReceiveConduit, previous: Fragment, chunk: Data, datagrams: Iterable[bytes]
+    ) -> Run:
+        """Add the fragments before the last one, which a subscriber may refuse."""
+        reassembly = self.reassembly.of(peer)
+        inner = islice(datagrams, reassembly.inner_left(previous))
+        run = read_fragment_run(inner, previous.base, previous.total, chunk, conduit.mask)
+        if count := len(run.payloads):
+            conduit.arrive_in_order(count)
+            reassembly.add_inner(chunk.conduit, run.payloads)
+            conduit.accept(count, count)
+        return run
+
     def _deliver_unreliable(
         self, peer: Peer, conduit: ReceiveConduit, fresh: Sequence[NumberedMessage], now: float
     ) -> None:
@@ -248,19 +308,20 @@ class ReceiveManager:
             self.reassembly.interrupted(peer, first.conduit, reliable=first.reliable)
         if not isinstance(first, (Data, WriteData)):
             return self._deliver_other(peer, conduit, first, taken, now)
-        return self._deliver_samples(peer, run, taken)
-
-    def _deliver_samples(self, peer: Peer, run: Sequence[NumberedMessage], taken: set[int]) -> int:
-        first = cast("Data | WriteData", run[0])
-        subscriptions, rid, uri = self._declarations.recipients(peer, first)
-        if not subscriptions:
-            return len(run)
         payloads = [sample.payload for sample in cast("Sequence[Data | WriteData]", run)]
+        return self._deliver_samples(peer, first, payloads, taken)
+
+    def _deliver_samples(self, peer: Peer, like: Data | WriteData, payloads: list[bytes], taken: set[int]) -> int:
+        """Deliver payloads that have the resource and the channel of the sample `like`."""
+        subscriptions, rid, uri = self._declarations.recipients(peer, like)
+        count = len(payloads)
+        if not subscriptions:
+            return count
         delivery = Delivery(peer.peer_id, rid, uri, payloads)
-        if first.reliable:
+        if like.reliable:
             return deliver(delivery, subscriptions, self._admits, taken)
         self.refused += offer(delivery, subscriptions, self._admits)
-        return len(run)
+        return count
 
     def _deliver_other(
         self, peer: Peer, conduit: ReceiveConduit, message: NumberedMessage, taken: set[int], now: float
@@ -301,7 +362,7 @@ class ReceiveManager:
         has_space, sample = self.reassembly.add(peer, fragment, now)
         if sample is None:
             return int(has_space)
-        accepted = self._deliver_samples(peer, [sample], taken)
+        accepted = self._deliver_samples(peer, sample, [sample.payload], taken)
         if accepted:
             self.reassembly.delivered(peer, fragment)
         return accepted

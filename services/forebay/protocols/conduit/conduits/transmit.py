@@ -17,7 +17,6 @@ from forebay.protocols.conduit.conduits.ack_poller import AckPoller
 from forebay.protocols.conduit.conduits.datagram_size import DatagramSize
 from forebay.protocols.conduit.conduits.flight import Flight
 from forebay.protocols.conduit.conduits.fragmenter import Fragmenter
-from forebay.protocols.conduit.conduits.item_encoder import ItemEncoder, take_fitting
 from forebay.protocols.conduit.conduits.packer import Packer, with_ack_request
 from forebay.protocols.conduit.conduits.receipts import Origin, OriginLog
 from forebay.protocols.conduit.conduits.sequence_space import SequenceSpace
@@ -31,6 +30,7 @@ if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable, Iterator, Sequence
     from threading import RLock
 
+    from forebay.protocols.conduit.conduits.item_encoder import ItemEncoder
     from forebay.protocols.conduit.wire.messages import Acknowledgement
     from forebay.protocols.congestion import CongestionController
 
@@ -39,8 +39,12 @@ K = TypeVar("K", bound="Hashable")
 T = TypeVar("T")
 
 ENCODE_BATCH = 256
+MAX_EAGER_BYTES = 48 << 10
+"""Bytes that eager writes may send before the next `take`. Larger bursts save little more."""
 SYNCH = -1
 """Key of a SYNCH among the recently requested sequence numbers."""
+_new_tuple = tuple.__new__
+"""Creates a named tuple in half the time of its own constructor."""
 
 
 class Link(NamedTuple):
@@ -164,6 +168,11 @@ class TransmitConduit:
         self._polls = AckPoller(settings, link.path)
         self._packer = Packer(self._marker, preferred, settings.latency_budget)
         self._synchs: list[OutgoingDatagram] = []
+        self._early: list[OutgoingDatagram] = []
+        """Datagrams that eager writes have sent since the last `take`."""
+        self._early_bytes = 0
+        self._is_series_eager = False
+        """Whether the write of the current fragmented sample is eager."""
         self._synch_when_sent = False
         self._paused = False
         """Whether the peer's subscriber refuses samples, so that no new ones are sent."""
@@ -202,8 +211,28 @@ class TransmitConduit:
         """Whether writing or sending has to wait for an acknowledgement."""
         return self.window.drains() or (self.window.waiting > 0 and self._path.send_at == inf)
 
-    def write(self, encoder: ItemEncoder[T], items: Sequence[T], now: float, origin: Origin | None = None) -> int:
-        """Add reliable samples and return how many fit into the window. If any does not, the window starts draining."""
+    def eager_bytes(self, now: float) -> int:
+        """Return how much more than the window's free bytes an eager write can add now."""
+        with self._lock:
+            if not self.window.grows or self.suspended or self._paused:
+                return 0
+            # The other half is for conduit markers and retransmissions.
+            return self.window.freed_by(min(self._path.allowance(now) // 2, MAX_EAGER_BYTES))
+
+    def write(
+        self,
+        encoder: ItemEncoder[T],
+        items: Sequence[T],
+        now: float,
+        origin: Origin | None = None,
+        *,
+        eager: bool = False,
+    ) -> int:
+        """Add reliable samples and return how many fit into the window. If any does not, the window starts draining.
+
+        An `eager` write that fills the window sends what it can, and goes on. This only saves the turns in which it
+        would wait for that, so it suits writes that have no deadline and no other congestion policy.
+        """
         if not self.members:
             return len(items)
         window, written = self.window, 0
@@ -214,10 +243,9 @@ class TransmitConduit:
                 free, some = window.free_bytes, items[written : written + min(space, ENCODE_BATCH)]
                 if len(some) > 1:
                     some = some[: 1 + free // encoder.largest(some[:1], 1)]
-                messages = take_fitting(encoder.encode(window.next, self.numbers, some), free)
-                window.append(messages)
-                written += len(messages)
-                if len(messages) < len(some):
+                count = window.append(encoder.encode(window.next, self.numbers, some), free)
+                written += count
+                if count < len(some) and not (eager and self._make_space(now)):
                     break
             if written:
                 self._start_budget(now)
@@ -227,11 +255,13 @@ class TransmitConduit:
             self.drain()
         return written
 
-    def write_one(self, encoder: ItemEncoder[T], item: T, now: float, origin: Origin | None = None) -> bool:
+    def write_one(
+        self, encoder: ItemEncoder[T], item: T, now: float, origin: Origin | None = None, *, eager: bool = False
+    ) -> bool:
         """Add one reliable item, fragmenting it if needed. Return whether it was accepted, which is all or nothing."""
         message = None if self.fragmenter.fits(encoder, item) else encoder.message(item)
         if message is None or not self.members:
-            return bool(self.write(encoder, [item], now, origin))
+            return bool(self.write(encoder, [item], now, origin, eager=eager))
         if not self.window.free_samples:
             self.drain()
             return False
@@ -239,6 +269,7 @@ class TransmitConduit:
             self.fragmenter.begin(message, self.window.next)
             if origin:
                 self.origins.add(origin, self.window.next, self.fragmenter.end, fragmented=True)
+            self._is_series_eager = eager
             self.proceed(now)
         return True
 
@@ -246,9 +277,13 @@ class TransmitConduit:
         """Continue the current fragmented sample. Once it is complete, admit the peers waiting to join."""
         window, fragmenter = self.window, self.fragmenter
         with self._lock:
-            while messages := fragmenter.take(min(window.free_samples, ENCODE_BATCH), window.free_bytes):
-                window.append(messages)
-                self._start_budget(now)
+            while fragmenter.unfinished:
+                messages = fragmenter.take(min(window.free_samples, ENCODE_BATCH), window.free_bytes)
+                if messages:
+                    window.append(messages)
+                    self._start_budget(now)
+                elif not (self._is_series_eager and self._make_space(now)):
+                    break
             if fragmenter.unfinished:
                 self.drain()
                 return
@@ -292,6 +327,7 @@ class TransmitConduit:
             found, self._synchs = self._synchs, []
             if found:
                 self._polls.started(now)
+            found += self._take_early()
             if not self.suspended and self._ready():
                 found += self._retransmit(now)
                 found += self._transmit(now)
@@ -312,7 +348,7 @@ class TransmitConduit:
         if self.suspended:
             return self.take(now)
         with self._lock:
-            found = self._retransmit(now) + self.take(now)
+            found = self._take_early() + self._retransmit(now) + self.take(now)
             if self.window.sent > self.window.base and now >= self._polls.due:
                 found += self._poll(now)
             return found
@@ -405,6 +441,20 @@ class TransmitConduit:
         rtt = self._path.rtt
         return max(self.settings.round_trip, rtt.minimum if rtt.measured else 0.0)
 
+    def _make_space(self, now: float) -> bool:
+        """Send waiting samples ahead of `take`, and return whether that has freed any of the window."""
+        window = self.window
+        if not window.grows or self.suspended or self._early_bytes >= MAX_EAGER_BYTES or not self._ready():
+            return False
+        waiting, free = window.waiting, window.free_bytes
+        self._early += self._retransmit(now) + self._transmit(now)
+        self._early_bytes += waiting - window.waiting
+        return window.free_bytes > free
+
+    def _take_early(self) -> list[OutgoingDatagram]:
+        early, self._early, self._early_bytes = self._early, [], 0
+        return early
+
     def _start_budget(self, now: float) -> None:
         if self.settings.latency_budget <= 0:
             self._flushed = self.window.next
@@ -430,8 +480,10 @@ class TransmitConduit:
 
     def _transmit(self, now: float) -> list[OutgoingDatagram]:
         window, found = self.window, []
-        while now >= self._send_at() and self._ready():
-            first, stop = window.sent, window.fitting(self.datagram_size.limit - len(self._marker))
+        marker = len(self._marker)
+        is_ready, send_at = self._ready(), self._send_at()
+        while is_ready and now >= send_at:
+            first, stop = window.sent, window.fitting(self.datagram_size.limit - marker)
             if first < self.fragmenter.end < stop:
                 # A peer without fragment support may join behind the last fragment.
                 stop = self.fragmenter.end
@@ -440,12 +492,12 @@ class TransmitConduit:
                 self._polls.progressed(now)
             size = window.waiting
             window.mark_sent(stop)
-            size += len(self._marker) - window.waiting
+            size += marker - window.waiting
             self._flight.sent(first, stop, size, now)
-            last = not self._ready()
+            is_ready, send_at = self._ready(), self._path.send_at
             # Until a lone datagram is acknowledged, the next sample has to wait.
-            is_lone = last and first == window.base and self.settings.latency_budget > 0
-            ask = self._polls.sent(size, now, last=last, urgent=is_lone or self._path.send_at == inf)
+            is_lone = not is_ready and first == window.base and self.settings.latency_budget > 0
+            ask = self._polls.sent(size, now, last=not is_ready, urgent=is_lone or send_at == inf)
             found += self._datagram(first, stop, ask=ask)
         if found:
             self._flush_at = (
@@ -479,7 +531,7 @@ class TransmitConduit:
         datagram = self._marker + b"".join(samples)
         if first < self.fragmenter.end and (self._joining or not self.fragmenter.largest):
             return [OutgoingDatagram(member, datagram) for member in self.members.lagging(stop)]
-        return [OutgoingDatagram(self.peer, datagram)]
+        return [_new_tuple(OutgoingDatagram, (self.peer, datagram))]
 
     def _poll(self, now: float) -> list[OutgoingDatagram]:
         """Return a SYNCH for the members that owe an acknowledgement, by multicast if there are several."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from itertools import accumulate
+from math import inf
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -82,15 +83,22 @@ class TransmitWindow:
             self.draining = False
         return self.draining
 
-    def append(self, samples: Sequence[bytes]) -> None:
-        """Add samples. The caller must have checked that they fit."""
+    def freed_by(self, nbytes: int) -> int:
+        """Return how many more than `free_bytes` may be added, if up to `nbytes` are sent meanwhile."""
+        return 0 if self.drains() else min(nbytes, self._limit - self.used - self._free())
+
+    def append(self, samples: Sequence[bytes], nbytes: float = inf) -> int:
+        """Add the leading samples that fit into `nbytes`, and return their number."""
         offsets = self._offsets
-        start = offsets.pop()
+        start, before = offsets.pop(), len(offsets)
         offsets += accumulate(map(len, samples), initial=start)
-        self._messages += samples
+        del offsets[bisect_right(offsets, start + nbytes, before) :]
+        count = len(offsets) - 1 - before
+        self._messages += samples[:count]
         self.used += offsets[-1] - start
         self.waiting += offsets[-1] - start
-        self.next += len(samples)
+        self.next += count
+        return count
 
     def fitting(self, nbytes: int, first: int | None = None) -> int:
         """Return the end of the samples from `first`, by default the waiting ones, that fit `nbytes`: at least one."""

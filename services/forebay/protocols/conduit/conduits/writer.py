@@ -114,14 +114,24 @@ class ConduitWriter:
         return True
 
     def put(
-        self, encoder: ItemEncoder[T], items: Sequence[T], now: float, origin: Origin | None, *, large: bool
+        self,
+        encoder: ItemEncoder[T],
+        items: Sequence[T],
+        now: float,
+        origin: Origin | None,
+        *,
+        large: bool,
+        eager: bool = False,
     ) -> int:
-        """Add items to the window, ahead of any that wait, and return how many fit. `large` is from `check`."""
+        """Add items to the window, ahead of any that wait, and return how many fit.
+
+        `large` is from `check`. For `eager`, see `TransmitConduit.write`.
+        """
         conduit = self.conduit
         if not large:
-            return conduit.write(encoder, items, now, origin)
+            return conduit.write(encoder, items, now, origin, eager=eager)
         for position, item in enumerate(items):
-            if conduit.fragmenter.unfinished or not conduit.write_one(encoder, item, now, origin):
+            if conduit.fragmenter.unfinished or not conduit.write_one(encoder, item, now, origin, eager=eager):
                 return position
         return len(items)
 
@@ -136,10 +146,10 @@ class ConduitWriter:
         large: bool,
     ) -> Write:
         """Write items that passed `check`. Those that do not fit wait until `deadline`."""
-        write = Write(items, deadline)
+        write, eager = Write(items, deadline), deadline == inf
         if not self.blocked:
             self._tried_base = self.conduit.window.base
-            write.written = self.put(encoder, items, now, origin, large=large)
+            write.written = self.put(encoder, items, now, origin, large=large, eager=eager)
             if write.written < len(items):
                 self._full_at = self.conduit.window.free_bytes
         if write.written < len(items):
@@ -147,7 +157,7 @@ class ConduitWriter:
             def resume(later: float) -> int:
                 rest = items[write.written :]
                 # A peer that has joined since may have a lower size limit.
-                return self.put(encoder, rest, later, origin, large=large and self.check(encoder, rest))
+                return self.put(encoder, rest, later, origin, large=large and self.check(encoder, rest), eager=eager)
 
             self._blocked.append(_Blocked(write, resume, origin))
         return write

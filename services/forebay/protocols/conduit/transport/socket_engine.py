@@ -5,7 +5,9 @@ from __future__ import annotations
 import asyncio
 import time
 from ipaddress import ip_address
+from itertools import groupby
 from math import inf
+from operator import itemgetter
 from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.conduits.barrier import Barrier
@@ -25,6 +27,8 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.datagram_dispatcher import AddressedDatagram
     from forebay.protocols.conduit.node import Node as Core
     from forebay.protocols.conduit.transport.settings import TransportSettings
+
+_ADDRESS, _DATAGRAM = itemgetter(0), itemgetter(1)
 
 
 class SocketEngine:
@@ -142,10 +146,8 @@ class SocketEngine:
         """Pass datagrams to the core and send its replies."""
         self.prepare()
         core, now = self.core, time.monotonic()
-        for datagram, source in datagrams:
-            answers = core.receive(datagram, source, now)
-            if answers:
-                self._send(answers)
+        for replies in core.receive_all(datagrams, now):
+            self._send(replies)
         due = core.wake_at
         try:
             if due <= now:
@@ -208,13 +210,14 @@ class SocketEngine:
         udp, membership = self._udp, self._membership
         # Until the node has joined, the kernel would send to the group through an interface of its own choice.
         unjoined = membership.group if membership and membership.error else None
-        for address, datagram in batch:
+        for address, addressed in groupby(batch, _ADDRESS):
+            datagrams = list(map(_DATAGRAM, addressed))
             if isinstance(address, Locator):
-                self._streams.send(datagram, address)
+                self._streams.send_all(datagrams, address)
             elif udp is not None and address == unjoined:
-                udp.lost += 1
+                udp.lost += len(datagrams)
             elif udp is not None:
-                udp.send(datagram, address)
+                udp.send_all(datagrams, address)
 
     async def _close(self) -> None:
         if self._udp and self._is_open:

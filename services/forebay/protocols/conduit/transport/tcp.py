@@ -13,12 +13,13 @@ from forebay.protocols.conduit.wire.framing import FrameBuffer, frame
 from forebay.protocols.conduit.wire.locators import Locator
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable
+    from collections.abc import Hashable, Sequence
 
     from forebay.protocols.conduit.transport.endpoints import Endpoint
 
 MAX_WRITE_BUFFER = 1 << 20
 """Bytes buffered per connection. Further datagrams are dropped and recovered like UDP loss."""
+FRAMES_PER_WRITE = 64
 CONNECT_TIMEOUT = 10.0
 """Seconds."""
 OPENING_SECONDS = 10.0
@@ -147,16 +148,20 @@ class TcpStreams:
             del self._open[address]
         return found
 
-    def send(self, datagram: bytes, address: Locator) -> None:
-        """Send a datagram. If there is no connection to `address`, connect first, and drop others meanwhile."""
+    def send_all(self, datagrams: Sequence[bytes], address: Locator) -> None:
+        """Send datagrams. If there is no connection to `address`, connect for the first, and drop others meanwhile."""
         transport = self._open.get(address)
-        if transport is not None and transport.get_write_buffer_size() <= MAX_WRITE_BUFFER:
-            transport.write(frame(datagram))
-        elif transport is None and address not in self._opening and len(self._opening) < self._capacity:
-            connecting = self._connect(address, datagram)
+        sent = 0
+        if transport is not None:
+            while sent < len(datagrams) and transport.get_write_buffer_size() <= MAX_WRITE_BUFFER:
+                some = datagrams[sent : sent + FRAMES_PER_WRITE]
+                transport.write(b"".join(map(frame, some)))
+                sent += len(some)
+        elif address not in self._opening and len(self._opening) < self._capacity:
+            connecting = self._connect(address, datagrams[0])
             self._opening[address] = asyncio.get_running_loop().create_task(connecting, name=f"conduit to {address}")
-        else:
-            self.lost += 1
+            sent = 1
+        self.lost += len(datagrams) - sent
 
     async def close(self) -> None:
         """Close all streams, after sending their buffered data for at most `CLOSE_TIMEOUT`."""

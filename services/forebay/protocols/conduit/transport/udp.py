@@ -4,18 +4,25 @@ from __future__ import annotations
 
 import errno
 import socket
+import sys
 import time
+from itertools import groupby
 from typing import TYPE_CHECKING, Any
 
 from forebay.protocols.conduit.transport.local_network import address_family, bind
 from forebay.protocols.conduit.transport.reply_addresses import ANCILLARY_BYTES, ReplyAddresses, request_destinations
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable
+    from collections.abc import Hashable, Sequence
 
 READ_BATCH = 256
 """Maximum datagrams per read, so that other work on the event loop is not starved."""
 MAX_DATAGRAM = 65535
+UDP_SEGMENT = 103
+"""Linux's option to send several datagrams of one size with one system call. The kernel separates them again."""
+MAX_SEGMENTS = 64
+MAX_SEGMENTED_BYTES = 65_507
+"""All segments together must fit into one IP packet."""
 
 
 class UdpSocket:
@@ -25,6 +32,7 @@ class UdpSocket:
         """Take ownership of a bound socket."""
         sock.setblocking(False)
         self._socket = sock
+        self._can_segment = _supports_segments(sock)
         self.lost = 0
         """Datagrams that could not be sent."""
         self.reply_addresses = ReplyAddresses() if request_destinations(sock) else None
@@ -69,6 +77,30 @@ class UdpSocket:
             if addresses and error.errno in {errno.EINVAL, errno.ENETUNREACH, errno.EADDRNOTAVAIL}:
                 addresses.forget(address)
 
+    def send_all(self, datagrams: Sequence[bytes], address: Any) -> None:
+        """Send datagrams in order, or count them as lost."""
+        for size, group in groupby(datagrams, len):
+            alike = list(group)
+            step = max(1, min(MAX_SEGMENTS, MAX_SEGMENTED_BYTES // size)) if size else 1
+            for first in range(0, len(alike), step):
+                some = alike[first : first + step]
+                if len(some) == 1 or not self._send_segments(some, address):
+                    for datagram in some:
+                        self.send(datagram, address)
+
+    def _send_segments(self, datagrams: Sequence[bytes], address: Any) -> bool:
+        """Send datagrams of one size at once, and return whether the kernel took them. It takes all or none."""
+        if not self._can_segment:
+            return False
+        source = self.reply_addresses.get(address) if self.reply_addresses else None
+        size = socket.IPPROTO_UDP, UDP_SEGMENT, len(datagrams[0]).to_bytes(2, sys.byteorder)
+        try:
+            self._socket.sendmsg(datagrams, [size, *(source or ())], 0, address)
+        except OSError:
+            # The route decides: its MTU may be below the size, or it may use IPsec. Trying again costs little.
+            return False
+        return True
+
     def set_address_option(self, option: int, *addresses: str) -> None:
         """Set an IP option whose value is a sequence of IPv4 addresses. Raises `OSError`."""
         self._socket.setsockopt(socket.IPPROTO_IP, option, b"".join(map(socket.inet_aton, addresses)))
@@ -76,6 +108,17 @@ class UdpSocket:
     def close(self) -> None:
         """Close the socket."""
         self._socket.close()
+
+
+def _supports_segments(sock: socket.socket) -> bool:
+    """Ask first, because a kernel that does not know `UDP_SEGMENT` ignores it, and sends one large datagram."""
+    if sys.platform != "linux":
+        return False
+    try:
+        sock.getsockopt(socket.IPPROTO_UDP, UDP_SEGMENT)
+    except OSError:
+        return False
+    return True
 
 
 def open_unicast(host: str, port: int, nbytes: int) -> UdpSocket:

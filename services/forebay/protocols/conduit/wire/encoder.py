@@ -12,12 +12,12 @@ from forebay.protocols.conduit.wire.declaration_codec import write_declaration
 from forebay.protocols.conduit.wire.extension_codec import (
     encode_batch,
     encode_conduit_close,
-    encode_fragment_marker,
     encode_migrate,
     encode_pull,
     encode_query,
     encode_reply,
     encode_selective_ack,
+    fragment_marker,
 )
 from forebay.protocols.conduit.wire.header import (
     ACCEPT,
@@ -191,7 +191,7 @@ def encode_declare(out: bytearray, message: Declare) -> None:
 
 def encode_fragment(out: bytearray, message: Fragment) -> None:
     """Append one fragment of a sample, preceded by its marker."""
-    encode_fragment_marker(out, message)
+    out += fragment_marker(message.base, message.total)
     encode(out, message.chunk)
 
 

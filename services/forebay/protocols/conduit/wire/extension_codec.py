@@ -34,7 +34,6 @@ from forebay.protocols.conduit.wire.messages import (
 from forebay.protocols.conduit.wire.vle import id_to_wire, vle
 
 if TYPE_CHECKING:
-    from forebay.protocols.conduit.wire.messages import Fragment
     from forebay.protocols.conduit.wire.reader import Reader
 
 
@@ -151,10 +150,9 @@ def encode_migrate(out: bytearray, message: Migrate) -> None:
     out += vle(message.reliable_next) + vle(message.unreliable_next)
 
 
-def encode_fragment_marker(out: bytearray, message: Fragment) -> None:
-    """Append the marker that precedes a fragment."""
-    out.append(FRAGMENT | N)
-    out += vle(message.base) + vle(message.total)
+def fragment_marker(base: int, total: int) -> bytes:
+    """Return the marker that precedes each fragment of a sample."""
+    return bytes((FRAGMENT | N,)) + vle(base) + vle(total)
 
 
 def _write_sample(out: bytearray, uri: str, payload: bytes) -> None:

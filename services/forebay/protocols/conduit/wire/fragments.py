@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
     from forebay.protocols.conduit.wire.messages import Data, Fragment, WriteData
 
@@ -74,6 +74,20 @@ class Reassembler:
             self._drop_orphan(fragment)
             return None
         return self._extend(self._series, fragment, position)
+
+    def inner_left(self, previous: Fragment) -> int:
+        """Return how many fragments follow `previous` before the last, or 0 unless it is the latest that was added."""
+        first = self._series
+        if first is None or (previous.base, previous.total) != (first.base, first.total):
+            return 0
+        is_latest = (previous.number + 1 - first.base) & self._mask == self._received
+        is_full = len(previous.chunk.payload) == len(first.chunk.payload)
+        return max(0, first.total - 1 - self._received) if is_latest and is_full else 0
+
+    def add_inner(self, chunks: Sequence[bytes]) -> None:
+        """Add the payloads of the next fragments: at most `inner_left`, each of the size of the first."""
+        self._payload += b"".join(chunks)
+        self._received += len(chunks)
 
     def interrupted(self) -> None:
         """Abandon the partial sample, because another message arrived on the channel or the channel closed."""

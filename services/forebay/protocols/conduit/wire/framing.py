@@ -67,13 +67,15 @@ class FrameBuffer:
 
     def _length(self, data: bytes, at: int) -> tuple[int, int] | None:
         """Return the size and value of the length prefix at `at`, or None if it is incomplete or invalid."""
-        head = data[at : at + _LENGTH_OCTETS]
-        size = next((index + 1 for index, octet in enumerate(head) if octet < MORE), 0)
-        if not size and len(head) < _LENGTH_OCTETS:
-            return None
-        length = sum((octet & 0x7F) << 7 * index for index, octet in enumerate(head[:size]))
-        if not size or not head[size - 1] or length > self._limit:
-            reason = f"invalid frame length: must be between 1 and {self._limit}"
-            self.problem = Malformed(self._passed + at, reason)
-            return None
-        return size, length
+        length = size = 0
+        for size, octet in enumerate(data[at : at + _LENGTH_OCTETS], 1):
+            length |= (octet & 0x7F) << 7 * (size - 1)
+            if octet < MORE:
+                if octet and length <= self._limit:
+                    return size, length
+                break
+        else:
+            if size < _LENGTH_OCTETS:
+                return None
+        self.problem = Malformed(self._passed + at, f"invalid frame length: must be between 1 and {self._limit}")
+        return None

@@ -23,6 +23,8 @@ _RELIABLE = tuple(bool(head & R) for head in range(256))
 _SYNC = tuple(bool(head & S) for head in range(256))
 _OCTETS_2, _OCTETS_3, _OCTETS_4, _OCTETS_5 = (1 << 7 * octets for octets in range(1, 5))
 """The smallest integers of each encoded size. A partial sum reaches one if its last octet has the continuation bit."""
+_STARTS = tuple([bytes((head, octet)) for octet in range(256)] for head in (SDATA, SDATA | R))
+"""The first two octets of an unreliable and of a reliable sample, by the second."""
 
 
 def read_samples(data: bytes, at: int, conduit: int, numbers: int, messages: list[Message]) -> int:  # noqa: C901 (a loop without calls)
@@ -73,13 +75,25 @@ def read_samples(data: bytes, at: int, conduit: int, numbers: int, messages: lis
 
 
 def encode_samples(
-    numbers: Sequence[bytes], rid: int, payloads: Sequence[bytes], *, reliable: bool = True
+    first: int, mask: int, rid: int, payloads: Sequence[bytes], *, reliable: bool = True, marker: bytes = b""
 ) -> list[bytes]:
-    """Encode samples of one resource or selection, as one SDATA message each.
+    """Encode samples of one resource or selection, as one SDATA message each, preceded by `marker`.
 
-    `numbers` are their encoded sequence numbers. To request an acknowledgement, set `header.S` in a message's first
-    octet.
+    Their sequence numbers begin with `first`, and wrap at `mask`. To request an acknowledgement, set `header.S` in a
+    message's first octet.
     """
-    head, wire_id = bytes((SDATA | R * reliable,)), vle(id_to_wire(rid))
-    middles = {length: wire_id + vle(length) for length in set(map(len, payloads))}
-    return [head + number + middles[len(payload)] + payload for number, payload in zip(numbers, payloads, strict=True)]
+    messages: list[bytes] = []
+    wire_id = vle(id_to_wire(rid))
+    while len(messages) < len(payloads):
+        # Of the sequence number, only the first octet changes within a block of 128.
+        number = vle(first + len(messages) & mask)
+        block = payloads[len(messages) : len(messages) + _OCTETS_2 - number[0] % _OCTETS_2]
+        starts = _STARTS[reliable][number[0] : number[0] + len(block)]
+        if marker:
+            starts = [marker + start for start in starts]
+        middles = {length: number[1:] + wire_id + vle(length) for length in set(map(len, block))}
+        if len(middles) == 1:
+            messages += map(middles[len(block[0])].join, zip(starts, block, strict=True))
+        else:
+            messages += [start + middles[len(each)] + each for start, each in zip(starts, block, strict=True)]
+    return messages

@@ -6,12 +6,18 @@ doubled plus one. In memory they are distinguished by sign, so that an ID is alw
 
 MORE = 0x80
 """The continuation bit."""
+_OCTETS = {number: bytes((number,)) for number in range(MORE)}
 
 
 def vle(number: int) -> bytes:
     """Encode a non-negative integer."""
     if number < MORE:
-        return bytes((number,))
+        return _OCTETS[number]
+    if number < 1 << 14:
+        return bytes((number & 0x7F | MORE, number >> 7))
+    if 1 << 21 <= number < 1 << 28:
+        # Almost every long sequence number.
+        return bytes((number & 0x7F | MORE, number >> 7 & 0x7F | MORE, number >> 14 & 0x7F | MORE, number >> 21))
     octets = bytearray()
     while number >= MORE:
         octets.append(number & 0x7F | MORE)

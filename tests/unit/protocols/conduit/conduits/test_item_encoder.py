@@ -1,6 +1,6 @@
 import pytest
 
-from forebay.protocols.conduit.conduits.item_encoder import MESSAGE_ENCODER, SampleEncoder, take_fitting
+from forebay.protocols.conduit.conduits.item_encoder import MESSAGE_ENCODER, SampleEncoder
 from forebay.protocols.conduit.conduits.sequence_space import SequenceSpace
 from forebay.protocols.conduit.wire.decoder import decode
 from forebay.protocols.conduit.wire.messages import Declare, SubscriberDeclaration, WriteData
@@ -31,9 +31,3 @@ def test_largest_returns_the_worst_case_encoded_size(size):
     assert encoder.largest([b"", payload], 2) == len(encoder.encode(16383, NUMBERS, [payload])[0])
     message = WriteData(0, True, False, 0, "/a", payload)
     assert MESSAGE_ENCODER.largest([message], 2) == len(MESSAGE_ENCODER.encode(16383, NUMBERS, [message])[0])
-
-
-@pytest.mark.parametrize(("max_bytes", "count"), [(0, 0), (2, 0), (3, 1), (7, 2), (8, 3), (9, 3)])
-def test_take_fitting_returns_the_messages_within_the_byte_limit(max_bytes, count):
-    messages = [b"123", b"12", b"123"]
-    assert list(take_fitting(messages, max_bytes)) == messages[:count]

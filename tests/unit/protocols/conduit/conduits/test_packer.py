@@ -13,7 +13,7 @@ BUDGET = 0.01
 
 
 def samples(count, *, size=4):
-    return encode_samples([bytes((number,)) for number in range(count)], 1, [b"x" * size] * count, reliable=False)
+    return encode_samples(0, 127, 1, [b"x" * size] * count, reliable=False)
 
 
 def make_packer(*, marker=b"", mtu=50, budget=BUDGET):

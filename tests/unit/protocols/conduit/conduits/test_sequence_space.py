@@ -1,7 +1,6 @@
 import pytest
 
 from forebay.protocols.conduit.conduits.sequence_space import SequenceSpace
-from forebay.protocols.conduit.wire.vle import vle
 
 BITS = [pytest.param(7, id="7"), pytest.param(14, id="14"), pytest.param(28, id="28")]
 
@@ -25,20 +24,3 @@ def test_wrapped_number_expands_to_the_next_matching_sequence_number():
     numbers = SequenceSpace(7)
     assert numbers.after(3, 1000) == 1027
     assert numbers.after(1000 & 127, 1000) == 1000
-
-
-@pytest.mark.parametrize("bits", BITS)
-@pytest.mark.parametrize("before", [0, 1, 3, 200], ids=str)
-def test_sequence_number_runs_are_encoded_across_wraparound(bits, before):
-    numbers = SequenceSpace(bits)
-    first = 5 * (numbers.mask + 1) - before
-    assert numbers.encoded(first, 400) == [vle(number & numbers.mask) for number in range(first, first + 400)]
-
-
-@pytest.mark.parametrize("first", [(1 << 14) - 5, (1 << 21) - 5, (37 << 14) - 5], ids=str)
-def test_long_sequence_numbers_are_encoded_across_block_boundaries(first):
-    assert SequenceSpace(28).encoded(first, 10) == [vle(number) for number in range(first, first + 10)]
-
-
-def test_encoding_an_empty_run_returns_an_empty_list():
-    assert SequenceSpace(14).encoded(7, 0) == []

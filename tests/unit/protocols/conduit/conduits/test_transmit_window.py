@@ -82,3 +82,11 @@ def test_window_contents_match_a_list_model(steps):
         del model[:done]
         assert window.samples(window.base, window.next) == model
         assert window.used == sum(map(len, model))
+
+
+@pytest.mark.parametrize(("nbytes", "count", "used"), [(0, 0, 0), (2, 0, 0), (3, 1, 3), (7, 2, 5), (8, 3, 8)])
+def test_append_adds_the_samples_within_a_byte_limit(nbytes, count, used):
+    window, samples = TransmitWindow(100, 10, first=0), [b"123", b"45", b"678"]
+    window.append([b"0"])
+    assert window.append(samples, nbytes) == count
+    assert (window.samples(1, 10), window.next, window.waiting) == (samples[:count], 1 + count, 1 + used)

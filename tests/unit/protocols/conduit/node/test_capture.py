@@ -152,6 +152,14 @@ def test_subscriber_receives_and_acknowledges_captured_samples(subscriber):
     assert subscriber.recorder.spilled[1] == [b"\x015", b"\x016"]
 
 
+def test_captured_samples_that_arrive_together_are_delivered_and_acknowledged(subscriber):
+    subscriber.feed(OPEN)
+    subscriber.feed("ee0101")
+    datagrams = [(bytes.fromhex(each), "peer") for each in ("670002020135", "670102020136")]
+    replies = [each.datagram.hex() for some in subscriber.node.receive_all(datagrams, 0.0) for each in some]
+    assert (replies, subscriber.recorder.spilled[1]) == (["0f01", "0f02"], [b"\x015", b"\x016"])
+
+
 def test_declaration_transaction_is_answered_with_a_result(publisher):
     publisher.feed("b3ee0000")
     sent = publisher.feed("b30600020102022f610607")

@@ -156,6 +156,6 @@ def test_spilling_publishers_resume_when_their_subscriber_is_gone(hub):
 
 
 async def test_datagram_resumes_spilling_publishers_although_no_housekeeping_is_due():
-    core = Mock(wake_at=inf, **{"receive.return_value": [], "outgoing.return_value": []})
+    core = Mock(wake_at=inf, **{"receive_all.return_value": [], "outgoing.return_value": []})
     SocketEngine(ConduitNodeSettings().transport, core).received([(b"acknowledgement", "peer")])
     assert (core.notify_capacity.called, core.housekeep.called) == (True, False)

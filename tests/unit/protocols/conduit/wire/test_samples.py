@@ -9,8 +9,8 @@ from forebay.protocols.conduit.wire.encoder import encode
 from forebay.protocols.conduit.wire.header import S
 from forebay.protocols.conduit.wire.messages import Data, Scout
 from forebay.protocols.conduit.wire.samples import encode_samples, read_samples
-from forebay.protocols.conduit.wire.vle import vle
 
+LONG_MASK = (1 << 28) - 1
 IDS = st.one_of(st.integers(-70, 70), st.integers(-(1 << 63), (1 << 63) - 1))
 NUMBERS = st.one_of(
     st.integers(0, 300), st.integers(0, (1 << 28) - 1), st.sampled_from([127, 128, 16383, 16384, 2097152])
@@ -76,7 +76,7 @@ def test_corrupted_samples_are_decoded_up_to_the_first_error(
     "number", [0, 127, 128, 16383, 16384, (1 << 21) - 1, 1 << 21, (1 << 28) - 1], ids=lambda number: f"number {number}"
 )
 def test_bulk_decoder_reads_sequence_numbers_of_every_length(number: int):
-    (data,) = encode_samples([vle(number)], 300, [bytes(200)])
+    (data,) = encode_samples(number, LONG_MASK, 300, [bytes(200)])
     messages: list = []
     assert read_samples(data * 2, 0, 3, 1 << 28, messages) == 2 * len(data)
     assert messages == [Data(3, True, False, number, 300, None, bytes(200))] * 2
@@ -113,20 +113,24 @@ def test_samples_interleaved_with_other_messages_are_decoded():
 
 
 def test_encode_samples_returns_one_message_per_payload():
-    samples = encode_samples([vle(0), vle(128)], 1, [b"\x015", b""])
-    assert [sample.hex() for sample in samples] == ["470002020135", "4780010200"]
+    samples = encode_samples(127, LONG_MASK, 1, [b"\x015", b""])
+    assert [sample.hex() for sample in samples] == ["477f02020135", "4780010200"]
 
 
 def test_s_flag_in_the_first_byte_requests_an_acknowledgement():
-    sample = bytearray(encode_samples([vle(0)], 1, [b"\x015"])[0])
+    sample = bytearray(encode_samples(0, LONG_MASK, 1, [b"\x015"])[0])
     sample[0] |= S
     assert sample.hex() == "670002020135"
 
 
 def test_unreliable_sample_is_marked_in_its_first_byte():
-    assert encode_samples([vle(0)], ~1, [b"x"], reliable=False) == [bytes.fromhex("0700030178")]
+    assert encode_samples(0, LONG_MASK, ~1, [b"x"], reliable=False) == [bytes.fromhex("0700030178")]
 
 
-def test_encode_samples_requires_one_sequence_number_per_payload():
-    with pytest.raises(ValueError, match="longer"):
-        encode_samples([vle(0)], 1, [b"a", b"b"])
+@pytest.mark.parametrize("bits", [7, 14, 28])
+@pytest.mark.parametrize("first", [0, 127, (1 << 14) - 5, (1 << 21) - 5, (37 << 14) - 130, (5 << 28) - 200])
+@pytest.mark.parametrize("sizes", [[3], [0, 127, 128]], ids=["one size", "mixed sizes"])
+def test_bulk_encoder_numbers_samples_across_length_changes_and_wraparound(bits: int, first: int, sizes: list[int]):
+    mask, payloads = (1 << bits) - 1, [bytes([at % 256]) * sizes[at % len(sizes)] for at in range(300)]
+    samples = [Data(2, True, False, number & mask, 300, None, each) for number, each in enumerate(payloads, first)]
+    assert encode_samples(first, mask, 300, payloads, marker=b"\xb3") == [encoded([each]) for each in samples]

@@ -1,0 +1,97 @@
+"""Reads the datagrams that only continue a stream of reliable samples, without an object for each sample.
+
+Once a message is decoded, the header of the next one is predictable, and comparing costs less than decoding. A run
+ends before the first datagram that holds anything else, which is left to `decoder`.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+from forebay.protocols.conduit.wire.encoder import conduit_marker
+from forebay.protocols.conduit.wire.extension_codec import fragment_marker
+from forebay.protocols.conduit.wire.header import SDATA, R, S
+from forebay.protocols.conduit.wire.vle import MORE, id_to_wire, vle
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from forebay.protocols.conduit.wire.messages import Data
+
+_HEAD = SDATA | R
+_ASKING_HEAD = _HEAD | S
+
+
+class Run(NamedTuple):
+    """The content of consecutive datagrams."""
+
+    datagrams: int
+    payloads: list[bytes]
+    asked: bool
+    """Whether any message requests an acknowledgement."""
+
+
+def read_sample_run(datagrams: Iterable[bytes], previous: Data, mask: int) -> Run:  # noqa: C901 (a loop without calls)
+    """Read the leading datagrams that hold only the samples after `previous`. Numbers wrap at `mask`."""
+    marker, wire_id = conduit_marker(previous.conduit), vle(id_to_wire(previous.rid))
+    payloads: list[bytes] = []
+    count = samples = 0
+    asked = is_asking = False
+    # Of the sequence number, only the first octet changes within a block of 128.
+    octet = block_end = rest_size = 0
+    rest = b""
+    try:
+        for data in datagrams:
+            at, size = len(marker), len(data)
+            if size == at or not data.startswith(marker):
+                break
+            while at < size:
+                if octet == block_end:
+                    number = vle(previous.number + 1 + len(payloads) & mask)
+                    octet, rest = number[0], number[1:] + wire_id
+                    block_end, rest_size = (octet | 0x7F) + 1, len(rest)
+                if data[at] != _HEAD:
+                    if data[at] != _ASKING_HEAD:
+                        break
+                    is_asking = True
+                start = at + 2 + rest_size
+                if data[at + 1] != octet or data[at + 2 : start] != rest:
+                    break
+                length = data[start]
+                if length >= MORE:
+                    start += 1
+                    if not 0 < data[start] < MORE:
+                        break
+                    length += (data[start] << 7) - MORE
+                start += 1
+                at = start + length
+                payloads.append(data[start:at])
+                octet += 1
+            if at != size:
+                break
+            count, samples, asked = count + 1, len(payloads), is_asking
+    except IndexError:
+        pass  # truncated message: the general decoder reports the field
+    del payloads[samples:]
+    return Run(count, payloads, asked)
+
+
+def read_fragment_run(datagrams: Iterable[bytes], base: int, total: int, previous: Data, mask: int) -> Run:
+    """Read the leading datagrams that each hold the next fragment of a sample, of the same size as `previous`."""
+    size = len(previous.payload)
+    markers = conduit_marker(previous.conduit) + fragment_marker(base, total)
+    plain, asking = markers + bytes((_HEAD,)), markers + bytes((_ASKING_HEAD,))
+    tail = vle(id_to_wire(previous.rid)) + vle(size)
+    chunks: list[bytes] = []
+    asked = False
+    for number, data in enumerate(datagrams, previous.number + 1):
+        rest = vle(number & mask) + tail
+        start = len(plain) + len(rest)
+        if len(data) != start + size:
+            break
+        if not data.startswith(plain + rest):
+            if not data.startswith(asking + rest):
+                break
+            asked = True
+        chunks.append(data[start:])
+    return Run(len(chunks), chunks, asked)
