@@ -5,9 +5,12 @@
 The reader, the writer and the relay that drops datagrams are separate processes. Samples have 64 bytes. A rate is
 samples received per second, from the first to the last. SCALE=10 sends ten times as many.
 
-Conduit always has its default settings. `defaults` and `round-trip` are the like-for-like rows: one sample per call,
-and zenoh over TCP, where it is reliable. In `conduit` and `lossy`, conduit writes 400 samples per call, which zenoh's
-Python binding cannot. Zenoh runs over UDP there, where it does not retransmit.
+Conduit always has its default settings. `defaults`, `large` and `round-trip` are the like-for-like rows: one sample per
+call, and zenoh over TCP, where it is reliable. In `large`, samples have 64 KB, and conduit runs over TCP too. CPU times
+are microseconds per sample, of the writer and the reader together.
+
+In `conduit` and `lossy`, conduit writes 400 samples per call, which zenoh's Python binding cannot. Zenoh runs over
+UDP there, where it does not retransmit.
 """
 
 import argparse
@@ -28,6 +31,8 @@ SIDES = ("ours", "rival")
 LOSS = 0.1
 """Fraction of the datagrams that is dropped in each direction."""
 ROUND_TRIPS = 2000 * SCALE
+LARGE_SAMPLES = 2000
+"""Independent of SCALE, because the writer holds them in memory."""
 RESOURCES, PEERS = 1000, 256
 GOAL_RATE = 100_000
 """Samples per second."""
@@ -104,10 +109,13 @@ class Rates:
             self.costs.setdefault(f"{side} {role}", []).append(spent / self._samples * 1e6)
         return float(read["rate"])
 
-    def print_costs(self) -> None:
+    def print_costs(self, row: str) -> None:
         """Print the CPU times, which depend less on the machine's load than rates do."""
-        costs = ", ".join(f"{name} {statistics.median(each):.1f}" for name, each in self.costs.items())
-        print(f"  microseconds of CPU per sample: {costs}", flush=True)
+        medians = {name: statistics.median(each) for name, each in self.costs.items()}
+        costs = ", ".join(f"{name} {median:.1f}" for name, median in medians.items())
+        print(f"  microseconds of CPU per sample: {costs}")
+        ours, rival = (medians[f"{side} writer"] + medians[f"{side} reader"] for side in SIDES)
+        print(f"{row}-cpu-us ours={ours:.1f} rival={rival:.1f} ratio={ours / rival:.2f}", flush=True)
 
 
 async def round_trip(side: str) -> tuple[float, float]:
@@ -135,6 +143,7 @@ class Bench:
             "round-trip": self.round_trip,
             "lossy": self.lossy,
             "conduit": self.conduit,
+            "large": self.large,
             "defaults": self.defaults,
         }
 
@@ -183,7 +192,7 @@ class Bench:
     async def lossy(self) -> None:
         """Print the rates and the lost samples when a tenth of the datagrams is dropped."""
         rates = Rates("lossy", lossy, self.samples // 5)
-        found = await self._compare(rates)
+        found = await self._compare("lossy", rates)
         lost = {side: sum(each) for side, each in rates.lost.items()}
         good = found["ours"] >= GOAL_LOSSY and not lost["ours"]
         print(f"{ratio_line('lossy', found['ours'], found['rival'])} goal={GOAL_LOSSY} {goal_status(good)}")
@@ -191,18 +200,23 @@ class Bench:
 
     async def conduit(self) -> None:
         """Print the rates of a batching conduit without datagram loss."""
-        found = await self._compare(Rates("fast", direct, self.samples))
+        found = await self._compare("conduit", Rates("fast", direct, self.samples))
         print(f"conduit goal={GOAL_RATE} {goal_status(found['ours'] >= GOAL_RATE)}")
         print(ratio_line("conduit", found["ours"], found["rival"]), flush=True)
 
     async def defaults(self) -> None:
         """Print the rates with one sample per call."""
-        found = await self._compare(Rates("defaults", direct, self.samples))
+        found = await self._compare("defaults", Rates("defaults", direct, self.samples))
         print(ratio_line("defaults", found["ours"], found["rival"]), flush=True)
 
-    async def _compare(self, rates: Rates) -> dict[str, float]:
+    async def large(self) -> None:
+        """Print the rates of 64 KB samples over TCP."""
+        found = await self._compare("large", Rates("large", direct, LARGE_SAMPLES))
+        print(ratio_line("large", found["ours"], found["rival"]), flush=True)
+
+    async def _compare(self, row: str, rates: Rates) -> dict[str, float]:
         found = await in_turns({side: partial(rates.rate, side) for side in SIDES}, self.rounds)
-        rates.print_costs()
+        rates.print_costs(row)
         return found
 
 

@@ -2,8 +2,9 @@
 
     python -m bench.conduit_load {ours,rival} {read,write,echo,ask} PORT SAMPLES KIND
 
-All use 127.0.0.1. Samples have 64 bytes and are distinct. Conduit has its default settings. KIND is `defaults`, with
+All use 127.0.0.1. Samples are distinct, and have 64 bytes. Conduit has its default settings. KIND is `defaults`, with
 one sample per call and zenoh over TCP, or `fast` or `lossy`, in which conduit writes batches and zenoh runs over UDP.
+`large` is like `defaults`, but samples have 64 KB, and conduit runs over TCP too.
 """
 
 import asyncio
@@ -23,16 +24,22 @@ from bench.programs import REPORT_TIMEOUT, report, report_latency, wait_for_resu
 from support.common.eventually import eventually
 
 SAMPLE_BYTES = 64
+LARGE_SAMPLE_BYTES = 64_000
+ONE_PER_CALL = ("defaults", "large")
 BATCH = 400
 RATE, REQUEST_URI, REPLY_URI = "/bench/rate", "/bench/asked", "/bench/answered"
 IDLE_TIMEOUT = 3.0
 """Seconds without a sample after which a reader stops."""
 
 
-def samples(first: int, count: int) -> list[bytes]:
+def samples(first: int, count: int, size: int = SAMPLE_BYTES) -> list[bytes]:
     """Return `count` distinct samples."""
-    rest = bytes(SAMPLE_BYTES - 4)
+    rest = bytes(size - 4)
     return [number.to_bytes(4, "big") + rest for number in range(first, first + count)]
+
+
+def sample_bytes(kind: str) -> int:
+    return LARGE_SAMPLE_BYTES if kind == "large" else SAMPLE_BYTES
 
 
 class ReceivedSamples:
@@ -74,10 +81,10 @@ class ReceivedSamples:
 
 
 @asynccontextmanager
-async def node(port: int = 0, peers: tuple[str, ...] = ()) -> AsyncIterator[Any]:
+async def node(port: int = 0, peers: tuple[str, ...] = (), streams: str | None = None) -> AsyncIterator[Any]:
     from forebay.client.conduit import ConduitNodeSettings, Node
 
-    async with Node(ConduitNodeSettings(listen=f"udp/127.0.0.1:{port}", peers=peers)) as local_node:
+    async with Node(ConduitNodeSettings(listen=f"udp/127.0.0.1:{port}", peers=peers, streams=streams)) as local_node:
         yield local_node
 
 
@@ -90,7 +97,7 @@ async def wait_for_subscribers(local_node: Any, publisher: Any, peers: int = 1) 
 
 async def ours_read(port: int, count: int, kind: str) -> None:
     progress = ReceivedSamples(count, kind)
-    async with node(port) as local_node:
+    async with node(port, streams=f"tcp/127.0.0.1:{port}" if kind == "large" else None) as local_node:
         subscription = local_node.subscribe(RATE)
         report(ready=True)
         ending = asyncio.get_running_loop().create_task(close_when_idle(progress, subscription))
@@ -110,9 +117,10 @@ async def close_when_idle(progress: ReceivedSamples, subscription: Any) -> None:
 
 
 async def ours_write(port: int, count: int, kind: str) -> None:
-    size = 1 if kind == "defaults" else BATCH
-    batches = [samples(first, size) for first in range(0, count, size)]
-    async with node(peers=(f"udp/127.0.0.1:{port}",)) as local_node:
+    size = 1 if kind in ONE_PER_CALL else BATCH
+    batches = [samples(first, size, sample_bytes(kind)) for first in range(0, count, size)]
+    transport = "tcp" if kind == "large" else "udp"
+    async with node(peers=(f"{transport}/127.0.0.1:{port}",)) as local_node:
         publisher = local_node.publisher(RATE)
         await wait_for_subscribers(local_node, publisher)
         report(ready=True)
@@ -163,7 +171,7 @@ def rival_session(**endpoints: str) -> Any:
 
 
 def rival_endpoint(port: int, kind: str) -> str:
-    return f"{'tcp' if kind == 'defaults' else 'udp'}/127.0.0.1:{port}"
+    return f"{'tcp' if kind in ONE_PER_CALL else 'udp'}/127.0.0.1:{port}"
 
 
 def rival_listening(port: int, kind: str) -> Any:
@@ -205,7 +213,7 @@ async def rival_read(port: int, count: int, kind: str) -> None:
 
 
 async def rival_write(port: int, count: int, kind: str) -> None:
-    written = samples(0, count)
+    written = samples(0, count, sample_bytes(kind))
     with rival_connected(port, kind) as session:
         publisher = rival_publisher(session, RATE)
         await matching(publisher)
