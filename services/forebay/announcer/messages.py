@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from ipaddress import ip_address
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
@@ -15,7 +14,7 @@ from forebay.pb.announcer.v1 import announcer_pb2 as pb
 if TYPE_CHECKING:
     from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
     from forebay.announcer.forwarding.status import ForwarderStatus, QueueStatus, ScheduledJob
-    from forebay.announcer.swarms.swarm_stats import PeerInfo, SwarmStats
+    from forebay.announcer.swarms.swarm_stats import SwarmStats
 
 ID_BYTES = 20
 """Length of an info hash and of a peer id."""
@@ -41,17 +40,18 @@ def read_announce(request: pb.ClientAnnounce, caller: bytes) -> Announce:
         address = packed(request.ip) if request.ip else caller
     except ValueError:
         raise RequestError(f"invalid ip {request.ip!a}: must be an IPv4 or IPv6 address") from None
+    # Keyword arguments would double the cost of this call.
     return Announce(
-        info_hash=request.info_hash,
-        peer_id=request.peer_id,
-        port=request.port,
-        uploaded=request.uploaded,
-        downloaded=request.downloaded,
-        left=request.left if request.HasField("left") else None,
-        event=_EVENTS[request.event],
-        numwant=request.numwant if request.HasField("numwant") else None,
-        key=request.key,
-        address=address,
+        request.info_hash,
+        request.peer_id,
+        request.port,
+        request.uploaded,
+        request.downloaded,
+        request.left if request.HasField("left") else None,
+        _EVENTS[request.event],
+        request.numwant if request.HasField("numwant") else None,
+        request.key,
+        address,
     )
 
 
@@ -66,12 +66,6 @@ def _check(request: pb.ClientAnnounce) -> None:
         raise RequestError(f"unknown event {request.event}")
     if request.port > 65535 or (request.port == 0 and request.event != pb.EVENT_STOPPED):
         raise RequestError(f"invalid port {request.port}: must be between 1 and 65535")
-
-
-def peer(peer_info: PeerInfo) -> pb.Peer:
-    """Convert a peer to its message."""
-    address, port = peer_info.endpoint[:-2], peer_info.endpoint[-2:]
-    return pb.Peer(ip=str(ip_address(address)), port=int.from_bytes(port), peer_id=peer_info.peer_id)
 
 
 def swarm(info_hash: bytes, stats: SwarmStats) -> pb.Swarm:

@@ -5,8 +5,8 @@ import pytest
 from forebay.announcer.announce import Announce, Event
 from forebay.announcer.errors import RequestError
 from forebay.announcer.forwarding.outcome import FailureCause, UpstreamResponse
-from forebay.announcer.messages import forwarder, paused, peer, queue, read_announce, swarm, tracker_origin
-from forebay.announcer.swarms.swarm_stats import PeerInfo, SwarmStats
+from forebay.announcer.messages import forwarder, paused, queue, read_announce, swarm, tracker_origin
+from forebay.announcer.swarms.swarm_stats import SwarmStats
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from support.announcer.dispatcher_harness import DispatcherHarness, failure, padded_id, spec
 
@@ -61,13 +61,6 @@ def test_port_zero_is_valid_only_with_a_stopped_event():
 def test_invalid_grpc_announce_error_names_the_field(fields, problem):
     with pytest.raises(RequestError, match=problem):
         read_announce(client_announce(**fields), CALLER)
-
-
-def test_ipv4_and_ipv6_peers_convert_to_protobuf():
-    assert peer(PeerInfo(CALLER + b"\x1a\xe1", padded_id("p"))) == pb.Peer(
-        ip="192.0.2.1", port=6881, peer_id=padded_id("p")
-    )
-    assert peer(PeerInfo(bytes(15) + b"\x01\x00\x09", b"")) == pb.Peer(ip="::1", port=9)
 
 
 def test_swarm_message_carries_the_info_hash_and_counts():

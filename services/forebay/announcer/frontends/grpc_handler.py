@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 
 from forebay.announcer.errors import RefusedError, RequestError
 from forebay.announcer.frontends.announce_handler import RequestCounters
-from forebay.announcer.messages import peer, read_announce
+from forebay.announcer.messages import read_announce
+from forebay.announcer.wire.peer_messages import encode_peers
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 
 if TYPE_CHECKING:
@@ -52,11 +53,12 @@ class GrpcHandler:
 
     def _respond(self, announce: Announce, swarm: Swarm, index: int, settings: AnnounceSettings) -> pb.AnnounceAnswer:
         complete, incomplete = swarm.sizes()
-        return pb.AnnounceAnswer(
+        answer = pb.AnnounceAnswer(
             interval=settings.interval,
             min_interval=settings.min_interval,
             complete=complete,
             incomplete=incomplete,
             downloaded=swarm.downloaded,
-            peers=map(peer, self._handler.peer_infos(announce, swarm, index)),
         )
+        answer.MergeFromString(encode_peers(self._handler.peer_infos(announce, swarm, index)))
+        return answer

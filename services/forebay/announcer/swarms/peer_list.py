@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING
 
 from forebay.announcer.swarms.record import PeerRecords
 from forebay.announcer.swarms.sampling import draw
-from forebay.announcer.swarms.swarm_stats import PeerInfo
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from forebay.announcer.swarms.sampling import Random
+    from forebay.announcer.swarms.swarm_stats import PeerInfo
 
 PEER_ID = 20
 """Bytes of a peer id."""
@@ -200,11 +200,13 @@ class PeerList:
     def peer_infos(self, count: int, index: int, seeder: bool, random: Random) -> list[PeerInfo]:
         """Select peers like `compact`, but include their peer ids."""
         spans = draw(self.seeders if seeder else 0, len(self._clients), index, count, random)
-        return [
-            PeerInfo(self._endpoint(index), self._clients[index][:PEER_ID])
-            for start, stop in spans
-            for index in range(start, stop)
-        ]
+        width = self._width
+        found: list[PeerInfo] = []
+        for start, stop in spans:
+            packed = bytes(self._endpoints[start * width : stop * width])
+            clients = zip(range(0, len(packed), width), self._clients[start:stop], strict=True)
+            found += [(packed[at : at + width], client[:PEER_ID]) for at, client in clients]
+        return found
 
     def peer_records(self) -> PeerRecords:
         """Return a copy of all peers."""

@@ -8,12 +8,13 @@ from forebay.announcer.announce import COMPLETED, PAUSED
 from forebay.announcer.swarms.dual_stack import DualStackClients
 from forebay.announcer.swarms.peer_list import PORT, PeerCounter, PeerList
 from forebay.announcer.swarms.record import EMPTY, SwarmRecord
-from forebay.announcer.swarms.swarm_stats import PeerInfo, SwarmStats
+from forebay.announcer.swarms.swarm_stats import SwarmStats
 from forebay.announcer.swarms.upstream_peer_cache import UpstreamPeerCache
 
 if TYPE_CHECKING:
     from forebay.announcer.announce import Announce
     from forebay.announcer.swarms.sampling import Random
+    from forebay.announcer.swarms.swarm_stats import PeerInfo
     from forebay.announcer.swarms.upstream_peer_cache import CacheGeneration
 
 V4, V6 = 4, 16
@@ -187,6 +188,17 @@ class Swarm:
         width = family + PORT
         return packed + self._upstream.draw(width, count - len(packed) // width, random)
 
+    def fill_up(
+        self, family: int, own: bytes, client: bytes, seeder: bool, count: int, random: Random
+    ) -> tuple[bytes, bytes]:
+        """Add the other family to a client's compact peers, up to `count` in all. Returns IPv4 and IPv6 peers."""
+        twins = self._v6 if family == V4 else self._v4
+        others = b""
+        if (twins is not None or self._upstream is not None) and (room := count - len(own) // (family + PORT)):
+            index = -1 if twins is None else twins.index_of(client)
+            others = self.compact(V6 if family == V4 else V4, index, seeder, room, random)
+        return (own, others) if family == V4 else (others, own)
+
     def peer_infos(self, family: int, index: int, seeder: bool, count: int, random: Random) -> list[PeerInfo]:
         """Select peers like `compact`, but include their peer ids."""
         peers = self._family(family)
@@ -194,7 +206,7 @@ class Swarm:
         if self._upstream is not None:
             width = family + PORT
             packed = self._upstream.draw(width, count - len(found), random)
-            found += [PeerInfo(packed[at : at + width], b"") for at in range(0, len(packed), width)]
+            found += [(packed[at : at + width], b"") for at in range(0, len(packed), width)]
         return found
 
     def _family(self, family: int) -> PeerList | None:

@@ -16,14 +16,11 @@ class SwarmStats(NamedTuple):
     """Leechers, excluding partial seeds (BEP 21)."""
 
 
-class PeerInfo(NamedTuple):
-    """A peer's endpoint and id, for non-compact responses."""
+PeerInfo = tuple[bytes, bytes]
+"""A peer's endpoint (a 4- or 16-byte address, then a 2-byte port) and its id, which is empty for an upstream peer.
 
-    endpoint: bytes
-    """A 4- or 16-byte address followed by a 2-byte port."""
-    peer_id: bytes
-    """20 bytes, or empty for a peer learned from an upstream tracker."""
-
+It is a plain tuple, because a named one takes several times as long to create.
+"""
 
 EMPTY_STATS = SwarmStats(0, 0, 0, 0)
 """Statistics of an unknown torrent."""

@@ -44,11 +44,12 @@ class AnnounceEncoder:
 
 
 def _dictionary(peer_info: PeerInfo, peer_ids: bool) -> dict[bytes, Encodable]:
-    address, port = peer_info.endpoint[:-2], peer_info.endpoint[-2:]
+    endpoint, peer_id = peer_info
+    address, port = endpoint[:-2], endpoint[-2:]
     ip = inet_ntop(AF_INET if len(address) == 4 else AF_INET6, address)
     peer: dict[bytes, Encodable] = {b"ip": ip.encode(), b"port": int.from_bytes(port)}
-    if peer_ids and peer_info.peer_id:
-        peer[b"peer id"] = peer_info.peer_id
+    if peer_ids and peer_id:
+        peer[b"peer id"] = peer_id
     return peer
 
 

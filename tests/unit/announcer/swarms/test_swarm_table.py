@@ -2,7 +2,7 @@ import pytest
 
 from forebay.announcer.announce import Event
 from forebay.announcer.errors import TableFullError
-from forebay.announcer.swarms.swarm_stats import EMPTY_STATS, PeerInfo, SwarmStats
+from forebay.announcer.swarms.swarm_stats import EMPTY_STATS, SwarmStats
 from forebay.announcer.swarms.swarm_table import CALLS_PER_SCAN, EXPIRY_BATCH
 from forebay.announcer.swarms.upstream_peer_cache import CacheGeneration
 from support.announcer.swarms import NOW, V4, V6, announce, endpoint, padded_id, split, swarm_table
@@ -149,8 +149,8 @@ def test_peer_infos_contain_peer_ids_but_not_keys(table):
     table.add_upstream_peers(HASH, CacheGeneration(peers=endpoint(9)), NOW)
     swarm, slot = table.announce(announce(2), NOW)
     assert swarm.peer_infos(V4, slot, False, 10, table.random) == [
-        PeerInfo(endpoint(1), padded_id("peer-1")),
-        PeerInfo(endpoint(9), b""),
+        (endpoint(1), padded_id("peer-1")),
+        (endpoint(9), b""),
     ]
 
 

@@ -137,9 +137,9 @@ class TableMachine(RuleBasedStateMachine):
                 model = self.models[torrent, family]
                 listed = swarm.peer_infos(family, -1, False, 1000, self.table.random)
                 upstream = self.upstream[torrent] if family == V4 else set()
-                assert {each.endpoint for each in listed if each.peer_id} == model.peers.keys()
-                assert all(model.peers[each.endpoint][0][:20] == each.peer_id for each in listed if each.peer_id)
-                assert sorted(each.endpoint for each in listed if not each.peer_id) == sorted(upstream)
+                assert {each for each, peer_id in listed if peer_id} == model.peers.keys()
+                assert all(model.peers[each][0][:20] == peer_id for each, peer_id in listed if peer_id)
+                assert sorted(each for each, peer_id in listed if not peer_id) == sorted(upstream)
 
     @rule(torrent=TORRENTS, family=FAMILIES, count=st.integers(0, 12), seeder=st.booleans(), data=st.data())
     def requests_peers(self, torrent, family, count, seeder, data):

@@ -1,6 +1,6 @@
 import pytest
 
-from forebay.announcer.swarms.swarm_stats import PeerInfo, SwarmStats
+from forebay.announcer.swarms.swarm_stats import SwarmStats
 from forebay.announcer.wire.bencode import decode, encode
 from forebay.announcer.wire.tracker_response import AnnounceEncoder, failure_response, scrape_response
 
@@ -33,7 +33,7 @@ def test_response_includes_a_configured_tracker_id():
 
 @pytest.mark.parametrize("peer_ids", [True, False])
 def test_non_compact_response_has_a_dictionary_per_peer(peer_ids):
-    candidates = [PeerInfo(V4 + b"\x1a\xe1", b"i" * 20), PeerInfo(V6 + b"\x00\x50", b"")]
+    candidates = [(V4 + b"\x1a\xe1", b"i" * 20), (V6 + b"\x00\x50", b"")]
     response = decode_canonical(ENCODER.dictionaries((1, 2, 3), V4, candidates, peer_ids=peer_ids))
     first = {b"ip": b"192.0.2.1", b"port": 6881} | ({b"peer id": b"i" * 20} if peer_ids else {})
     assert response[b"peers"] == [first, {b"ip": b"2001:db8::1", b"port": 80}]
