@@ -39,6 +39,10 @@ CASES = {
     "headers": (8000, lambda n: read_headers(b"\r\nConnection: " + b" ," * (n // 2))),
     "forwarded for": (300, lambda n: PROXIES.client(ADDRESS, b"10.0.0.1," * n)),
     "parameters": (2000, lambda n: http_query.read_announce(b"&" * n, ADDRESS)),
+    "refresh": (
+        2000,
+        lambda n: http_query.read_refresh(b"&" * n + b"info_hash=&peer_id=" + b"&&key=" * n + b"&event"),
+    ),
     "escapes": (8000, lambda n: http_query.read_announce(b"info_hash=" + b"%= " * n, ADDRESS)),
     "scrape": (800, lambda n: http_query.read_scrape(b"info_hash=&" * n)),
     "udp options": (2000, lambda n: udp_packet.read_announce(bytes(96) + b"\1\1" + b"\1\2\0" * n, ADDRESS)),

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import socket
 import sys
-from contextlib import suppress
 from typing import TYPE_CHECKING
 
 import structlog
@@ -19,8 +18,9 @@ READ_BYTES = 64 * 1024
 
 log = structlog.stdlib.get_logger(__name__)
 
-MSG_MORE = getattr(socket, "MSG_MORE", 0)
-MSG_DONTWAIT = socket.MSG_DONTWAIT if sys.platform == "linux" else 0
+# Plain integers, because combining enum members costs as much as a system call.
+MSG_MORE = int(getattr(socket, "MSG_MORE", 0))
+MSG_DONTWAIT = int(socket.MSG_DONTWAIT) if sys.platform == "linux" else 0
 """Saves the system call that makes a socket non-blocking. macOS has the flag too, but ignores it when sending."""
 
 
@@ -131,13 +131,16 @@ class HttpConnection:
         self._protocol.should_close = True
         if not self.unsent:
             # This pushes the last response out. Closing alone would discard it if the client has sent more.
-            with suppress(OSError):
+            try:  # noqa: SIM105 `suppress` would add three calls to every announce
                 self._socket.shutdown(socket.SHUT_WR)
+            except OSError:
+                pass
             self.abort()
 
     def abort(self) -> None:
         """Close the connection immediately."""
-        self._set_reading(False)
-        self._take_unsent()
+        if self.is_reading or self.unsent:
+            self._set_reading(False)
+            self._take_unsent()
         self._connections.discard(self)
         self._socket.close()

@@ -8,9 +8,9 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING
 
 from forebay.announcer.errors import RefusedError, RequestError
-from forebay.announcer.frontends.announce_handler import BOTH_FAMILIES, RequestCounters
+from forebay.announcer.frontends.announce_handler import RequestCounters
 from forebay.announcer.frontends.http_response import Page
-from forebay.announcer.wire.http_query import read_announce, read_scrape, stated_address
+from forebay.announcer.wire.http_query import read_announce, read_refresh, read_scrape, stated_address
 from forebay.announcer.wire.tracker_response import AnnounceEncoder, failure_response, scrape_response
 
 if TYPE_CHECKING:
@@ -39,13 +39,41 @@ class HttpHandler:
         try:
             if (trusted := self._handler.trusted_clients) and b"ip=" in query and trusted.trusts(address):
                 address = stated_address(query) or address
-            response = self._handler.handle(read_announce(query, address), now, self._respond)
+            response: bytes | asyncio.Future[bytes] | None = self._refresh(query, address, now)
+            if response is None:
+                response = self._handler.handle(read_announce(query, address), now, self._respond)
         except RequestError as error:
             return self._fail(str(error))
         except RefusedError as error:
             return self._fail(str(error), error.retry_after)
         self.counters.announces += 1
         return response
+
+    def _refresh(self, query: bytes, address: bytes, now: float) -> bytes | None:
+        """Answer an announce that only repeats the client's last one. For any other, do nothing and return None.
+
+        Most announces are of this kind. The results are those of `AnnounceHandler.handle`, with fewer calls.
+        """
+        handler, settings = self._handler, self._settings
+        if settings is not handler.settings or (fields := read_refresh(query)) is None:
+            return None
+        info_hash, port, client, seeder, count = fields
+        if (
+            (swarm := handler.table.get(info_hash)) is None
+            or not handler.access.permits(info_hash)
+            or handler.is_due(info_hash, now)
+            or (handler.forwarders and handler.expects_first_response(info_hash, swarm, now))
+        ):
+            return None
+        if count is None:
+            count = settings.numwant
+        elif count > settings.max_numwant:
+            count = settings.max_numwant
+        if (found := swarm.refresh(address + port, client, seeder, count, now, handler.table.random)) is None:
+            return None
+        complete, incomplete, own = found
+        peers, peers6 = swarm.fill_up(len(address), own, client, seeder, count, handler.table.random)
+        return self._encoder.compact((complete, swarm.downloaded, incomplete), address, peers, peers6)
 
     async def _announce_later(self, query: bytes, address: bytes, now: float) -> bytes:
         now += await self._handler.backpressure.wait()
@@ -83,11 +111,7 @@ class HttpHandler:
             handler.table.random,
         )
         own = swarm.compact(family, index, seeder, count, random)
-        count -= len(own) // (family + 2)
-        others = (
-            swarm.compact(BOTH_FAMILIES - family, swarm.twin_index(announce), seeder, count, random) if count else b""
-        )
-        peers, peers6 = (own, others) if family == 4 else (others, own)
+        peers, peers6 = swarm.fill_up(family, own, announce.peer_id + announce.key, seeder, count, random)
         complete, incomplete = swarm.sizes()
         return self._encoder.compact((complete, swarm.downloaded, incomplete), announce.address, peers, peers6)
 

@@ -39,6 +39,22 @@ class HttpLimits:
     """Seconds without a complete request after which a connection is closed."""
 
 
+class _Listener(socket.socket):
+    """Accepts connections as plain `SocketType` objects.
+
+    `socket.accept` builds two enum members and a Python wrapper for each, which takes as long as parsing its announce.
+    """
+
+    def __init__(self, listener: socket.socket) -> None:
+        super().__init__(fileno=listener.detach())
+        self._kind = int(self.family), int(self.type), self.proto
+
+    def accept(self) -> tuple[Any, Any]:
+        descriptor, peer = self._accept()  # type: ignore[attr-defined]
+        family, kind, protocol = self._kind
+        return socket.SocketType(family, kind, protocol, descriptor), peer
+
+
 class HttpServer:
     """Listens for HTTP clients and closes idle connections."""
 
@@ -65,7 +81,7 @@ class HttpServer:
             listeners.append(other)
         for listener in listeners:
             _defer_accept(listener)
-        self._acceptor = Acceptor(listeners, self._accept, self._refusals.record)
+        self._acceptor = Acceptor([_Listener(each) for each in listeners], self._accept, self._refusals.record)
         self._reaper = asyncio.create_task(self._close_idle())
         return self._acceptor.port
 

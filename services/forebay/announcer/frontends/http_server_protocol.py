@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from forebay.announcer.frontends.proxies import TrustedProxies
 
 _END = b"\r\n\r\n"
-_LINE_FEED = ord("\n")
+_LINE_FEED, _RETURN = b"\n\r"
 """Searching bytes for an integer is several times as fast as for other bytes."""
 MAX_HEAD_BYTES = 8192
 """Maximum size of the request line and headers."""
@@ -32,9 +32,7 @@ class HttpServerProtocol:
     """Turns received bytes into response bytes. Requests may be fragmented or pipelined."""
 
     __slots__ = (
-        "_address",
         "_buffer",
-        "_cached_lines",
         "_handler",
         "_headers",
         "_proxies",
@@ -51,15 +49,13 @@ class HttpServerProtocol:
         """The body of a response that waits for upstream peers. Call `resume` when it is done."""
         self._handler = handler
         self._source = source
-        self.trust(proxies)
-        self._headers = read_headers(b"")
+        self._proxies = proxies
+        self._headers = _NO_HEADERS
         self._buffer = b""
 
     def trust(self, proxies: TrustedProxies) -> None:
         """Set the proxies whose X-Forwarded-For counts, from the next request on."""
-        self._proxies = proxies if proxies.trusts(self._source) else None
-        self._address = self._source
-        self._cached_lines = b" "
+        self._proxies = proxies
 
     def receive(self, data: bytes, now: float) -> bytes:
         """Consume data, and return the responses to all requests that it completes."""
@@ -92,15 +88,16 @@ class HttpServerProtocol:
 
     def _respond(self, head: bytes, now: float) -> bytes:
         target, lines = split_head(head)
-        # A client normally repeats the same headers in every request, so they are parsed only when they change.
-        if lines != self._cached_lines or len(head) > MAX_HEAD_BYTES or _LINE_FEED in target:
+        self._headers = headers = read_headers(lines) if len(head) <= MAX_HEAD_BYTES else _NO_HEADERS
+        if not headers.is_valid or not target or _LINE_FEED in target or _RETURN in target:
+            return self._reject(head_error(head))
+        address = self._source
+        if headers.forwarded and self._proxies.trusts(address):
             try:
-                status = self._read(head, lines)
+                address = self._proxies.client(address, headers.forwarded)
             except RequestError as error:
                 return self._reject(HTTPStatus.OK, failure_response(str(error)))
-            if status is not None:
-                return self._reject(status)
-        page = self._page(target, now)
+        page = self._page(target, address, now)
         if isinstance(page, (bytes, Page)):
             return self._response(page)
         self.deferred = page
@@ -113,23 +110,10 @@ class HttpServerProtocol:
         self.should_close = True
         return response(page, CLOSE)
 
-    def _read(self, head: bytes, lines: bytes) -> HTTPStatus | None:
-        """Validate and cache a request head. Returns an error status, if any. Raises `RequestError`."""
-        if (status := head_error(head)) is not None:
-            return status
-        headers = read_headers(lines)
-        if headers.body:
-            return HTTPStatus.BAD_REQUEST
-        if self._proxies is not None:
-            forwarded = headers.forwarded
-            self._address = self._proxies.client(self._source, forwarded) if forwarded else self._source
-        self._cached_lines, self._headers = lines, headers
-        return None
-
-    def _page(self, target: bytes, now: float) -> Page | bytes | asyncio.Future[bytes]:
+    def _page(self, target: bytes, address: bytes, now: float) -> Page | bytes | asyncio.Future[bytes]:
         path, _, query = target.partition(b"?")
         if path == b"/announce" or _is_announce(path, query):
-            return self._handler.announce(query, self._address, now)
+            return self._handler.announce(query, address, now)
         if path.lstrip(b"/").startswith(b"scrape"):
             return self._handler.scrape(query)
         return self._handler.get_page(path, query)
@@ -153,10 +137,13 @@ class RequestHeaders(NamedTuple):
     """Whether the connection stays open after the response."""
     explicit: bool
     """Whether the client sent `Connection: keep-alive`, as HTTP/1.0 requires, and expects it in the response."""
-    body: bool
-    """Whether a body follows."""
+    is_valid: bool
+    """Whether the version is supported and no body follows."""
     forwarded: bytes
     """All X-Forwarded-For values, joined by commas."""
+
+
+_NO_HEADERS = RequestHeaders(keep_alive=False, explicit=False, is_valid=False, forwarded=b"")
 
 
 def split_head(head: bytes) -> tuple[bytes, bytes]:
@@ -165,8 +152,8 @@ def split_head(head: bytes) -> tuple[bytes, bytes]:
     return (head[len(_METHOD) : at], head[at:]) if at > 0 and head.startswith(_METHOD) else (b"", b"")
 
 
-def head_error(head: bytes) -> HTTPStatus | None:
-    """Return the error status for an invalid request head, or None."""
+def head_error(head: bytes) -> HTTPStatus:
+    """Return the error status for an invalid request head."""
     line = head.partition(b"\r\n")[0]
     if len(head) > MAX_HEAD_BYTES:
         return HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE
@@ -174,7 +161,7 @@ def head_error(head: bytes) -> HTTPStatus | None:
         return HTTPStatus.BAD_REQUEST
     if not line.endswith(_VERSIONS):
         return HTTPStatus.HTTP_VERSION_NOT_SUPPORTED
-    return None if line.startswith(_METHOD) else HTTPStatus.METHOD_NOT_ALLOWED
+    return HTTPStatus.BAD_REQUEST if line.startswith(_METHOD) else HTTPStatus.METHOD_NOT_ALLOWED
 
 
 @lru_cache(256)
@@ -200,4 +187,4 @@ def read_headers(data: bytes) -> RequestHeaders:
                 body = True
     explicit = b"keep-alive" in tokens
     keep_alive = b"close" not in tokens and (explicit or version == _VERSIONS[0])
-    return RequestHeaders(keep_alive, explicit, body, b",".join(forwarded))
+    return RequestHeaders(keep_alive, explicit, version in _VERSIONS and not body, b",".join(forwarded))

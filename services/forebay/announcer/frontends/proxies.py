@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from ipaddress import IPv4Network, IPv6Network, ip_address
 from typing import TYPE_CHECKING
 
 from forebay.announcer.errors import RequestError
@@ -10,6 +9,7 @@ from forebay.announcer.wire.addresses import packed
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
+    from ipaddress import IPv4Network, IPv6Network
 
     Network = IPv4Network | IPv6Network
 
@@ -21,14 +21,14 @@ class TrustedNetworks:
     """Networks from which a stated address is believed."""
 
     def __init__(self, networks: Iterable[Network] = ()) -> None:
-        self._networks = tuple(networks)
+        self._ranges = [(each.network_address.packed, each.broadcast_address.packed) for each in networks]
 
     def trusts(self, address: bytes) -> bool:
         """Return whether a packed address belongs to one of the networks."""
-        if not self._networks:
-            return False
-        source = ip_address(address)
-        return any(source in network for network in self._networks)
+        for first, last in self._ranges:  # noqa: SIM110 a generator would cost more, on every connection
+            if first <= address <= last and len(address) == len(first):
+                return True
+        return False
 
 
 class TrustedProxies(TrustedNetworks):

@@ -100,6 +100,8 @@ class UpstreamPeerCache:
         packed = (
             self._current.peers + self._previous.peers if width == 6 else self._current.peers6 + self._previous.peers6
         )
+        if not packed or not count:
+            return b""
         spans = draw(0, len(packed) // width, -1, count, random)
         return b"".join([packed[start * width : stop * width] for start, stop in spans])
 

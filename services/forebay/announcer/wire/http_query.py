@@ -4,6 +4,7 @@ Unused parameters are ignored. `ip` is read only for trusted clients, because a 
 direct a swarm at a victim.
 """
 
+import re
 from binascii import a2b_hex, a2b_qp
 from functools import lru_cache
 
@@ -20,6 +21,14 @@ UNKNOWN_LEFT = 2**64 - 1
 _EVENTS = {event.value.encode(): event for event in Event}
 _PERCENT, _EQUALS, _LINE_FEED, _RETURN = b"%=\n\r"
 """Searching bytes for an integer is several times as fast as for other bytes."""
+_OTHER = rb"(?!(?:info_hash|peer_id|port|left|key|numwant|compact|event|forebay_via)\b)[^&]*+"
+"""A parameter that has no effect on a refresh."""
+_REFRESH = re.compile(
+    rb"(?:%b&)*info_hash=([^&]*+)&peer_id=([^&]*+)"
+    rb"(?:&(?:port=([0-9]{1,5}+)|left=(0|[1-9][0-9]*+)|key=([^&]*+)|numwant=([0-9]{1,9}+)|compact=1|%b))*"
+    % (_OTHER, _OTHER)
+)
+"""Each parameter matches at most one alternative, so a mismatch takes linear time."""
 
 
 def parameters(query: bytes) -> dict[bytes, bytes]:
@@ -98,6 +107,24 @@ def read_announce(query: bytes, address: bytes) -> Announce:
         field(b"no_peer_id") == b"1",
         _via(fields[b"forebay_via"]) if b"forebay_via" in fields else b"",
     )
+
+
+def read_refresh(query: bytes) -> tuple[bytes, bytes, bytes, bool, int | None] | None:
+    """Parse a well-formed announce that has no event and asks for compact peers. For any other, return None.
+
+    The result is what `Swarm.refresh` needs: the info hash, the packed port, the peer id with the key, whether the
+    client is a seeder, and `numwant`.
+    """
+    if (match := _REFRESH.fullmatch(query)) is None:
+        return None
+    info_hash, peer_id, port, left, key, numwant = match.groups(b"")
+    try:
+        info_hash, peer_id, port = _decoded_hash(info_hash), percent_decode(peer_id), int(port).to_bytes(2)
+    except (ValueError, OverflowError):
+        return None
+    if len(peer_id) != 20:
+        return None
+    return info_hash, port, peer_id + _key(key), left == b"0", int(numwant) if numwant else None
 
 
 def stated_address(query: bytes) -> bytes:

@@ -1,16 +1,18 @@
 import asyncio
 import errno
 import socket
+from contextlib import ExitStack
 
 import pytest
 
-from forebay.announcer.frontends import http_connection
+from forebay.announcer.frontends import http_connection, http_server
 from forebay.announcer.frontends.http_connection import READ_BYTES
 from forebay.announcer.frontends.http_server import HttpLimits, HttpServer
 from forebay.announcer.frontends.proxies import TrustedProxies
 from forebay.announcer.wire.bencode import decode
 from forebay.runtime import Address, AddressError
 from forebay.runtime.grpc.refusals import Refusals
+from forebay.runtime.network.acceptor import BATCH
 from support.announcer.swarms import NOW, announce, split
 from support.common.eventually import eventually
 from support.common.http_client import parse
@@ -101,6 +103,47 @@ async def test_last_response_reaches_the_client_despite_unread_input(http):
         assert parse(await asyncio.to_thread(client.recv, 4096))[0].status == 200
 
 
+class NarrowSocket(socket.socket):
+    """Fakes a send buffer that takes few bytes at a time."""
+
+    def send(self, data, flags):
+        return super().send(data[:50], flags)
+
+
+async def test_last_response_arrives_whole_after_partial_sends(connect, monkeypatch):
+    data = request(1, head="Connection: close\r\n")
+    whole = await (await connect()).exchange(data)
+
+    def accept_narrow(listener):
+        accepted, peer = socket.socket.accept(listener)
+        return NarrowSocket(fileno=accepted.detach()), peer
+
+    monkeypatch.setattr(http_server._Listener, "accept", accept_narrow)
+    client = await connect()
+    assert await client.exchange(data) == whole
+    assert await client.is_closed()
+
+
+async def test_repeated_announce_that_arrives_in_pieces_is_answered_alike(http, connect):
+    data = request(1, head="Connection: close\r\n")
+    whole = await (await connect()).exchange(data)
+    client = await connect()
+    client.writer.write(data[:-3])
+    await eventually(lambda: http.connections)
+    assert await client.exchange(data[-3:]) == whole
+
+
+async def test_flood_of_connections_lets_other_tasks_run(http):
+    flood, counters = 3 * BATCH, http.handler.counters
+    with ExitStack() as stack:
+        for _ in range(flood):
+            client = stack.enter_context(socket.create_connection(("127.0.0.1", http.port)))
+            client.sendall(request(1, head="Connection: close\r\n"))
+        while (before := counters.announces) + counters.ignored < flood:
+            await asyncio.sleep(0)
+            assert counters.announces - before <= BATCH
+
+
 async def test_internal_error_closes_only_the_affected_connection(http, connect, announce_handler, monkeypatch):
     failing, other = await connect(), await connect()
     with monkeypatch.context() as patch:
@@ -112,14 +155,14 @@ async def test_internal_error_closes_only_the_affected_connection(http, connect,
 
 
 async def test_accepting_resumes_after_the_file_descriptors_ran_out(connect, monkeypatch):
-    errors, accept = [OSError(errno.EMFILE, "Too many open files")], socket.socket.accept
+    errors, accept = [OSError(errno.EMFILE, "Too many open files")], http_server._Listener.accept
 
     def fake_accept(listener):
         if errors:
             raise errors.pop()
         return accept(listener)
 
-    monkeypatch.setattr(socket.socket, "accept", fake_accept)
+    monkeypatch.setattr(http_server._Listener, "accept", fake_accept)
     assert (await (await connect()).exchange(request(1))).status == 200
     assert not errors
 
