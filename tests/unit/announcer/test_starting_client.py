@@ -8,6 +8,7 @@ from structlog.testing import capture_logs
 
 from forebay.announcer.announce import Event
 from forebay.announcer.errors import RefusedError
+from forebay.announcer.forwarding.settings import ForwardingSettings
 from support.announcer.dispatcher_harness import DispatcherHarness, announce, spec
 from support.common.environment import CHECKOUT
 
@@ -32,6 +33,11 @@ def refused_announces(workers):
 def test_example_has_enough_workers_for_a_starting_client(example):
     manifest = next(yaml.safe_load_all((CHECKOUT / "examples" / example / "announcer.yaml").read_text()))
     assert refused_announces(manifest["spec"]["forwarding"]["workers"]) == 0
+
+
+@pytest.mark.slow
+def test_default_workers_are_too_few_for_a_starting_client():
+    assert refused_announces(ForwardingSettings().workers) > 0
 
 
 async def test_refusals_cause_one_warning_that_names_the_setting(make_tracker):
