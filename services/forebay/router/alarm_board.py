@@ -28,8 +28,10 @@ log = structlog.stdlib.get_logger(__name__)
 class AlarmBoard:
     """Active alarms, by name and origin."""
 
-    def __init__(self, clock: Clock) -> None:
+    def __init__(self, clock: Clock, router: str = "") -> None:
+        """`router` is the name of this router."""
         self._clock = clock
+        self._router = router
         self._on: OrderedDict[Key, pb.Alarm] = OrderedDict()
         self._off: OrderedDict[Key, pb.Alarm] = OrderedDict()
         self._watchers: set[Watcher] = set()
@@ -45,28 +47,33 @@ class AlarmBoard:
     def change(self, alarm: pb.Alarm) -> None:
         """Raise or clear an alarm according to its `on` field."""
         key = (alarm.name, alarm.origin)
+        revision = self._next_revision(key)
         if not alarm.on:
-            self.clear_if_raised(*key)
+            self._clear(key, revision)  # even if it is not active here: it may be beyond a cut
             return
-        known = self._on.get(key)
         changed = _copy(alarm)
+        changed.revision, changed.router = revision, self._router
         if not alarm.HasField("time"):
-            self._stamp(changed, known)
-        changed.revision = known.revision if known else 0
-        if changed != known:
-            changed.revision = self._next_revision(key)
-            self._raise(changed)
+            self._stamp(changed, self._on.get(key))
+        self._raise(changed)
+
+    def is_news(self, alarm: pb.Alarm) -> bool:
+        """Return whether a peer's change is later than all that are known."""
+        known = self._latest((alarm.name, alarm.origin))
+        if known is None or not alarm.revision:
+            return alarm != known
+        return _rank(alarm) > _rank(known)
 
     def merge(self, alarm: pb.Alarm) -> pb.Alarm | None:
         """Apply a peer's change. If a later one is known, return that instead, because the peer has missed it."""
         key = (alarm.name, alarm.origin)
-        known = self._latest(key)
-        if alarm.revision and known and _rank(alarm) <= _rank(known):
-            return known if _rank(alarm) < _rank(known) else None
-        if not alarm.on:
-            self._clear(key, alarm.revision)
-        elif alarm != known:
+        if not self.is_news(alarm):
+            known = self._latest(key)
+            return known if known and _rank(alarm) < _rank(known) else None
+        if alarm.on:
             self._raise(_copy(alarm))
+        else:
+            self._clear(key, _revision(alarm))
         return None
 
     def _latest(self, key: Key) -> pb.Alarm | None:
@@ -82,7 +89,12 @@ class AlarmBoard:
 
     def _raise(self, alarm: pb.Alarm) -> None:
         key = (alarm.name, alarm.origin)
-        if key not in self._on:
+        if known := self._on.get(key):
+            # A repetition is not announced, but it outranks an earlier end beyond a cut.
+            known.revision, known.router = alarm.revision, alarm.router
+            if known == alarm:
+                return
+        else:
             log.warning("alarm raised", name=alarm.name, origin=alarm.origin, comment=alarm.comment)
         self._off.pop(key, None)
         _put(self._on, key, alarm)
@@ -119,7 +131,7 @@ class AlarmBoard:
         if revision:
             _put(self._off, key, pb.Alarm(name=key[0], origin=key[1], revision=revision))
         if alarm := self._on.pop(key, None):
-            alarm.on, alarm.revision = False, revision
+            alarm.on, alarm.revision, alarm.router = False, revision, ""
             alarm.time.FromMilliseconds(self._now_ms())
             log.info("alarm cleared", name=alarm.name, origin=alarm.origin)
             self._notify(alarm)
@@ -148,9 +160,16 @@ def _copy(alarm: pb.Alarm) -> pb.Alarm:
     return copy
 
 
+def _revision(alarm: pb.Alarm) -> int:
+    """Return the revision of a change. Release 0.7.0 clears an alarm with its `revision` and `router` unchanged."""
+    if alarm.router and not alarm.on:
+        return max(alarm.revision, alarm.time.ToMilliseconds())
+    return alarm.revision
+
+
 def _rank(alarm: pb.Alarm) -> tuple[int, bool, str]:
-    """Order changes alike at all routers. Release 0.7.0 clears an alarm without raising its revision."""
-    return alarm.revision, not alarm.on, alarm.comment if alarm.on else ""
+    """Order changes alike at all routers."""
+    return _revision(alarm), not alarm.on, alarm.comment if alarm.on else ""
 
 
 def _put(alarms: OrderedDict[Key, pb.Alarm], key: Key, alarm: pb.Alarm) -> None:

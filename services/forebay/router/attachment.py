@@ -174,6 +174,9 @@ class Attachment:
         state, problem = self._validate(birth.name, birth.incarnation)
         if state == pb.REGISTRATION_STATE_REGISTERED:
             self.threads[birth.name] = birth.incarnation
+            since_ms = int(self._switch.clock.wall() * 1000)
+            if earlier := self._switch.registry.entries.get(birth.name):
+                since_ms = max(since_ms, earlier.since_ms + 1)  # the later one wins, and clocks may differ
             self._switch.add_thread(
                 ThreadRecord(
                     birth.name,
@@ -181,7 +184,7 @@ class Attachment:
                     self.outlet,
                     self.process,
                     self._switch.settings.router,
-                    int(self._switch.clock.wall() * 1000),
+                    since_ms,
                 )
             )
             if self._holds_broadcasts:
@@ -251,13 +254,12 @@ class Attachment:
         self._registrations.append(pb.Registration(name=name, incarnation=incarnation, state=state, problem=problem))
         self.outlet.wake()
 
-    def evict(self, name: str, problem: str | None) -> None:
-        """Remove a thread because an older one of its name runs at another router, or (no `problem`) it moved there."""
+    def evict(self, name: str, problem: str) -> None:
+        """Remove a thread because an older one of its name runs at another router."""
         incarnation = self.threads.pop(name, 0)
         self._switch.held_broadcasts.detach(self.outlet, name)
         self._switch.remove_thread(name, self.outlet)
-        if problem:
-            self.register(name, incarnation, pb.REGISTRATION_STATE_TAKEN, problem)
+        self.register(name, incarnation, pb.REGISTRATION_STATE_TAKEN, problem)
 
     def _membership(self, membership: pb.Membership) -> None:
         switch, thread, group = self._switch, membership.thread, membership.group
@@ -399,12 +401,16 @@ class Attachment:
             return
         domain = self._domain
         threads = [f"{name}@{domain}" for name in self.threads]
+        entries = filter(None, map(self._switch.registry.entries.get, self.threads))
+        since_ms = max((entry.since_ms for entry in entries), default=0)
         self.close()
         comment = f"process {self.process} with {len(threads)} threads has crashed: {reason}"
         self._switch.alarms.raise_(alarm, f"{self.process}@{domain}", pb.SEVERITY_ERROR, comment)
         for first in range(0, max(1, len(threads)), MAX_OBITUARY_THREADS):
             part = threads[first : first + MAX_OBITUARY_THREADS]
-            obituary = pb.Obituary(id=secrets.token_hex(12), process=self.process, threads=part, reason=reason)
+            obituary = pb.Obituary(
+                id=secrets.token_hex(12), process=self.process, threads=part, reason=reason, since_ms=since_ms
+            )
             self._switch.obituary(obituary, self.outlet)
 
     def close(self) -> None:

@@ -1,5 +1,6 @@
 """The table of attached processes, with heartbeats and crash detection."""
 
+from collections import OrderedDict
 from collections.abc import Iterator, Sequence
 
 from forebay.pb.router.v1 import router_pb2 as pb
@@ -13,6 +14,8 @@ from forebay.runtime.errors import FieldViolation, InvalidArgumentError, Resourc
 
 RETRY_SECONDS = 1.0
 CHECKS_PER_HEARTBEAT = 4
+CRASH_ALARMS = (ALARM_PROCESS_CRASHED, ALARM_NO_HEARTBEAT)
+MAX_REMEMBERED_PROCESSES = 20_000
 
 
 class ProcessTable:
@@ -23,6 +26,8 @@ class ProcessTable:
         self._attached: set[Attachment] = set()
         self._latest: dict[int, Attachment] = {}
         """The last attachment of each process, by its incarnation."""
+        self._alive_at: OrderedDict[str, float] = OrderedDict()
+        """By `process@domain`: the wall time before which a crash at another router is outdated."""
         self._ticked = switch.clock.monotonic()
         self._shortest = switch.settings.heartbeat
         """The shortest heartbeat interval of any process."""
@@ -52,14 +57,36 @@ class ProcessTable:
         attachment = Attachment(self._switch, hello, principals)
         if former:
             attachment.outlet.adopt(former.outlet)
-            self._switch.unknown_recipients.expect(former.threads)
-            former.close()
+            self._supersede(former)
         self._attached.add(attachment)
         self._latest[hello.incarnation] = attachment
-        origin = f"{hello.process}@{self._switch.settings.domain}"
-        for alarm in (ALARM_PROCESS_CRASHED, ALARM_NO_HEARTBEAT):
-            self._switch.alarms.clear_if_raised(alarm, origin)
+        self._end_crash_alarms(hello)
         return attachment
+
+    def _supersede(self, attachment: Attachment) -> None:
+        """Close an attachment whose process has attached again. That is no crash."""
+        self._switch.unknown_recipients.expect(attachment.threads)
+        attachment.close()
+
+    def _end_crash_alarms(self, hello: pb.Hello) -> None:
+        """Clear the crash alarms of a process that has attached, including those that arrive later."""
+        switch, origin = self._switch, self._origin(hello.process)
+        for alarm in CRASH_ALARMS:
+            switch.alarms.clear_if_raised(alarm, origin)
+        # The router that it has left may notice that only after the missed heartbeats.
+        detection = 2 * switch.settings.heartbeat_terms.timeout if hello.returning else 0.0
+        self._alive_at[origin] = switch.clock.wall() + detection
+        self._alive_at.move_to_end(origin)
+        if len(self._alive_at) > MAX_REMEMBERED_PROCESSES:
+            self._alive_at.popitem(last=False)
+
+    def _origin(self, process: str) -> str:
+        return f"{process}@{self._switch.settings.domain}"
+
+    def has_returned(self, alarm: pb.Alarm) -> bool:
+        """Return whether a peer's alarm is about the crash of a process that has attached here since."""
+        alive_at = self._alive_at.get(alarm.origin, 0.0)
+        return alarm.name in CRASH_ALARMS and alarm.time.ToMilliseconds() < int(alive_at * 1000)
 
     def _former(self, hello: pb.Hello, principals: Sequence[str]) -> Attachment | None:
         """Return a previous attachment of the same process that is still considered alive."""
@@ -71,12 +98,19 @@ class ProcessTable:
         self._attached.discard(attachment)
         if self._latest.get(attachment.incarnation) is attachment:
             del self._latest[attachment.incarnation]
+            if (origin := self._origin(attachment.process)) in self._alive_at:
+                self._alive_at[origin] = min(self._alive_at[origin], self._switch.clock.wall())
 
     def evict(self, entry: ThreadRecord, problem: str | None) -> None:
-        """Remove a local thread in favor of one at another router. Without a `problem`, it has only moved there."""
-        for attachment in self._attached:
-            if attachment.outlet is entry.outlet:
+        """Remove a local thread in favor of one at another router.
+
+        Without a `problem`, its process has moved there. Should the process still be here, it attaches again.
+        """
+        for attachment in [each for each in self._attached if each.outlet is entry.outlet]:
+            if problem:
                 attachment.evict(entry.name, problem)
+            else:
+                self._supersede(attachment)
 
     def tick(self) -> None:
         """Send heartbeats and detect silent processes. Call at least as often as the shortest heartbeat interval."""

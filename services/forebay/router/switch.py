@@ -1,6 +1,6 @@
 """The forwarding core: routes each message to a local process, a peer router or another domain."""
 
-from collections import Counter, OrderedDict
+from collections import Counter
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from functools import partial
@@ -25,6 +25,7 @@ from forebay.protocols.router.skal import (
 )
 from forebay.router.alarm_board import AlarmBoard
 from forebay.router.backlog import Backlog
+from forebay.router.crash_log import CrashLog
 from forebay.router.group_routes import GroupRoutes
 from forebay.router.held_broadcasts import HeldBroadcasts
 from forebay.router.outlet import Outlet, OverflowStore, Waiter
@@ -38,8 +39,6 @@ from forebay.runtime.grpc.refusals import Refusals
 
 OutletT = TypeVar("OutletT", bound=Outlet)
 
-MAX_OBITUARIES = 10_000
-"""Crash notices that are remembered, so that each is forwarded once."""
 DEGRADATIONS = {"TOO_MANY_PROCESSES": "ProcessLimit", "TOO_MANY_THREADS": "ThreadLimit"}
 
 
@@ -69,7 +68,8 @@ class Switch:
         self.groups = GroupRoutes()
         self.routes: dict[str, Outlet] = {}
         """The next hop to each other domain."""
-        self.alarms = AlarmBoard(clock)
+        self.alarms = AlarmBoard(clock, settings.router)
+        self.crashes = CrashLog()
         self.refusals = Refusals(clock, DEGRADATIONS)
         """Counts the processes, threads and links that were refused."""
         self.queue_memory = QueueMemory()
@@ -82,6 +82,8 @@ class Switch:
         self.peers: set[Outlet] = set()
         """The subset of `links` that leads to routers of this domain."""
         self.observers: set[ThreadObserver] = set()
+        self.on_vacated: Callable[[str], None] = lambda _: None
+        """Called with the name of each thread that has left the registry."""
         self.messages = 0
         """Number of messages forwarded."""
         self.dropped: Counter[str] = Counter()
@@ -96,7 +98,6 @@ class Switch:
         )
         self._stalls: dict[Outlet, float] = {}
         """Full outlets, with the time at which each became full."""
-        self._obituaries: OrderedDict[str, None] = OrderedDict()
 
     @property
     def stalled(self) -> int:
@@ -392,17 +393,38 @@ class Switch:
 
     def obituary(self, obituary: pb.Obituary, source: Outlet | None) -> None:
         """Forward a crash notice to every process and link, once."""
-        if obituary.id in self._obituaries:
+        if obituary.id in self.crashes.arrivals or (obituary.late and not self._trim(obituary)):
             return
-        self._obituaries[obituary.id] = None
-        if len(self._obituaries) > MAX_OBITUARIES:
-            self._obituaries.popitem(last=False)
+        self.crashes.add(obituary, self.clock.monotonic())
         # The process may only have lost its connection.
         addresses = map(split, obituary.threads)
         self.unknown_recipients.expect(name for name, domain in addresses if domain == self.settings.domain)
         for outlet in self.outlets | self.links:
             if outlet is not source:
                 outlet.obituary(obituary)
+
+    def repeat_obituaries(self, outlet: Outlet, since: float) -> None:
+        """Send a link the crash notices that have arrived since a monotonic time."""
+        for obituary in self.crashes.since(since):
+            obituary.late = True
+            if self._trim(obituary):
+                outlet.obituary(obituary)
+
+    def _trim(self, obituary: pb.Obituary) -> bool:
+        """Remove the threads that run again from a late notice, and return whether it is still of use.
+
+        Processes would give up their messages to those threads.
+        """
+        if not obituary.threads:
+            return True
+        obituary.threads[:] = [each for each in obituary.threads if not self._runs_again(each, obituary.since_ms)]
+        return bool(obituary.threads)
+
+    def _runs_again(self, address: str, since_ms: int) -> bool:
+        name, domain = split(address)
+        entry = self.registry.entries.get(name) if domain == self.settings.domain else None
+        # A peer's entry may be the crashed one, whose removal has yet to arrive.
+        return entry is not None and (entry.outlet in self.outlets or entry.since_ms > since_ms)
 
     # Threads and groups of this router.
 
@@ -439,13 +461,13 @@ class Switch:
             self.alarms.clear_if_raised(ALARM_RECIPIENT_STALLED, f"{name}@{self.settings.domain}")
             for observer in self.observers:
                 observer.thread_removed(name)
+            self.on_vacated(name)
 
-    def forget_thread(self, name: str, outlet: Outlet) -> bool:
-        """Remove a remote thread from the registry if it is at `outlet`, and return whether it was."""
-        if not self.registry.remove(name, outlet):
-            return False
-        self.alarms.forget(ALARM_RECIPIENT_STALLED, f"{name}@{self.settings.domain}")
-        return True
+    def forget_thread(self, name: str, outlet: Outlet) -> None:
+        """Remove a remote thread from the registry if it is at `outlet`."""
+        if self.registry.remove(name, outlet):
+            self.alarms.forget(ALARM_RECIPIENT_STALLED, f"{name}@{self.settings.domain}")
+            self.on_vacated(name)
 
     def join(self, group: str, thread: str, outlet: Outlet) -> None:
         """Add a local thread to a group."""

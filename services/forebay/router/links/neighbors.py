@@ -12,6 +12,7 @@ A link fails in two stages, so that a short outage loses nothing:
 
 import enum
 import secrets
+from collections import OrderedDict
 from collections.abc import Callable, Iterable, Iterator
 from typing import Protocol
 
@@ -21,8 +22,9 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import check_domain, check_name, split
 from forebay.protocols.router.errors import BadNameError
 from forebay.protocols.router.flags import REPLY, REQUEST
-from forebay.protocols.router.skal import ALARM_DUPLICATE_THREAD, ALARM_LINK_DOWN, ALARM_WRONG_SENDER
+from forebay.protocols.router.skal import ALARM_LINK_DOWN, ALARM_RECIPIENT_STALLED, ALARM_STALLED, ALARM_WRONG_SENDER
 from forebay.router.links.link_outlet import LinkOutlet
+from forebay.router.links.peer_threads import PeerThreads
 from forebay.router.links.routes import RouteEntry, RouteTable, advertised_routes
 from forebay.router.links.settings import LinksSettings
 from forebay.router.links.window import LinkProtocolError, ReceiveWindow, RetrySettings, SendWindow
@@ -46,6 +48,8 @@ RECONNECT_ROUND_TRIPS = 8
 """Round trips that a lost link gets in addition to its retry settings, for the handshakes of a new stream."""
 REMEMBER_SECONDS = 600.0
 """How long the frame numbers of an abandoned router are remembered. It may return and retransmit."""
+MAX_CUTS = 10_000
+"""Lost peers and domains that are remembered, so that they get the crash notices that they have missed."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -95,6 +99,10 @@ class Neighbor:
         self.overrides_retry = False
         """Whether its retry settings are those of an outgoing link, not the router's."""
         self.incoming = ReceiveWindow()
+        self.cut_at: float | None = None
+        """Monotonic time at which an earlier link was cut, until the neighbor has acknowledged the news of that."""
+        self.has_caught_up = False
+        """Whether it was sent the crash notices that it had missed."""
         self._neighbors = neighbors
         self._threads = pb.ThreadChanges()
         self._routes: pb.RouteChanges | None = None
@@ -104,6 +112,11 @@ class Neighbor:
 
     def __repr__(self) -> str:
         return f"<Neighbor {self.router}@{self.domain} {self.state.value}>"
+
+    @property
+    def side(self) -> Key:
+        """What a cut separates from this router. A link to another domain may return at any of its routers."""
+        return self.domain, self.router if self.inside else ""
 
     # Sending.
 
@@ -158,7 +171,7 @@ class Neighbor:
         """Return the next message to send, or None."""
         window = self.window
         if window.ready:
-            self._fill_window()
+            self._fill_window(now)
         if (request := window.take(now)) is not None:
             request.base = window.base
         elif self._must_write:
@@ -169,13 +182,15 @@ class Neighbor:
         self._must_write = False
         return request
 
-    def _fill_window(self) -> None:
+    def _fill_window(self, now: float) -> None:
         """Move the next batch of queued data to the window, if there is any."""
         outlet = self.outlet
         threads = self._threads if self.inside and self._threads.ByteSize() else None
         if has_state := bool(threads or self._routes or self._alarms):
             contents = pb.LinkRequest(threads=threads, routes=self._routes, alarms=self._alarms)
             self._threads, self._routes, self._alarms = pb.ThreadChanges(), None, []
+            if self.cut_at is not None:
+                contents.cut_ms = max(1, int((now - self.cut_at) * 1000))
         elif outlet.is_empty:
             return
         else:
@@ -200,6 +215,7 @@ class Neighbor:
         was_ready = self.window.ready
         for contents in self.window.acknowledge(request.received, now):
             self.outlet.delivered(contents.freight.parcels)
+            self.cut_at = None
         if request.number:
             if self.incoming.accept(request):
                 self.silent_streams = 0
@@ -239,6 +255,8 @@ class Neighbor:
             neighbors.learn_routes(self, request.routes.routes)
         if request.alarms and self.inside:
             neighbors.learn_alarms(self, request.alarms)
+        if request.cut_ms:
+            neighbors.catch_up(self, self.last_heard - request.cut_ms / 1000)
         if request.HasField("freight"):
             neighbors.learn_freight(self, request.freight)
 
@@ -310,31 +328,36 @@ def check_hello(
         )
 
 
-class ThreadEvictor(Protocol):
-    """Removes local threads that lose their name to a thread at another router."""
+class LocalProcesses(Protocol):
+    """What the links need of the processes that are attached to this router."""
 
     def evict(self, entry: ThreadRecord, problem: str | None) -> None:
         """Remove a local thread. Without a `problem`, it has only moved to the other router."""
+        ...
+
+    def has_returned(self, alarm: pb.Alarm) -> bool:
+        """Return whether a peer's alarm is about the crash of a process that has attached here since."""
         ...
 
 
 class NeighborTable:
     """Tracks all neighbors, and applies their updates to the switch. No I/O."""
 
-    def __init__(self, switch: Switch, settings: LinksSettings, evictor: ThreadEvictor, incarnation: int) -> None:
+    def __init__(self, switch: Switch, settings: LinksSettings, processes: LocalProcesses, incarnation: int) -> None:
         """`incarnation` is the random ID that this router chose at startup."""
         self.domain = switch.settings.domain
         self.settings = settings
         self.incarnation = incarnation
         self._switch = switch
-        self._evictor = evictor
+        self._processes = processes
+        self._threads = PeerThreads(switch, processes.evict)
         self._known: dict[Key, Neighbor] = {}
         self._abandoned: dict[tuple[Key, int], tuple[ReceiveWindow, float]] = {}
         """What was received from abandoned neighbors, by key and incarnation, with the time of expiry."""
         self._table: RouteTable[Neighbor] = RouteTable(self.domain)
         self._best: dict[str, RouteEntry[Neighbor]] = {}
-        self._displaced: dict[str, ThreadRecord] = {}
-        """Threads of peers whose name another peer has announced for a different thread. Either one may keep it."""
+        self._cuts: OrderedDict[Key, float] = OrderedDict()
+        """By `Neighbor.side`: the monotonic time from which on crash notices may not have crossed the link."""
         self._alarm_source: Neighbor | None = None
         """The peer whose alarms are being applied."""
         self._last_heartbeat = switch.clock.monotonic()
@@ -392,6 +415,7 @@ class NeighborTable:
             neighbor = self._known[key] = Neighbor(self, hello, outlet, self.settings.retry)
             if remembered := self._abandoned.pop((key, hello.incarnation), None):
                 neighbor.incoming = remembered[0]
+            neighbor.cut_at = self._cuts.pop(neighbor.side, None)
             if neighbor.inside:
                 self._switch.unknown_recipients.open()
         if retry:
@@ -426,6 +450,14 @@ class NeighborTable:
             self._table.outside(neighbor, neighbor.domain, max(1, neighbor.cost), ())
         switch.alarms.clear_if_raised(ALARM_LINK_DOWN, f"{neighbor.router}@{neighbor.domain}")
         self._select_routes(neighbor)
+        if neighbor.cut_at is not None:
+            self.catch_up(neighbor, neighbor.cut_at)
+
+    def catch_up(self, neighbor: Neighbor, since: float) -> None:
+        """Send a neighbor the crash notices of a cut. Either side may know of the cut, as the other may be new."""
+        if not neighbor.has_caught_up:
+            neighbor.has_caught_up = True
+            self._switch.repeat_obituaries(neighbor.outlet, since)
 
     def _send_state(self, neighbor: Neighbor) -> None:
         """Send all local threads, groups and alarms to a peer, and subscribe it to changes."""
@@ -443,6 +475,7 @@ class NeighborTable:
         neighbor.state = LinkState.SUSPECT
         neighbor.lost_at = self._switch.clock.monotonic()
         self._switch.observers.discard(neighbor)
+        self._threads.distrust(neighbor.outlet)
         self._select_routes()
 
     def dismiss(self, neighbor: Neighbor) -> None:
@@ -470,81 +503,45 @@ class NeighborTable:
         switch.links.discard(neighbor.outlet)
         switch.peers.discard(neighbor.outlet)
         switch.groups.remove_all(neighbor.outlet)
-        self._discard_displaced(neighbor)
+        self._threads.distrust(neighbor.outlet)
         for entry in switch.registry.at(neighbor.outlet):
-            self._forget_thread(entry.name, neighbor)
+            switch.forget_thread(entry.name, neighbor.outlet)
             switch.unknown_recipients.expect([entry.name], RESTART_FACTOR)
         self._table.remove(neighbor)
         self._select_routes()
         if neighbor.inside:
             # Its processes may be failing over to other routers.
             switch.unknown_recipients.open()
-        for transmitted, freights in zip((True, False), neighbor.take_undelivered(), strict=True):
+        unacknowledged, unsent = neighbor.take_undelivered()
+        self._remember_cut(neighbor, unacknowledged + unsent)
+        for transmitted, freights in ((True, unacknowledged), (False, unsent)):
             for freight in freights:
                 switch.reroute(freight.parcels, transmitted=transmitted)
                 switch.receipts(freight.receipts)
         switch.release(neighbor.outlet.close())
+
+    def _remember_cut(self, neighbor: Neighbor, undelivered: Iterable[pb.Freight]) -> None:
+        arrivals = self._switch.crashes.arrivals
+        times = [arrivals.get(each.id) for freight in undelivered for each in freight.obituaries]
+        times += [neighbor.last_heard, neighbor.cut_at, self._cuts.get(neighbor.side)]
+        self._cuts[neighbor.side] = min(time for time in times if time is not None)
+        if len(self._cuts) > MAX_CUTS:
+            self._cuts.popitem(last=False)
 
     # Updates from other routers.
 
     def learn_threads(self, neighbor: Neighbor, changes: pb.ThreadChanges) -> None:
         """Apply a peer's changes of threads and groups."""
         switch, outlet = self._switch, neighbor.outlet
+        self._threads.apply(outlet, neighbor.router, changes)
         if changes.complete:
-            named = {entry.name for entry in changes.added}
-            gone = [entry.name for entry in switch.registry.at(outlet) if entry.name not in named]
             switch.groups.remove_all(outlet)
-            self._discard_displaced(neighbor)
-        else:
-            gone = list(changes.removed)
-        for name in gone:
-            self._forget_thread(name, neighbor)
-        for added in changes.added:
-            self._learn_thread(neighbor, added)
         for group in changes.groups_added:
             # A peer announces a group again if it was empty in between, and must still count only once.
             if outlet not in switch.groups.outlets(group):
                 switch.groups.add(group, outlet)
         for group in changes.groups_removed:
             switch.groups.remove(group, outlet)
-
-    def _learn_thread(self, neighbor: Neighbor, added: pb.ThreadEntry) -> None:
-        switch = self._switch
-        entry = ThreadRecord(
-            added.name, added.incarnation, neighbor.outlet, added.process, neighbor.router, added.since_ms
-        )
-        known = switch.registry.entries.get(added.name)
-        if known and known.outlet in switch.outlets and not self._yields(known, entry):
-            return
-        is_conflict = known and known.outlet is not entry.outlet and known.incarnation != entry.incarnation
-        if known and is_conflict and known.outlet in switch.peers:
-            self._displaced[entry.name] = known
-        switch.learn_thread(entry)
-
-    def _forget_thread(self, name: str, neighbor: Neighbor) -> None:
-        """Remove a peer's thread, and restore the one that it has displaced."""
-        was_registered = self._switch.forget_thread(name, neighbor.outlet)
-        displaced = self._displaced.get(name)
-        if displaced and displaced.outlet is neighbor.outlet:
-            del self._displaced[name]
-        elif displaced and was_registered:
-            self._switch.learn_thread(self._displaced.pop(name))
-
-    def _discard_displaced(self, neighbor: Neighbor) -> None:
-        self._displaced = {name: each for name, each in self._displaced.items() if each.outlet is not neighbor.outlet}
-
-    def _yields(self, ours: ThreadRecord, theirs: ThreadRecord) -> bool:
-        """Resolve a name conflict in favor of the older thread, and return whether the local thread lost."""
-        if ours.incarnation == theirs.incarnation:
-            self._evictor.evict(ours, None)
-            return True
-        if (theirs.since_ms, theirs.router) > (ours.since_ms, ours.router):
-            return False
-        problem = f"an older thread {ours.name} runs in process {theirs.process} at router {theirs.router}"
-        address = f"{ours.name}@{self.domain}"
-        self._switch.alarms.raise_(ALARM_DUPLICATE_THREAD, address, pb.SEVERITY_WARNING, problem)
-        self._evictor.evict(ours, f"{problem}: choose another name")
-        return True
 
     def learn_routes(self, neighbor: Neighbor, routes: Iterable[pb.Route]) -> None:
         """Replace the routes that a neighbor advertises."""
@@ -566,13 +563,29 @@ class NeighborTable:
 
     def learn_alarms(self, neighbor: Neighbor, alarms: Iterable[pb.Alarm]) -> None:
         """Apply a peer's alarms, and correct those that are outdated."""
+        board = self._switch.alarms
         self._alarm_source = neighbor
         try:
             for alarm in alarms:
-                if later := self._switch.alarms.merge(alarm):
+                if alarm.on and board.is_news(alarm) and self._is_over(alarm):
+                    # This ends only that change, not one that follows it beyond another cut.
+                    end = pb.Alarm(name=alarm.name, origin=alarm.origin, revision=alarm.revision + 1)
+                    neighbor.send_alarm(board.merge(end) or end)
+                elif later := board.merge(alarm):
                     neighbor.send_alarm(later)
         finally:
             self._alarm_source = None
+
+    def _is_over(self, alarm: pb.Alarm) -> bool:
+        """Return whether this router knows that the cause of an alarm has ended, although it has just learned of it."""
+        switch = self._switch
+        if alarm.router != switch.settings.router:
+            return self._processes.has_returned(alarm)
+        # This router raised it before a restart. A stall that lasts is raised again.
+        if alarm.name == ALARM_LINK_DOWN:
+            router, domain = split(alarm.origin)
+            return self.find(domain, router) is not None
+        return alarm.name in (ALARM_STALLED, ALARM_RECIPIENT_STALLED) or self._processes.has_returned(alarm)
 
     def _alarm_changed(self, alarm: pb.Alarm) -> None:
         """Tell the peers. A learned change is passed on too, because a peer may be cut off from its source."""

@@ -37,6 +37,9 @@ class Router:
         self.switch.remove_thread(entry.name, entry.outlet)
         self.evicted.append((entry.name, bool(problem)))
 
+    def has_returned(self, alarm):
+        return False
+
 
 class Link:
     """A stream between two routers that can drop frames."""

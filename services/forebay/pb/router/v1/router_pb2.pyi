@@ -346,16 +346,20 @@ class Receipt(_message.Message):
     def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., incarnation: _Optional[int] = ..., first: _Optional[int] = ..., count: _Optional[int] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., flags: _Optional[int] = ..., extra: _Optional[str] = ..., ttl: _Optional[int] = ..., notice: _Optional[str] = ..., load: _Optional[int] = ..., prefetch: _Optional[int] = ..., concurrent: _Optional[bool] = ...) -> None: ...
 
 class Obituary(_message.Message):
-    __slots__ = ("id", "process", "threads", "reason")
+    __slots__ = ("id", "process", "threads", "reason", "late", "since_ms")
     ID_FIELD_NUMBER: _ClassVar[int]
     PROCESS_FIELD_NUMBER: _ClassVar[int]
     THREADS_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
+    LATE_FIELD_NUMBER: _ClassVar[int]
+    SINCE_MS_FIELD_NUMBER: _ClassVar[int]
     id: str
     process: str
     threads: _containers.RepeatedScalarFieldContainer[str]
     reason: str
-    def __init__(self, id: _Optional[str] = ..., process: _Optional[str] = ..., threads: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ...) -> None: ...
+    late: bool
+    since_ms: int
+    def __init__(self, id: _Optional[str] = ..., process: _Optional[str] = ..., threads: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ..., late: _Optional[bool] = ..., since_ms: _Optional[int] = ...) -> None: ...
 
 class Freight(_message.Message):
     __slots__ = ("parcels", "signals", "receipts", "obituaries")
@@ -507,7 +511,7 @@ class Registration(_message.Message):
     def __init__(self, name: _Optional[str] = ..., incarnation: _Optional[int] = ..., state: _Optional[_Union[RegistrationState, str]] = ..., problem: _Optional[str] = ...) -> None: ...
 
 class Alarm(_message.Message):
-    __slots__ = ("name", "severity", "on", "auto_off", "origin", "time", "comment", "revision")
+    __slots__ = ("name", "severity", "on", "auto_off", "origin", "time", "comment", "revision", "router")
     NAME_FIELD_NUMBER: _ClassVar[int]
     SEVERITY_FIELD_NUMBER: _ClassVar[int]
     ON_FIELD_NUMBER: _ClassVar[int]
@@ -516,6 +520,7 @@ class Alarm(_message.Message):
     TIME_FIELD_NUMBER: _ClassVar[int]
     COMMENT_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
+    ROUTER_FIELD_NUMBER: _ClassVar[int]
     name: str
     severity: Severity
     on: bool
@@ -524,10 +529,11 @@ class Alarm(_message.Message):
     time: _timestamp_pb2.Timestamp
     comment: str
     revision: int
-    def __init__(self, name: _Optional[str] = ..., severity: _Optional[_Union[Severity, str]] = ..., on: _Optional[bool] = ..., auto_off: _Optional[bool] = ..., origin: _Optional[str] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., comment: _Optional[str] = ..., revision: _Optional[int] = ...) -> None: ...
+    router: str
+    def __init__(self, name: _Optional[str] = ..., severity: _Optional[_Union[Severity, str]] = ..., on: _Optional[bool] = ..., auto_off: _Optional[bool] = ..., origin: _Optional[str] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., comment: _Optional[str] = ..., revision: _Optional[int] = ..., router: _Optional[str] = ...) -> None: ...
 
 class LinkRequest(_message.Message):
-    __slots__ = ("hello", "threads", "routes", "freight", "number", "received", "alarms", "base", "epoch", "fragment", "sent_ms")
+    __slots__ = ("hello", "threads", "routes", "freight", "number", "received", "alarms", "base", "epoch", "fragment", "sent_ms", "cut_ms")
     HELLO_FIELD_NUMBER: _ClassVar[int]
     THREADS_FIELD_NUMBER: _ClassVar[int]
     ROUTES_FIELD_NUMBER: _ClassVar[int]
@@ -539,6 +545,7 @@ class LinkRequest(_message.Message):
     EPOCH_FIELD_NUMBER: _ClassVar[int]
     FRAGMENT_FIELD_NUMBER: _ClassVar[int]
     SENT_MS_FIELD_NUMBER: _ClassVar[int]
+    CUT_MS_FIELD_NUMBER: _ClassVar[int]
     hello: LinkHello
     threads: ThreadChanges
     routes: RouteChanges
@@ -550,10 +557,11 @@ class LinkRequest(_message.Message):
     epoch: int
     fragment: LinkFragment
     sent_ms: int
-    def __init__(self, hello: _Optional[_Union[LinkHello, _Mapping]] = ..., threads: _Optional[_Union[ThreadChanges, _Mapping]] = ..., routes: _Optional[_Union[RouteChanges, _Mapping]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., number: _Optional[int] = ..., received: _Optional[int] = ..., alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., base: _Optional[int] = ..., epoch: _Optional[int] = ..., fragment: _Optional[_Union[LinkFragment, _Mapping]] = ..., sent_ms: _Optional[int] = ...) -> None: ...
+    cut_ms: int
+    def __init__(self, hello: _Optional[_Union[LinkHello, _Mapping]] = ..., threads: _Optional[_Union[ThreadChanges, _Mapping]] = ..., routes: _Optional[_Union[RouteChanges, _Mapping]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., number: _Optional[int] = ..., received: _Optional[int] = ..., alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., base: _Optional[int] = ..., epoch: _Optional[int] = ..., fragment: _Optional[_Union[LinkFragment, _Mapping]] = ..., sent_ms: _Optional[int] = ..., cut_ms: _Optional[int] = ...) -> None: ...
 
 class LinkResponse(_message.Message):
-    __slots__ = ("hello", "threads", "routes", "freight", "number", "received", "alarms", "base", "epoch", "fragment", "sent_ms")
+    __slots__ = ("hello", "threads", "routes", "freight", "number", "received", "alarms", "base", "epoch", "fragment", "sent_ms", "cut_ms")
     HELLO_FIELD_NUMBER: _ClassVar[int]
     THREADS_FIELD_NUMBER: _ClassVar[int]
     ROUTES_FIELD_NUMBER: _ClassVar[int]
@@ -565,6 +573,7 @@ class LinkResponse(_message.Message):
     EPOCH_FIELD_NUMBER: _ClassVar[int]
     FRAGMENT_FIELD_NUMBER: _ClassVar[int]
     SENT_MS_FIELD_NUMBER: _ClassVar[int]
+    CUT_MS_FIELD_NUMBER: _ClassVar[int]
     hello: LinkHello
     threads: ThreadChanges
     routes: RouteChanges
@@ -576,7 +585,8 @@ class LinkResponse(_message.Message):
     epoch: int
     fragment: LinkFragment
     sent_ms: int
-    def __init__(self, hello: _Optional[_Union[LinkHello, _Mapping]] = ..., threads: _Optional[_Union[ThreadChanges, _Mapping]] = ..., routes: _Optional[_Union[RouteChanges, _Mapping]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., number: _Optional[int] = ..., received: _Optional[int] = ..., alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., base: _Optional[int] = ..., epoch: _Optional[int] = ..., fragment: _Optional[_Union[LinkFragment, _Mapping]] = ..., sent_ms: _Optional[int] = ...) -> None: ...
+    cut_ms: int
+    def __init__(self, hello: _Optional[_Union[LinkHello, _Mapping]] = ..., threads: _Optional[_Union[ThreadChanges, _Mapping]] = ..., routes: _Optional[_Union[RouteChanges, _Mapping]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., number: _Optional[int] = ..., received: _Optional[int] = ..., alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., base: _Optional[int] = ..., epoch: _Optional[int] = ..., fragment: _Optional[_Union[LinkFragment, _Mapping]] = ..., sent_ms: _Optional[int] = ..., cut_ms: _Optional[int] = ...) -> None: ...
 
 class LinkFragment(_message.Message):
     __slots__ = ("offset", "total", "data")

@@ -1,0 +1,77 @@
+"""The threads that each peer has announced, and the choice among threads of one name."""
+
+from collections.abc import Callable
+
+from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.protocols.router.skal import ALARM_DUPLICATE_THREAD
+from forebay.router.outlet import Outlet
+from forebay.router.registry import ThreadRecord
+from forebay.router.switch import Switch
+
+Evict = Callable[[ThreadRecord, str | None], None]
+
+
+class PeerThreads:
+    """Keeps the registry in step with the peers' lists.
+
+    Several routers can claim a name after a cut. The one that loses withdraws its claim, so the others need not judge:
+    they use the latest claim, and fall back on another when that is withdrawn.
+    """
+
+    def __init__(self, switch: Switch, evict: Evict) -> None:
+        self._switch = switch
+        self._evict = evict
+        self._claims: dict[Outlet, dict[str, ThreadRecord]] = {}
+        """The threads of each peer whose link is up."""
+        switch.on_vacated = self._fall_back
+
+    def apply(self, outlet: Outlet, router: str, changes: pb.ThreadChanges) -> None:
+        """Apply the changes of threads that the peer behind `outlet` has sent."""
+        if changes.complete:
+            self._claims[outlet] = {}
+            named = {entry.name for entry in changes.added}
+            gone = [entry.name for entry in self._switch.registry.at(outlet) if entry.name not in named]
+        else:
+            gone = list(changes.removed)
+        claims = self._claims.setdefault(outlet, {})
+        for name in gone:
+            claims.pop(name, None)
+            self._switch.forget_thread(name, outlet)
+        for added in changes.added:
+            entry = ThreadRecord(added.name, added.incarnation, outlet, added.process, router, added.since_ms)
+            claims[entry.name] = entry
+            self._learn(entry)
+
+    def distrust(self, outlet: Outlet) -> None:
+        """Stop falling back on a peer whose stream has ended. Its next stream brings a complete list."""
+        self._claims.pop(outlet, None)
+
+    def _fall_back(self, name: str) -> None:
+        for claims in self._claims.values():
+            if entry := claims.get(name):
+                self._switch.learn_thread(entry)
+                return
+
+    def _learn(self, entry: ThreadRecord) -> None:
+        switch = self._switch
+        known = switch.registry.entries.get(entry.name)
+        if known is None or known.outlet not in switch.outlets or self._yields(known, entry):
+            switch.learn_thread(entry)
+        else:
+            # The peer may have heard of this thread before its own arrived there, and then has not compared them.
+            switch.add_thread(known)
+
+    def _yields(self, ours: ThreadRecord, theirs: ThreadRecord) -> bool:
+        """Remove a local thread if it has moved to the peer or is the younger of two, and return whether it was."""
+        is_ours_earlier = (ours.since_ms, ours.router) < (theirs.since_ms, theirs.router)
+        if ours.incarnation == theirs.incarnation:
+            if is_ours_earlier:
+                self._evict(ours, None)
+            return is_ours_earlier
+        if is_ours_earlier:
+            return False
+        problem = f"an older thread {ours.name} runs in process {theirs.process} at router {theirs.router}"
+        address = f"{ours.name}@{self._switch.settings.domain}"
+        self._switch.alarms.raise_(ALARM_DUPLICATE_THREAD, address, pb.SEVERITY_WARNING, problem)
+        self._evict(ours, f"{problem}: choose another name")
+        return True
