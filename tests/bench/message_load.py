@@ -1,8 +1,9 @@
 """Load generators for a router or NATS, one process per role.
 
-    python -m bench.message_load {ours,rival} {receive,stall,send,ask} ADDRESS MESSAGES BYTES
+    python -m bench.message_load {ours,calls,rival} {receive,stall,send,ask} ADDRESS MESSAGES BYTES
 
-Each writes one line of JSON when it is ready, and one when it is done.
+`calls` uses generated gRPC stubs instead of the Router's client. Each program writes one line of JSON when it is ready,
+and one when it is done, in which `cpu` is the CPU time of the measured part.
 """
 
 import asyncio
@@ -19,7 +20,7 @@ from bench.programs import report, wait_for_resume
 WARM_UP = 200
 """Number of requests excluded from the measurement."""
 BATCH = 256
-"""Number of messages sent between flow control checks."""
+"""Number of messages sent between flow control checks, or in one call of `Send`."""
 
 
 async def time_requests(ask: Callable[[], Awaitable[Any]], count: int) -> None:
@@ -34,6 +35,14 @@ async def time_requests(ask: Callable[[], Awaitable[Any]], count: int) -> None:
             await ask()
             seconds.append(time.perf_counter() - began)
         report(seconds=seconds)
+
+
+async def report_arrival(done: asyncio.Event) -> None:
+    """Report that the receiver is ready, and then the time at which it has all messages."""
+    report(ready=True)
+    cpu = time.process_time()
+    await done.wait()
+    report(at=time.monotonic(), cpu=time.process_time() - cpu)
 
 
 # Ours.
@@ -55,9 +64,7 @@ async def ours_receive(address: str, messages: int, size: int) -> None:
 
     async with Process.connect(address, f"receiver-{os.getpid()}") as process:
         await process.thread("receiver", handler)
-        report(ready=True)
-        await done.wait()
-        report(at=time.monotonic(), got=received)
+        await report_arrival(done)
 
 
 async def ours_stall(address: str, messages: int, size: int) -> None:
@@ -89,13 +96,13 @@ async def ours_send(address: str, messages: int, size: int) -> None:
     body = bytes(size)
     async with Process.connect(address, f"sender-{os.getpid()}") as process:
         sender = await process.thread("sender")
-        began = time.monotonic()
+        began, cpu = time.monotonic(), time.process_time()
         for first in range(0, messages, BATCH):
             for _ in range(min(BATCH, messages - first)):
                 sender.send("receiver", "m", body)
             await sender.drain()
         await process.flush()
-        report(at=began)
+        report(at=began, cpu=time.process_time() - cpu)
 
 
 async def ours_flood(address: str, messages: int, size: int) -> None:
@@ -146,13 +153,68 @@ async def ours_inside(address: str, messages: int, size: int) -> None:
     async with Process.connect(address, f"inside-{os.getpid()}") as process:
         await process.thread("inside", handler)
         sender = await process.thread("outside")
-        began = time.monotonic()
+        began, cpu = time.monotonic(), time.process_time()
         for first in range(0, messages, BATCH):
             for _ in range(min(BATCH, messages - first)):
                 sender.send("inside", "m", body)
             await sender.drain()
         await done.wait()
-        report(rate=messages / (time.monotonic() - began))
+        report(rate=messages / (time.monotonic() - began), cpu=time.process_time() - cpu)
+
+
+# Ours, with generated stubs.
+
+
+async def calls_receive(address: str, messages: int, size: int) -> None:
+    from forebay.pb.router.v1 import router_pb2 as pb
+    from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
+    from support.common.direct import insecure_channel
+
+    done = asyncio.Event()
+
+    async def acknowledge() -> None:
+        received = 0
+        while received < messages:
+            deliveries = (await stream.read()).deliveries
+            acks = [pb.Ack(id=each.id, reply=each.message if each.wants_reply else None) for each in deliveries]
+            await stream.write(pb.SubscribeRequest(acks=acks))
+            received += len(deliveries)
+        done.set()
+
+    async with insecure_channel(address) as channel:
+        stream = RouterServiceStub(channel).Subscribe()
+        await stream.write(pb.SubscribeRequest(start=pb.Subscription(name="receiver")))
+        await stream.read()
+        await asyncio.gather(report_arrival(done), acknowledge())
+        await stream.done_writing()
+        await stream.read()
+
+
+async def calls_send(address: str, messages: int, size: int) -> None:
+    from forebay.pb.router.v1 import router_pb2 as pb
+    from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
+    from support.common.direct import insecure_channel
+
+    body = bytes(size)
+    async with insecure_channel(address) as channel:
+        router = RouterServiceStub(channel)
+        await channel.channel_ready()
+        began, cpu = time.monotonic(), time.process_time()
+        for first in range(0, messages, BATCH):
+            batch = [pb.Message(name="m", body=body) for _ in range(min(BATCH, messages - first))]
+            await router.Send(pb.SendRequest(recipient="receiver", messages=batch))
+        report(at=began, cpu=time.process_time() - cpu)
+
+
+async def calls_ask(address: str, messages: int, size: int) -> None:
+    from forebay.pb.router.v1 import router_pb2 as pb
+    from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
+    from support.common.direct import insecure_channel
+
+    request = pb.RequestRequest(recipient="receiver", message=pb.Message(name="ask", body=bytes(size)))
+    async with insecure_channel(address) as channel:
+        router = RouterServiceStub(channel)
+        await time_requests(lambda: router.Request(request), messages)
 
 
 # The rival.
@@ -175,9 +237,7 @@ async def rival_receive(address: str, messages: int, size: int) -> None:
 
     await client.subscribe("receiver", cb=handler)
     await client.flush()
-    report(ready=True)
-    await done.wait()
-    report(at=time.monotonic(), got=received)
+    await report_arrival(done)
     await client.close()
 
 
@@ -186,11 +246,11 @@ async def rival_send(address: str, messages: int, size: int) -> None:
 
     client = await nats.connect(f"nats://{address}")
     body = bytes(size)
-    began = time.monotonic()
+    began, cpu = time.monotonic(), time.process_time()
     for _ in range(messages):
         await client.publish("receiver", body)
     await client.flush(timeout=120)
-    report(at=began)
+    report(at=began, cpu=time.process_time() - cpu)
     await client.close()
 
 
