@@ -10,7 +10,7 @@ import grpc
 
 from forebay.outfeed.errors import IntakeFullError
 from forebay.outfeed.incoming.intake import IntakeResult, Verdict
-from forebay.outfeed.masterfeed import Masterfeed
+from forebay.outfeed.masterfeed import Masterfeed, Recipients
 from forebay.outfeed.peer_manager import PeerManager
 from forebay.outfeed.peering import dead_letters as dead_letters_module
 from forebay.outfeed.peering.peer import Peer
@@ -213,13 +213,12 @@ class _OfferPipeline:
             self._wants_heartbeats |= not request.articles
             self._unanswered += 1
             await self._slots.acquire()
-            self._work.put_nowait((request.first, loop.create_task(self._offer(request.articles[:]))))
+            # The task must not hold the request, which is another copy of the articles.
+            self._work.put_nowait((request.first, loop.create_task(self._offer(*_unpack(request)))))
 
-    async def _offer(self, articles: Sequence[pb.Article]) -> list[IntakeResult]:
-        if not articles:  # A full disk must not end an idle stream.
+    async def _offer(self, contents: Sequence[bytes], recipients: Recipients) -> list[IntakeResult]:
+        if not contents:  # A full disk must not end an idle stream.
             return []
-        contents = [article.content for article in articles]
-        recipients = {index: article.peers for index, article in enumerate(articles) if article.peers}
         return await self._masterfeed.offer(contents, wire=False, recipients=recipients)
 
     def end(self, _: "asyncio.Future[None]") -> None:
@@ -243,6 +242,12 @@ class _OfferPipeline:
         while not self._work.empty():
             if item := self._work.get_nowait():
                 item[1].cancel()
+
+
+def _unpack(request: pb.OfferRequest) -> tuple[list[bytes], Recipients]:
+    articles = request.articles[:]
+    recipients = {index: article.peers[:] for index, article in enumerate(articles) if article.peers}
+    return [article.content for article in articles], recipients
 
 
 def _runs(first: int, results: Sequence[IntakeResult]) -> Iterator[pb.Verdict]:

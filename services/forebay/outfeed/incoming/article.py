@@ -19,19 +19,15 @@ from typing import NamedTuple, NoReturn
 
 from forebay.outfeed.errors import ArticleError
 from forebay.outfeed.incoming.dates import parse_date
+from forebay.outfeed.incoming.wire_form import TERMINATOR, checked_wire, to_wire
 from forebay.outfeed.token import message_key
 
-TERMINATOR = b"\r\n.\r\n"
 MAX_MESSAGE_ID_BYTES = 250
 """RFC 3977 section 3.6."""
 
-_DOT = ord(".")
 _MAX_QUOTED_BYTES = 60
 _MAX_CACHED_BYTES = 1000
 
-# Each pattern starts with a literal, which makes it as fast as a plain search: only line boundaries are examined.
-_LONE_DOT = re.compile(rb"\n\.\r?\n")
-_LEADING_DOT = re.compile(rb"\n\.")
 _FIELD_START = re.compile(rb"[^: \t\r]*+:[ \t]")
 _INVALID_LINE = re.compile(rb"\r\n(?!" + _FIELD_START.pattern + rb"|[ \t])")
 HEADER_VALUE = rb":[ \t]([^\r]*+(?>(?:\r(?:\n[ \t]|(?!\n))[^\r]*+)*))"
@@ -124,7 +120,7 @@ def parse(content: bytes, *, limits: ArticleLimits, wire: bool) -> Article:
     If `wire` is true, `content` is in wire form (RFC 3977 section 3.1.1, with the final dot). Otherwise it is plain
     text with CRLF line endings and no dot-stuffing.
     """
-    stored = _checked_wire(content) if wire else _dot_stuff(content)
+    stored = checked_wire(content) if wire else to_wire(content)
     if len(stored) > limits.max_article_bytes:
         raise ArticleError(f"article of {len(stored)} bytes is over the limit of {limits.max_article_bytes}")
     if 0 in stored:
@@ -159,26 +155,6 @@ def message_id_problem(message_id: bytes) -> str:
     if _MESSAGE_ID.fullmatch(message_id) is None:
         return "Message-ID has a syntax error"
     return ""
-
-
-def _checked_wire(content: bytes) -> bytes:
-    found = _LONE_DOT.search(content)
-    if found and content[found.start() - 1 :] == TERMINATOR and content[0] != _DOT:
-        return content
-    # With an early terminator, a peer would interpret the rest of the article as commands.
-    if found and not content.startswith(TERMINATOR, max(found.start() - 1, 0)):
-        raise ArticleError("article has a lone dot next to a bare LF: lines must end in CRLF")
-    if not found or found.end() < len(content) or content.startswith((b".\r\n", b".\n")):
-        raise ArticleError("article is empty or does not end with its first terminating dot")
-    return content
-
-
-def _dot_stuff(content: bytes) -> bytes:
-    if content[-2:] != b"\r\n":
-        raise ArticleError("last line does not end in CRLF" if content else "article is empty")
-    if _LEADING_DOT.search(content) is None and content[:1] != b".":
-        return content + b".\r\n"
-    return _checked_wire((b"\r\n" + content).replace(b"\r\n.", b"\r\n..")[2:] + b".\r\n")
 
 
 def _parse_unusual(stored: bytes, limits: ArticleLimits) -> Article:

@@ -5,7 +5,8 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import NamedTuple
 
-from forebay.outfeed.incoming.article import MAX_MESSAGE_ID_BYTES, TERMINATOR
+from forebay.outfeed.incoming.article import MAX_MESSAGE_ID_BYTES
+from forebay.outfeed.incoming.wire_form import LARGE_BYTES, TERMINATOR, find_terminator
 
 MAX_LINE_BYTES = 512
 """Includes the CRLF (RFC 3977 section 3.1)."""
@@ -107,11 +108,11 @@ class CommandReader:
         return end + 2
 
     def _read_articles(self, data: bytes, at: int, commands: list[Command]) -> int:
-        """Read consecutive TAKETHIS commands whose articles are complete. This is the bulk of a streaming feed."""
+        """Read consecutive TAKETHIS commands whose articles are small and complete. This is the bulk of a text feed."""
         while line := _TAKETHIS.match(data, at):
             start = line.end()
             # An empty article's terminator starts with the command's CRLF.
-            stop = data.find(TERMINATOR, start - 2) + len(TERMINATOR)
+            stop = data.find(TERMINATOR, start - 2, start + LARGE_BYTES) + len(TERMINATOR)
             if stop < start or stop - start > self.max_article_bytes:
                 break
             commands.append(_command((b"TAKETHIS", line[1], data[start:stop], "")))
@@ -121,7 +122,7 @@ class CommandReader:
     def _read_body(self, data: bytes, at: int, commands: list[Command]) -> int:
         seam = self._tail + data[at : at + _OVERLAP]
         found = seam.find(TERMINATOR)
-        start = at + found - len(self._tail) if found >= 0 else data.find(TERMINATOR, at)
+        start = at + found - len(self._tail) if found >= 0 else find_terminator(data, at)
         ended = found >= 0 or start >= 0
         end = start + len(TERMINATOR) if ended else len(data)
         self._keep(data[at:end])

@@ -1,0 +1,79 @@
+"""The wire form of articles (RFC 3977 section 3.1.1): dot-stuffed lines, and a lone dot that ends them."""
+
+import re
+from collections.abc import Callable
+from typing import NamedTuple
+
+import re2
+
+from forebay.outfeed.errors import ArticleError
+
+TERMINATOR = b"\r\n.\r\n"
+LARGE_BYTES = 16 << 10
+"""Size from which text is searched with RE2. It is five times faster, but each call costs more and releases the GIL."""
+STUFFED_BLOCK_BYTES = 1024
+"""Text that is stuffed at once after a leading dot, so that many such lines do not need a search each."""
+
+_DOT = ord(".")
+_Search = Callable[[bytes, int], "re.Match[bytes] | None"]
+
+
+class _Pattern(NamedTuple):
+    """The search functions of one pattern, by the size of the text."""
+
+    small: _Search
+    large: _Search
+
+    @classmethod
+    def compile(cls, pattern: bytes) -> "_Pattern":
+        options = re2.Options()
+        options.encoding = re2.Options.Encoding.LATIN1
+        return cls(re.compile(pattern).search, re2.compile(pattern, options).search)
+
+
+# Each pattern starts with a literal, which makes it as fast as a plain search: only line boundaries are examined.
+_LONE_DOT = _Pattern.compile(rb"\n\.\r?\n")
+_DOT_AFTER_LF = _Pattern.compile(rb"\n\.")
+_TERMINATOR = _Pattern.compile(re.escape(TERMINATOR))
+
+
+def find_terminator(data: bytes, start: int) -> int:
+    """Return the position of the first terminator at or after `start`, or -1."""
+    search = _TERMINATOR.small if len(data) - start < LARGE_BYTES else _TERMINATOR.large
+    found = search(data, start)
+    return found.start() if found else -1
+
+
+def checked_wire(content: bytes) -> bytes:
+    """Return an article that is in wire form. Raises `ArticleError` unless its only lone dot ends it."""
+    search = _LONE_DOT.small if len(content) < LARGE_BYTES else _LONE_DOT.large
+    found = search(content, 0)
+    if found and content[found.start() - 1 :] == TERMINATOR and content[0] != _DOT:
+        return content
+    # With an early terminator, a peer would interpret the rest of the article as commands.
+    if found and not content.startswith(TERMINATOR, max(found.start() - 1, 0)):
+        raise ArticleError("article has a lone dot next to a bare LF: lines must end in CRLF")
+    if not found or found.end() < len(content) or content.startswith((b".\r\n", b".\n")):
+        raise ArticleError("article is empty or does not end with its first terminating dot")
+    return content
+
+
+def to_wire(content: bytes) -> bytes:
+    """Convert plain text with CRLF line endings to wire form, with one copy. Raises `ArticleError`."""
+    if content[-2:] != b"\r\n":
+        raise ArticleError("last line does not end in CRLF" if content else "article is empty")
+    search = _DOT_AFTER_LF.small if len(content) < LARGE_BYTES else _DOT_AFTER_LF.large
+    found = search(content, 0)
+    if found is None and content[0] != _DOT:
+        return content + b".\r\n"
+    view = memoryview(content)
+    parts: list[bytes | memoryview] = [b"."] if content[0] == _DOT else []
+    done = 0
+    while found:
+        # A block begins and ends before a line ending, so none is cut off from the dot that follows it.
+        start = max(found.start() - 1, 0)
+        stop = content.find(b"\r\n", min(start + STUFFED_BLOCK_BYTES, len(content) - 2))
+        parts += view[done:start], content[start:stop].replace(b"\r\n.", b"\r\n..")
+        done = stop
+        found = search(content, done)
+    return checked_wire(b"".join([*parts, view[done:], b".\r\n"]))
