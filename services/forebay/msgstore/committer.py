@@ -48,7 +48,8 @@ class Committer(Generic[T]):
         If the caller is cancelled while waiting for capacity, the item is not submitted; after that it is committed
         regardless. Raises `StoreClosedError` after `close`.
         """
-        async with self.turn(weight):
+        async with self._turn:
+            await self._wait_for_capacity(weight)
             done = self.send(item, weight)
         await done
 

@@ -24,6 +24,7 @@ from forebay.outfeed.log.feed_log import FeedLog, FeedLogSettings
 from forebay.outfeed.log.outcome_files import DIRECTORY as OUTCOMES
 from forebay.outfeed.log.outcome_files import OutcomeLogSettings
 from forebay.outfeed.log.outcome_log import OutcomeLog
+from forebay.runtime.allocator import reuse_large_buffers
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import SettingsError
 from forebay.runtime.tasks import finished
@@ -78,6 +79,8 @@ class ArticleStorage:
             history.flush()  # The log may forget only the articles that the history has on disk.
             on_error.pop_all()
         feedlog.history_mark = feedlog.head - 1
+        feedlog.store = store
+        reuse_large_buffers()
         outcomes = OutcomeLog(RealDisk(directory), OutcomeLogSettings(), clock, feedlog.groups_of)
         log.info(
             "article storage opened", articles=store.stats.messages, missing=len(missing), damage=list(feedlog.damage)

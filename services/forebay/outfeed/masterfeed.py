@@ -158,8 +158,12 @@ class Masterfeed:
         self._rejections.warn(message_id=printable_id(message_id).decode(), reason=reason)
 
     async def take(self, articles: Sequence[bytes]) -> list[IntakeResult]:
-        """Offer articles that are in wire form. See `offer`."""
-        return await self.offer(articles, wire=True)
+        """Like `offer`, for articles in wire form. The caller must not be cancelled, which saves a task."""
+        size = await self._admit(articles)
+        try:
+            return self._count(await self._offer_all(articles, True, {}))
+        finally:
+            self._budget.release(size)
 
     # Accepting articles
 
@@ -174,17 +178,25 @@ class Masterfeed:
         An article with `recipients` skips routing and the history, because the same article may be offered again for
         other peers, as it is from the backlog files of another feeder.
         """
+        size = await self._admit(contents)
+        # Articles that are being written must be fanned out even if the sender disconnects.
+        work = asyncio.create_task(self._offer_all(contents, wire, recipients or {}))
+        try:
+            await asyncio.wait([work])
+        except asyncio.CancelledError:
+            work.add_done_callback(_ignore_refusal)
+            raise
+        finally:
+            self._budget.release(size)
+        return self._count(work.result())
+
+    async def _admit(self, contents: Sequence[bytes]) -> int:
+        """Wait for room in the budget, and return the size that the caller must release."""
         if self.closed:
             raise IntakeFullError(self.closed)
-        async with self._budget.hold(min(sum(map(len, contents)), MAX_INTAKE_BYTES)):
-            # Articles that are being written must be fanned out even if the sender disconnects.
-            work = asyncio.ensure_future(self._offer_all(contents, wire, recipients or {}))
-            try:
-                await asyncio.wait([work])
-            except asyncio.CancelledError:
-                work.add_done_callback(_ignore_refusal)
-                raise
-            return self._count(work.result())
+        size = min(sum(map(len, contents)), MAX_INTAKE_BYTES)
+        await self._budget.acquire(size)
+        return size
 
     async def _offer_all(self, contents: Sequence[bytes], wire: bool, recipients: Recipients) -> list[IntakeResult]:
         batch = Batch(asyncio.get_running_loop().create_future(), recipients)
@@ -307,7 +319,7 @@ class Masterfeed:
             batch.done.set_result(False)
 
     async def _write(self, batch: Batch) -> None:
-        """Write the bodies and then the log, so that the log never refers to a missing body."""
+        """Make the articles durable, and then pass them to the history and the peers."""
         storage, now = self._storage, self._now()
         storage.feedlog.capacity.check()
         storage.history.reserve(len(batch.articles), now)
@@ -318,14 +330,7 @@ class Masterfeed:
         puts = list(map(_put, zip(keys, zip(bodies), map(int.bit_count, batch.peers), strict=True)))
         first_groups = [names[0] for names in groups]
         records = list(map(_record, zip(message_ids, repeat(now), sizes, first_groups, batch.peers)))
-        await storage.store.put(puts)
-        try:
-            first = await storage.feedlog.append(records)
-        except StoreFailedError:
-            raise  # The next start may find the records, and then refuses these articles as duplicates.
-        except Exception:
-            storage.store.remove([put.id for put in puts for _ in range(put.refs)])
-            raise
+        first = await storage.feedlog.append(records, puts)
         self._remember([key for key in set(keys) if not storage.history.seen(key)] if batch.recipients else keys, now)
         storage.bodies.add(zip(keys, bodies, strict=True))
         self._fan_out(make_tokens(message_ids, keys, count(first), repeat(now), sizes, repeat(0)), batch.peers)

@@ -219,6 +219,26 @@ async def test_article_is_not_offered_to_peers_until_it_is_durable(intake):
     assert intake.peers[0].names == ["a"]
 
 
+async def test_bodies_are_synced_before_their_records_are_written(intake, monkeypatch):
+    await offer(intake, content("first"))  # creates the files
+    events = []
+
+    def record(name):
+        real = getattr(RealFile, name)
+
+        def recorded(file, *args):
+            if (kind := file.name.rpartition(".")[2]) in ("messages", "log"):
+                events.append(f"{name} {kind}")
+            return real(file, *args)
+
+        monkeypatch.setattr(RealFile, name, recorded)
+
+    record("append")
+    record("datasync")
+    assert verdicts(await intake.masterfeed.take([wire("a"), wire("b")])) == [ACCEPTED, ACCEPTED]
+    assert events == ["append messages", "datasync messages", "append log", "datasync log"]
+
+
 async def test_article_stays_pending_for_a_peer_detached_during_the_write(intake):
     with gate(intake.feed, "append") as opening:
         work = asyncio.ensure_future(offer(intake, content("a")))
@@ -244,7 +264,7 @@ async def test_article_is_fanned_out_even_if_the_offer_is_canceled(intake):
 async def test_refusal_of_a_canceled_offer_is_not_logged_as_an_exception(intake, monkeypatch):
     unhandled = []
     monkeypatch.setattr(asyncio.get_running_loop(), "call_exception_handler", unhandled.append)
-    with gate(intake.storage.store, "put") as opening:
+    with gate(intake.feed, "append") as opening:
         work = asyncio.ensure_future(offer(intake, content("a")))
         await settle(50)
         work.cancel()
@@ -315,9 +335,9 @@ async def test_check_defers_an_article_that_is_being_written(intake):
     [
         ("feedlog.capacity", "check", LogFullError("log full"), False),
         ("history", "reserve", HistoryFullError("history full"), False),
-        ("store", "put", DiskFullError("disk full"), True),
+        ("store", "put_blocking", DiskFullError("disk full"), False),
         ("feedlog", "append", LogFullError("log full"), True),
-        ("feedlog", "append", DiskFullError("disk full"), True),
+        ("feedlog._writer", "commit", DiskFullError("disk full"), False),
     ],
     ids=["log", "history", "store", "log at the last moment", "disk of the log"],
 )
@@ -375,7 +395,7 @@ async def test_article_whose_log_sync_has_failed_keeps_its_body_for_the_next_sta
 
 async def test_disk_failure_stops_the_intake(intake):
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(intake.storage.store, "put", failing_async(StoreFailedError("sync failed")))
+        patch.setattr(intake.storage.store, "put_blocking", failing(StoreFailedError("sync failed")))
         with pytest.raises(StoreFailedError):
             await offer(intake, content("a"))
     assert intake.storage.fault.error
@@ -387,7 +407,7 @@ async def test_disk_failure_stops_the_intake(intake):
 async def test_disk_full_refusal_is_counted_and_logged_even_with_some_free_space(intake, monkeypatch):
     monkeypatch.setattr(type(intake.storage), "disk_free", RESERVE + 50)
     assert not intake.masterfeed.disk_full
-    monkeypatch.setattr(intake.storage.store, "put", failing_async(DiskFullError("disk full")))
+    monkeypatch.setattr(intake.storage.store, "put_blocking", failing(DiskFullError("disk full")))
     with pytest.raises(IntakeFullError), capture_logs() as logs:
         await offer(intake, content("a"))
     assert intake.masterfeed.disk_full

@@ -158,6 +158,13 @@ class MessageStore:
             done = self._committer.send(UrgentWrites(writes) if urgent else writes, weight)
         await done
 
+    def put_blocking(self, puts: Sequence[Put]) -> None:
+        """Like `put`, but write on the calling thread, which must have ended before `close`."""
+        writes = [FlyingWrite(put) for put in puts]
+        _check(writes)
+        if self._shared.admit(writes):
+            self._writer.commit([writes])
+
     def can_defer(self, size: int) -> bool:
         """Return whether `put` would have room for the deferred bodies and this many further bytes."""
         needed = self.deferred.size_bytes + size + self._settings.reserve

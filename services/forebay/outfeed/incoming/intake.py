@@ -54,6 +54,7 @@ class Intake(Protocol):
     async def take(self, articles: Sequence[bytes]) -> list[IntakeResult]:
         """Validate articles in wire form, store those that a peer wants, and return once every verdict is durable.
 
-        Raises `IntakeFullError` if there is no capacity; all the articles may then be offered again.
+        Raises `IntakeFullError` if there is no capacity; all the articles may then be offered again. The call must not
+        be cancelled, or articles could be stored without reaching their peers.
         """
         ...

@@ -17,6 +17,7 @@ from forebay.outfeed.incoming.feeders import FeederStats, FeederTable, RejectedI
 from forebay.outfeed.incoming.intake import Intake, IntakeResult
 from forebay.outfeed.incoming.nntp_input import CommandReader
 from forebay.outfeed.incoming.nntp_server import MessageIdClaims, NntpServer, ReplyBatch
+from forebay.outfeed.tcp_ack import acknowledge_now
 from forebay.runtime.clock import SystemClock
 from forebay.runtime.grpc.refusals import Refusals
 from forebay.runtime.monitoring.throttled_log import DETAILED, ThrottledLog
@@ -207,6 +208,8 @@ class FeederConnection(asyncio.Protocol):
                 self._gather()
             else:
                 self._process()
+        if self._gathered:
+            acknowledge_now(self._transport)  # innfeed holds back the rest of its window until then.
 
     def _gather(self) -> None:
         self._gather_timer = self._gather_timer or self._loop.call_later(GATHER_SECONDS, self._process)
@@ -388,10 +391,7 @@ class FeederConnection(asyncio.Protocol):
             answers += batch.answers
             closing, securing = batch.closing, batch.securing
         if answers and not self._transport.is_closing():
-            codes = Counter([answer[:3] for answer in answers])
-            self._context.counts.answers.update(codes)
-            if self._stats:
-                self._stats.answers.update(codes)
+            self._count_answers(answers)
             self._transport.write(b"".join(answers))
         if closing:
             self._closing = True
@@ -403,6 +403,14 @@ class FeederConnection(asyncio.Protocol):
         elif securing and not self._transport.is_closing():
             self._secure()
         self._apply_backpressure()
+
+    def _count_answers(self, answers: list[bytes]) -> None:
+        codes = [answer[:3] for answer in answers]
+        for code in dict.fromkeys(codes):
+            count = codes.count(code)
+            self._context.counts.answers[code] += count
+            if self._stats:
+                self._stats.answers[code] += count
 
     def _apply_backpressure(self) -> None:
         if self._securing or self._transport.is_closing():
@@ -517,9 +525,10 @@ class Listener:
         for feeder in feeders:
             feeder.end(reason)
         try:
-            await asyncio.gather(
-                *(feeder.closed.wait() for feeder in feeders), *self._context.takes, return_exceptions=True
-            )
+            for feeder in feeders:
+                await feeder.closed.wait()
+            if self._context.takes:
+                await asyncio.wait(self._context.takes)  # Unlike `gather`, it does not cancel them.
         finally:
             for feeder in feeders:
                 feeder.abort()

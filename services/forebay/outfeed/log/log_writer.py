@@ -3,7 +3,6 @@
 from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass
-from itertools import chain
 from typing import NamedTuple
 
 from forebay.feed_log.frames import header
@@ -17,6 +16,7 @@ from forebay.feed_log.log_segment import (
     encode,
     segment_name,
 )
+from forebay.msgstore import Put
 from forebay.msgstore.disk import Disk, File
 from forebay.msgstore.disk_health import DiskFault
 from forebay.msgstore.errors import DiskFullError
@@ -31,6 +31,8 @@ class Batch:
     """Records to append. `commit` sets `first` to the sequence number of the first one."""
 
     records: Sequence[LogRecord]
+    bodies: Sequence[Put] = ()
+    """The bodies that must be durable before the records are written."""
     first: int = -1
 
 
@@ -76,7 +78,7 @@ class LogWriter:
             raise DiskFullError(f"feed log: less than {self._reserve} bytes are free; free disk space")
         touched = [self._current] if self._current else []
         try:
-            chunks = self._write(list(chain.from_iterable(batch.records for batch in batches)), touched)
+            chunks = self._write([record for batch in batches for record in batch.records], touched)
         except OSError as error:
             if error.errno in DISK_FULL_ERRNOS:
                 raise DiskFullError("feed log: the disk is full; free disk space") from error

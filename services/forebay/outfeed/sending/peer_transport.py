@@ -1,15 +1,14 @@
 """The transport of an outgoing connection, with optional TLS and DEFLATE compression (RFC 8054)."""
 
 import asyncio
-import socket
 import zlib
 from collections.abc import Iterable
-from contextlib import suppress
 from struct import Struct
 
 from forebay.msgstore.disk import Buffer
 from forebay.outfeed.errors import CompressionError
 from forebay.outfeed.sending.peer_tls import TlsSettings, ssl_context
+from forebay.outfeed.tcp_ack import acknowledge_now
 
 HIGH_WATER = 1 << 18
 """Size of the write buffer, in bytes, at which the connection pauses."""
@@ -111,14 +110,9 @@ class PeerTransport:
         return self._deflate.unpack(data) if self._deflate else data
 
     def acknowledge(self) -> None:
-        """Send a TCP ACK now. Otherwise a peer that uses Nagle's algorithm, such as INN, waits 40 ms for it.
-
-        Not needed after a write, which carries the ACK.
-        """
-        if self._transport and (connection := self._transport.get_extra_info("socket")):
-            # Only an optimization, which not every Python build or kernel has.
-            with suppress(AttributeError, OSError):
-                connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)
+        """Send a TCP ACK now."""
+        if self._transport:
+            acknowledge_now(self._transport)
 
     def abort(self) -> None:
         """Close the transport immediately."""

@@ -127,6 +127,21 @@ async def test_listener_keeps_reading_while_verdicts_are_pending(serve, intake):
         assert [(await sender.line())[:3] for _ in range(3)] == [b"239", b"239", b"111"]
 
 
+async def test_input_that_waits_for_a_commit_is_acknowledged_at_once(serve, intake, monkeypatch):
+    acknowledged = []
+    monkeypatch.setattr("forebay.outfeed.incoming.listener.acknowledge_now", acknowledged.append)
+    listener = await serve()
+    intake.open.clear()
+    first, second = articles(2)
+    async with NntpSender(listener.port) as sender:
+        sender.writer.write(takethis([first]))
+        await eventually(lambda: intake.batches == [1])
+        sender.writer.write(takethis([second]))
+        await eventually(lambda: acknowledged)
+        intake.open.set()
+        assert [(await sender.line())[:3] for _ in range(2)] == [b"239"] * 2
+
+
 async def test_listener_pauses_reading_when_too_many_bytes_await_verdicts(serve, intake):
     listener = await serve()
     intake.open.clear()
@@ -277,6 +292,20 @@ async def test_drain_waits_for_pending_articles_of_closed_connections(serve, int
     intake.open.set()
     await draining
     assert len(intake.stored) == 1
+
+
+async def test_cancelled_drain_lets_pending_articles_be_stored(serve, intake):
+    listener = await serve()
+    intake.open.clear()
+    async with NntpSender(listener.port) as sender:
+        sender.writer.write(takethis(articles(1)))
+        await eventually(lambda: intake.batches == [1])
+        draining = asyncio.create_task(listener.drain("going down"))
+        await asyncio.sleep(0)
+        draining.cancel()
+        await asyncio.wait([draining])
+        intake.open.set()
+        await eventually(lambda: len(intake.stored) == 1)
 
 
 async def test_listener_counts_replies_by_status_code(serve):
