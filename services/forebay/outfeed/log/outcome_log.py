@@ -10,6 +10,7 @@ cannot be written are dropped and counted.
 import json
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import lru_cache
 from threading import Event, Thread
 from typing import NamedTuple
 
@@ -39,12 +40,12 @@ class _Outcomes(NamedTuple):
     groups: Sequence[bytes]
 
     def lines(self) -> bytes:
-        head = _json({"time": self.time, "peer": self.peer, "outcome": self.outcome, "reason": self.reason})[:-1]
+        head = b'{"time":%d,%b' % (self.time, _shared_fields(self.peer, self.outcome, self.reason))
         # One join: formatting each article takes four times as long, and this thread holds the GIL meanwhile.
         parts = [head, b',"message_id":', b"", b',"group":', b"", b',"size":', b"", b"}\n"] * len(self.tokens)
         parts[2::8] = _quoted([token.message_id for token in self.tokens])
         parts[4::8] = _quoted(self.groups)
-        parts[6::8] = _json([token.size for token in self.tokens])[1:-1].split(b",")
+        parts[6::8] = str([token.size for token in self.tokens]).encode()[1:-1].split(b", ")
         return b"".join(parts)
 
 
@@ -145,6 +146,11 @@ class OutcomeLog:
 
 def _json(value: object) -> bytes:
     return json.dumps(value, separators=(",", ":")).encode()
+
+
+@lru_cache(1024)
+def _shared_fields(peer: str, outcome: str, reason: str) -> bytes:
+    return _json({"peer": peer, "outcome": outcome, "reason": reason})[1:-1]
 
 
 def _quoted(names: Sequence[bytes]) -> list[bytes]:

@@ -102,7 +102,8 @@ class Ownership:
             self.segments[written.number] = segment
         numbers = {name: self.groups.number(name) for name in dict.fromkeys(written.groups)}
         segment.extend(written.bits, written.width, [numbers[name] for name in written.groups])
-        self.owed_bytes.update(segment.owed_bytes(written.sizes))
+        for peer, size in segment.owed_bytes(written.sizes).items():
+            self.owed_bytes[peer] += size
 
     def release(self, peer: int, tokens: Sequence[Token]) -> list[Token]:
         """Clear the peer's bits for these articles, and return the tokens whose bit was set."""

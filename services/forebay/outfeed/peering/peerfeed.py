@@ -237,8 +237,9 @@ class Peerfeed:
         """Return whether new articles go to the memory queue rather than the backlog."""
         if not self._flow.keeps_backlog:
             return True
-        behind = self.queue.spilling or self.queue.resent or self.backlog.has_unread
-        return self.pool.is_up and not (self._flow.backlog_first and behind)
+        if not self.pool.is_up:
+            return False
+        return not (self._flow.backlog_first and (self.queue.spilling or self.queue.resent or self.backlog.has_unread))
 
     def _overflowed(self, count: int) -> None:
         if self._flow.keeps_backlog:
@@ -362,6 +363,15 @@ class Peerfeed:
         """Return the next tokens to send; none while Redis is behind with storing deferrals."""
         if self.backlog.congested:
             return []
+        # A connection asks until it gets nothing, so most calls find the queue empty.
+        tokens = self._take_queued(limit) if self.queue else []
+        if self.queue.running_low:
+            self.backlog.request_refill()
+            if not self.live or self.parked:
+                self._behind.set()
+        return tokens
+
+    def _take_queued(self, limit: int) -> list[Token]:
         limit = min(limit, self._rate_limiter.available(self._context.now()))
         spilling_too = not (self.backlog.writable or self._has_older_in_backlog())
         # Articles from a dropped connection go first: one of them may be the cause.
@@ -371,10 +381,6 @@ class Peerfeed:
                 break
         self._rate_limiter.spend(len(tokens))
         self.counters.send(len(tokens))
-        if self.queue.running_low:
-            self.backlog.request_refill()
-            if not self.live or self.parked:
-                self._behind.set()
         return tokens
 
     def _has_older_in_backlog(self) -> bool:

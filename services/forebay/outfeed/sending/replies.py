@@ -111,6 +111,8 @@ def without_id(line: bytes, message_id: bytes) -> bytes:
 def printable(line: bytes) -> str:
     """Decode a reply for logs and status, replacing unprintable characters."""
     text = line[:MAX_LINE].decode("utf-8", "replace")
+    if text.isprintable():
+        return text
     return "".join(letter if letter.isprintable() else "\N{REPLACEMENT CHARACTER}" for letter in text)
 
 

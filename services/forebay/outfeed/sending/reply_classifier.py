@@ -69,7 +69,7 @@ class ReplyClassifier:
         self._isolated = isolated
         self._now_wanted: list[Token] = []
         self._settled: defaultdict[tuple[Outcome, bytes], list[Token]] = defaultdict(list)
-        self._groups: dict[Command, dict[bytes, list[Token]]] = {command: {} for command in Command}
+        self._groups: defaultdict[Command, dict[bytes, list[Token]]] = defaultdict(dict)
 
     def settled(self) -> Iterator[tuple[Outcome, list[Token], str]]:
         """Yield the arguments for `Feed.settle`, once per distinct outcome and reply."""
