@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import islice
 from math import inf
-from typing import TYPE_CHECKING, Protocol, cast
+from typing import TYPE_CHECKING, Protocol, cast, runtime_checkable
 
 from forebay.protocols.conduit.conduits.ack_holds import AckHolds
 from forebay.protocols.conduit.conduits.reassembly import ReassemblyManager
@@ -29,7 +29,7 @@ from forebay.protocols.conduit.wire.messages import (
     Migrate,
     WriteData,
 )
-from forebay.protocols.conduit.wire.runs import Run, read_fragment_run, read_sample_run
+from forebay.protocols.conduit.wire.runs import NO_RUN, Run, read_fragment_run, read_sample_run
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterable, Sequence
@@ -53,6 +53,20 @@ class MessageSink(Protocol):
 
     def receive(self, peer: Peer, message: NumberedMessage, now: float) -> bool:
         """Handle a message that is not a sample. Return False to have it retransmitted."""
+        ...
+
+
+@runtime_checkable
+class MayOverflow(Protocol):
+    """A subscriber's handler that may lose samples rather than refuse them, so that a faster stream can overrun it."""
+
+    @property
+    def allows_merging(self) -> bool:
+        """Whether it keeps up, so that datagrams may be processed together."""
+        ...
+
+    def expect_merged(self, count: int, nbytes: int) -> None:
+        """Make space for samples that arrive earlier because of that."""
         ...
 
 
@@ -258,9 +272,14 @@ class ReceiveManager:
                 return
 
     def _continue_samples(self, peer: Peer, conduit: ReceiveConduit, previous: Data, datagrams: Iterable[bytes]) -> Run:
+        queues = self._may_overflow(peer, previous)
+        if not all(each.allows_merging for each in queues):
+            return NO_RUN
         run = read_sample_run(datagrams, previous, conduit.mask)
         if not (count := len(run.payloads)):
             return run
+        for queue in queues:
+            queue.expect_merged(count, sum(map(len, run.payloads)))
         self.reassembly.interrupted(peer, previous.conduit, reliable=True)
         conduit.arrive_in_order(count)
         self.holds.delivering = peer.peer_id, previous.conduit
@@ -280,6 +299,9 @@ class ReceiveManager:
         self, peer: Peer, conduit: ReceiveConduit, previous: Fragment, chunk: Data, datagrams: Iterable[bytes]
     ) -> Run:
         """Add the fragments before the last one, which a subscriber may refuse."""
+        if self._may_overflow(peer, chunk):
+            # Large samples fill a queue before their number shows that it is behind.
+            return NO_RUN
         reassembly = self.reassembly.of(peer)
         inner = islice(datagrams, reassembly.inner_left(previous))
         run = read_fragment_run(inner, previous.base, previous.total, chunk, conduit.mask)
@@ -288,6 +310,10 @@ class ReceiveManager:
             reassembly.add_inner(chunk.conduit, run.payloads)
             conduit.accept(count, count)
         return run
+
+    def _may_overflow(self, peer: Peer, sample: Data) -> list[MayOverflow]:
+        subscriptions = self._declarations.recipients(peer, sample).subscriptions
+        return [each.handler for each in subscriptions if isinstance(each.handler, MayOverflow)]
 
     def _deliver_unreliable(
         self, peer: Peer, conduit: ReceiveConduit, fresh: Sequence[NumberedMessage], now: float

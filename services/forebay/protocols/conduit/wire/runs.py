@@ -31,6 +31,9 @@ class Run(NamedTuple):
     """Whether any message requests an acknowledgement."""
 
 
+NO_RUN = Run(0, [], False)
+
+
 def read_sample_run(datagrams: Iterable[bytes], previous: Data, mask: int) -> Run:  # noqa: C901 (a loop without calls)
     """Read the leading datagrams that hold only the samples after `previous`. Numbers wrap at `mask`."""
     marker, wire_id = conduit_marker(previous.conduit), vle(id_to_wire(previous.rid))

@@ -4,6 +4,8 @@ from random import Random
 
 import pytest
 
+from forebay.conduit.settings import ClientSettings
+from forebay.conduit.streams.subscriber_queue import MAX_MERGE_BACKLOG, Slow, SubscriberQueue
 from forebay.protocols.conduit.authenticator import Authentication
 from forebay.protocols.conduit.conduits.ack_holds import Hold
 from forebay.protocols.conduit.conduits.settings import SAFE_DATAGRAM_BYTES
@@ -134,6 +136,31 @@ def test_hold_of_a_subscriber_withholds_the_acknowledgement_of_a_batch():
     assert len(receiver.receive(receiver.datagrams_of(samples))) == 1
     node.release(hold, receiver.net.now)
     assert len(node.outgoing()) == 1
+
+
+def test_datagrams_for_a_grpc_subscriber_are_merged_only_while_it_keeps_up_and_never_overflow_its_queue():
+    receiver, queue = Receiver({}), SubscriberQueue(ClientSettings.queued_samples, Slow.END)
+    receiver.hub.node.subscribe(RID + 2, queue, receiver.net.now)
+
+    def count_replies(datagrams, samples_each=1):
+        samples = [receiver.sample(at, b"", RID + 2, asks=True) for at in range(datagrams * samples_each)]
+        receiver.first += len(samples)
+        return len(
+            receiver.receive([encoded(*samples[at : at + samples_each]) for at in range(0, len(samples), samples_each)])
+        )
+
+    assert count_replies(10) == 2
+    assert queue.capacity([b""] * 2 * ClientSettings.queued_samples) == ClientSettings.queued_samples - 1
+    count_replies(1, MAX_MERGE_BACKLOG)
+    assert count_replies(10) == 10
+
+
+@pytest.mark.parametrize(("handler", "replies"), [(lambda _: None, 3), (SubscriberQueue(100, Slow.END), 10)])
+def test_fragments_are_merged_unless_their_subscriber_may_overflow(handler, replies):
+    receiver = Receiver({})
+    receiver.hub.node.subscribe(RID + 2, handler, receiver.net.now)
+    fragments = [Fragment(receiver.first, 10, receiver.sample(at, b"x", RID + 2, asks=True)) for at in range(10)]
+    assert len(receiver.receive(map(encoded, fragments))) == replies
 
 
 def test_datagram_of_another_source_or_with_a_wrong_signature_does_not_continue_a_stream():
