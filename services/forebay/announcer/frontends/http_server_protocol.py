@@ -87,9 +87,10 @@ class HttpServerProtocol:
         return self._response(body) + self.receive(b"", now)
 
     def _respond(self, head: bytes, now: float) -> bytes:
-        target, lines = split_head(head)
-        self._headers = headers = read_headers(lines) if len(head) <= MAX_HEAD_BYTES else _NO_HEADERS
-        if not headers.is_valid or not target or _LINE_FEED in target or _RETURN in target:
+        line, _, rest = head.partition(_VERSION)
+        method, _, target = line.partition(b" ")
+        self._headers = headers = read_headers(rest) if len(head) <= MAX_HEAD_BYTES else _NO_HEADERS
+        if not headers.is_valid or method != b"GET" or not target or _LINE_FEED in target or _RETURN in target:
             return self._reject(head_error(head))
         address = self._source
         if headers.forwarded and self._proxies.trusts(address):
@@ -97,7 +98,9 @@ class HttpServerProtocol:
                 address = self._proxies.client(address, headers.forwarded)
             except RequestError as error:
                 return self._reject(HTTPStatus.OK, failure_response(str(error)))
-        page = self._page(target, address, now)
+        path, _, query = target.partition(b"?")
+        is_announce = path == b"/announce" or _is_announce(path, query)
+        page = self._handler.announce(query, address, now) if is_announce else self._other_page(path, query)
         if isinstance(page, (bytes, Page)):
             return self._response(page)
         self.deferred = page
@@ -110,10 +113,7 @@ class HttpServerProtocol:
         self.should_close = True
         return response(page, CLOSE)
 
-    def _page(self, target: bytes, address: bytes, now: float) -> Page | bytes | asyncio.Future[bytes]:
-        path, _, query = target.partition(b"?")
-        if path == b"/announce" or _is_announce(path, query):
-            return self._handler.announce(query, address, now)
+    def _other_page(self, path: bytes, query: bytes) -> Page | bytes:
         if path.lstrip(b"/").startswith(b"scrape"):
             return self._handler.scrape(query)
         return self._handler.get_page(path, query)
@@ -146,12 +146,6 @@ class RequestHeaders(NamedTuple):
 _NO_HEADERS = RequestHeaders(keep_alive=False, explicit=False, is_valid=False, forwarded=b"")
 
 
-def split_head(head: bytes) -> tuple[bytes, bytes]:
-    """Split a GET request into its target and the rest (version and headers). Both are empty for other input."""
-    at = head.find(_VERSION)
-    return (head[len(_METHOD) : at], head[at:]) if at > 0 and head.startswith(_METHOD) else (b"", b"")
-
-
 def head_error(head: bytes) -> HTTPStatus:
     """Return the error status for an invalid request head."""
     line = head.partition(b"\r\n")[0]
@@ -166,11 +160,11 @@ def head_error(head: bytes) -> HTTPStatus:
 
 @lru_cache(256)
 def read_headers(data: bytes) -> RequestHeaders:
-    """Parse the second result of `split_head`. Accepts any input.
+    """Parse what follows `HTTP/1.` in a request: the minor version and the headers. Accepts any input.
 
     Cached, because all clients of one program send the same headers.
     """
-    version, *lines = data.split(b"\r\n")
+    minor, *lines = data.split(b"\r\n")
     tokens: list[bytes] = []
     forwarded: list[bytes] = []
     body = False
@@ -186,5 +180,5 @@ def read_headers(data: bytes) -> RequestHeaders:
             case b"transfer-encoding":
                 body = True
     explicit = b"keep-alive" in tokens
-    keep_alive = b"close" not in tokens and (explicit or version == _VERSIONS[0])
-    return RequestHeaders(keep_alive, explicit, version in _VERSIONS and not body, b",".join(forwarded))
+    keep_alive = b"close" not in tokens and (explicit or minor == b"1")
+    return RequestHeaders(keep_alive, explicit, minor in (b"0", b"1") and not body, b",".join(forwarded))

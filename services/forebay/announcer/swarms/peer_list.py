@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from array import array
 from itertools import islice
+from struct import iter_unpack
 from typing import TYPE_CHECKING
 
 from forebay.announcer.swarms.record import PeerRecords
@@ -203,9 +204,9 @@ class PeerList:
         width = self._width
         found: list[PeerInfo] = []
         for start, stop in spans:
-            packed = bytes(self._endpoints[start * width : stop * width])
-            clients = zip(range(0, len(packed), width), self._clients[start:stop], strict=True)
-            found += [(packed[at : at + width], client[:PEER_ID]) for at, client in clients]
+            endpoints = iter_unpack(f"{width}s", self._endpoints[start * width : stop * width])
+            peers = zip(endpoints, self._clients[start:stop], strict=True)
+            found += [(endpoint, client[:PEER_ID]) for (endpoint,), client in peers]
         return found
 
     def peer_records(self) -> PeerRecords:

@@ -14,17 +14,23 @@ if TYPE_CHECKING:
 
     from forebay.announcer.swarms.swarm_stats import PeerInfo
 
-_PEER = b"\x42%c\x0a%c%b\x10%c%c%c\x1a%c%b"
-"""Field 8 with its length, which contains `ip` (1), `port` (2) as a varint of three bytes, and `peer_id` (3)."""
+_PEERS, _IP, _PORT, _PEER_ID = b"\x42", b"\x0a", b"\x10", b"\x1a"
+"""The tags of `AnnounceAnswer.peers` and of the fields of `Peer`."""
 _FIXED_BYTES = 8
 """Size of a peer without its address and id. With them, it stays below 128, so each length takes one byte."""
+_LENGTH = [bytes([number]) for number in range(128)]
 _DECIMAL = [b"%d" % number for number in range(256)]
+# A port is a varint of three bytes. Each has seven bits, lowest first, and all but the last have the top bit set.
+_PORT_START = [_PORT + bytes([low | 0x80]) for low in range(256)]
+"""By the port's low byte."""
+_PORT_END = [bytes([bits & 0x7F | 0x80, bits >> 7]) for bits in range(512)]
+"""By the port's upper nine bits."""
 _EMBEDS_IPV4 = bytes(10)
 
 
 def encode_peers(peer_infos: Iterable[PeerInfo]) -> bytes:
     """Return a serialized `AnnounceAnswer` that has only these peers."""
-    encoded = []
+    parts: list[bytes] = []
     for endpoint, peer_id in peer_infos:
         if len(endpoint) == 6:
             a, b, c, d, high, low = endpoint
@@ -33,11 +39,13 @@ def encode_peers(peer_infos: Iterable[PeerInfo]) -> bytes:
             high, low = endpoint[-2:]
             ip = _ipv6_text(endpoint[:-2]).encode()
         ip_size, id_size = len(ip), len(peer_id)
-        size = _FIXED_BYTES + ip_size + id_size
-        # Each byte of a varint has seven bits of the number, lowest first. All but the last have the top bit set.
-        middle = (high << 1 | low >> 7) & 0x7F
-        encoded.append(_PEER % (size, ip_size, ip, low | 0x80, middle | 0x80, high >> 6, id_size, peer_id))
-    return b"".join(encoded)
+        parts += (
+            _PEERS, _LENGTH[_FIXED_BYTES + ip_size + id_size],
+            _IP, _LENGTH[ip_size], ip,
+            _PORT_START[low], _PORT_END[high << 1 | low >> 7],
+            _PEER_ID, _LENGTH[id_size], peer_id,
+        )  # fmt: skip
+    return b"".join(parts)
 
 
 def _ipv6_text(address: bytes) -> str:
