@@ -111,8 +111,11 @@ class HeldBroadcasts:
 
     def is_congested(self, group: str) -> bool:
         """Return whether a group's broadcasts arrive faster than the Spill takes them for a connected member."""
-        members = [each for each in self.queues() if self._groups.is_member(group, each.thread.name)]
-        return any(backlog.is_congested for backlog in members)
+        return any(
+            backlog.is_congested and self._groups.is_member(group, name)
+            for process in self._groups.outlets(group)
+            for name, backlog in self.processes.get(process, {}).items()
+        )
 
     def forward(self, process: Outlet) -> None:
         """Pass on the next broadcasts for threads that want them, and end the backlogs that are empty."""

@@ -79,3 +79,12 @@ def test_backlog_counts_as_delivered_only_when_nothing_is_left(switch, process, 
     switch.held_broadcasts.set_held(process, SLOW, held=False)
     switch.held_broadcasts.forward(process)
     assert backlog.fate is (Fate.DELIVERED if rest == "nothing" else None)
+
+
+def test_congestion_is_found_among_the_members_of_a_group_without_listing_all_backlogs(switch, backlog, monkeypatch):
+    held = switch.held_broadcasts
+    monkeypatch.delattr(type(held), "queues")
+    assert not held.is_congested("news")
+    backlog.put(parcel("news@x", flags=MULTICAST, messages=bytes(backlog.limits.high)))
+    assert held.is_congested("news")
+    assert not held.is_congested("sports")
