@@ -1,14 +1,15 @@
-"""Compare the announcer with opentracker and npm's bittorrent-tracker: HTTP and UDP rates, memory, forwarding.
+"""Compare the announcer with opentracker and npm's bittorrent-tracker: rates, CPU time, memory, forwarding.
 
     cd tests && ../.venv/bin/python -m bench.announcer_bench [--rounds N] [--seconds N] [--rows NAME...]
 
 Needs root, Debian's opentracker, wrk, nodejs and npm; it prints how to install anything missing. Everything listens
-on loopback. Rates are answered announces per second. The load generator uses its own CPU, so two must be idle.
-SCALE=10 measures memory with a million peers.
+on loopback. Rates are answered announces per second, and `cpu` is the tracker's CPU time for each. The load generator
+uses its own CPU, so two must be idle. SCALE=10 measures memory with a million peers.
 
-In the rows `announcer` and `http-swarm`, the client offers keep-alive, which opentracker does not support. In
-`http-close`, it opens a connection for each announce to every tracker, as most BitTorrent clients do. In `growth`
-and `forwarding`, the rival is the announcer itself, with a smaller swarm or without forwarders.
+The HTTP requests imitate six BitTorrent programs. In the rows `announcer` and `http-swarm`, they offer keep-alive,
+which opentracker does not support. In `http-close`, each asks to close its connection, as most BitTorrent clients do.
+In `growth` and `forwarding`, the rival is the announcer itself, with a smaller swarm or without forwarders. In `grpc`,
+which sends batches of 100 announces, it is release 0.7.0.
 """
 
 import argparse
@@ -20,11 +21,12 @@ import sys
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack
 
-from bench import forwarding_cost, http_load, tracker_servers, udp_load
+from bench import announce_batches, forwarding_cost, http_load, tracker_servers, udp_load
 from bench.common import MIB, cost, in_turns, ratio_line, scratch_directory
 from bench.tracker_clients import NUMWANT, ClientPopulation, announces, target
 from bench.tracker_servers import RunningTracker, Side
 from forebay.announcer.wire.bencode import decode
+from support.announcer.client_programs import PROGRAMS
 from support.common.direct import urlopen
 from support.common.environment import SCALE
 
@@ -34,8 +36,13 @@ SIDES: dict[str, Side] = {
     "npm": tracker_servers.npm,
 }
 MANY, ONE, LARGE = ClientPopulation(1000, 50), ClientPopulation(1, 5000), ClientPopulation(1, 50_000)
+BATCHED = ClientPopulation(200, 50)
+MAX_GRPC_SECONDS = 2.0
 STORED = ClientPopulation(10_000 * SCALE, 10)
 PAGE = 1000
+RELEASE = "22df7d3c"
+"""Release 0.7.0."""
+GRPC_CPU_GOAL = 0.6
 MAX_MEMORY = 600
 """Memory limit for a million peers, in MiB."""
 HTTP_GOALS = {"opentracker": 3, "npm": 2}
@@ -50,28 +57,37 @@ class Costs:
         self._each: dict[str, list[float]] = {}
         self._busy: dict[str, list[float]] = {}
 
-    async def counted(self, name: str, tracker: RunningTracker, measure: Awaitable[float], seconds: float) -> float:
-        """Await a measurement, record its CPU cost and return its rate."""
-        before = cost(tracker.pid)
-        rate = await measure
-        spent = (cost(tracker.pid) - before).cpu
+    async def counted(self, name: str, pid: int, measure: Callable[[], Awaitable[float]], seconds: float) -> float:
+        """Run a measurement, record its CPU cost and return its rate."""
+        before = cost(pid)
+        rate = await measure()
+        spent = (cost(pid) - before).cpu
         self._each.setdefault(name, []).append(spent / (rate * seconds) * 1e6)
         self._busy.setdefault(name, []).append(spent / seconds)
         return rate
 
+    def median(self, name: str) -> float:
+        """Return a tracker's microseconds of CPU time per announce."""
+        return statistics.median(self._each[name])
+
+    def line(self, row: str, rates: Mapping[str, float], ours: str, rival: str) -> str:
+        """Format a row's result: the rates and the CPU times of two trackers."""
+        cpu = f"cpu={self.median(ours):.1f}µs rival-cpu={self.median(rival):.1f}µs"
+        return f"{ratio_line(row, rates[ours], rates[rival])} {cpu}"
+
     def __str__(self) -> str:
         """The medians. A tracker that is busy for much less than 100% of the time is limited by the load generator."""
         return ", ".join(
-            f"{name} {statistics.median(each):.1f} ({statistics.median(self._busy[name]):.0%} busy)"
-            for name, each in self._each.items()
+            f"{name} {self.median(name):.1f} ({statistics.median(busy):.0%} busy)" for name, busy in self._busy.items()
         )
 
 
-def check_response(tracker: RunningTracker) -> None:
-    """Fail unless a leecher gets a list of peers. The load generators would count failures too."""
-    with urlopen(f"http://127.0.0.1:{tracker.port}{target(0, 3)}", timeout=30) as response:
-        fields = decode(response.read())
-    assert len(fields.get(b"peers", b"")) >= 6 * NUMWANT / 2, fields
+def check_response(tracker: RunningTracker, population: ClientPopulation) -> None:
+    """Fail unless leechers get lists of peers. The load generators would count failures too."""
+    for swarm in range(min(population.swarms, len(PROGRAMS))):
+        with urlopen(f"http://127.0.0.1:{tracker.port}{target(swarm, 3)}", timeout=30) as response:
+            fields = decode(response.read())
+        assert len(fields.get(b"peers", b"")) >= 6 * NUMWANT / 2, fields
 
 
 async def http_rate(
@@ -101,6 +117,7 @@ class Bench:
             "growth": self.growth,
             "forwarding": functools.partial(self.forwarding, "forwarding", forwarding_cost.FEW),
             "forwarding-full": functools.partial(self.forwarding, "forwarding-full", forwarding_cost.MANY),
+            "grpc": self.grpc,
             "udp-swarm": functools.partial(self.compare, "udp-swarm", udp_rate, ONE, UDP_GOALS),
             "udp-swarms": functools.partial(self.compare, "udp-swarms", udp_rate, MANY, UDP_GOALS),
             "http-swarm": functools.partial(self.compare, "http-swarm", http_rate, ONE, HTTP_GOALS),
@@ -118,49 +135,59 @@ class Bench:
             trackers = {side: await stack.enter_async_context(SIDES[side](population.torrents())) for side in sides}
 
             async def rate(side: str) -> float:
-                measuring = measure(trackers[side], population, self.seconds)
-                return await costs.counted(side, trackers[side], measuring, self.seconds)
+                measuring = functools.partial(measure, trackers[side], population, self.seconds)
+                return await costs.counted(side, trackers[side].pid, measuring, self.seconds)
 
             contenders = {side: functools.partial(rate, side) for side in sides}
             for side in sides:
                 # Go through all clients once, because a first announce costs more.
                 first_rate = await measure(trackers[side], population, 1.0)
                 await measure(trackers[side], population, population.swarms * population.peers / first_rate)
-                check_response(trackers[side])
+                check_response(trackers[side], population)
             rates = await in_turns(contenders, self.rounds)
         print(f"  microseconds of CPU an announce: {costs}")
         for rival in self.rivals:
             goal = f", goal {goals[rival]:g}" if rival in goals else ""
             print(f"  beside {rival}: {rates['announcer'] / rates[rival]:.2f}{goal}")
-        print(ratio_line(name, rates["announcer"], max(rates[rival] for rival in self.rivals)), flush=True)
+        print(costs.line(name, rates, "announcer", max(self.rivals, key=rates.__getitem__)), flush=True)
+
+    async def grpc(self) -> None:
+        """Print the rate and the CPU time of gRPC batches, beside those of the release."""
+        print(f"grpc: {BATCHED}, load of the machine {os.getloadavg()[0]:.1f}")
+        costs, contenders = Costs(), {}
+        seconds = min(self.seconds, MAX_GRPC_SECONDS)
+        async with AsyncExitStack() as stack:
+            for name, release in {"announcer": "", "release 0.7.0": RELEASE}.items():
+                server = await stack.enter_async_context(tracker_servers.run_announcer(release))
+                client = await stack.enter_async_context(server.client())
+                batches = await announce_batches.register(client, BATCHED)
+                measure = functools.partial(announce_batches.rate, client, batches, seconds)
+                contenders[name] = functools.partial(costs.counted, name, server.pid, measure, seconds)
+            rates = await in_turns(contenders, self.rounds)
+        ratio = costs.median("announcer") / costs.median("release 0.7.0")
+        print(f"{costs.line('grpc', rates, *contenders)} cpu-ratio={ratio:.2f} goal={GRPC_CPU_GOAL}", flush=True)
 
     async def growth(self) -> None:
         """Print the slowdown caused by a larger swarm."""
         async with AsyncExitStack() as stack:
             populations = {str(population): population for population in (LARGE, ONE)}
-            contenders = {}
+            costs, contenders = Costs(), {}
             for name, population in populations.items():
                 tracker = await stack.enter_async_context(tracker_servers.ours(population.torrents()))
                 await udp_rate(tracker, population, self.seconds / 2)
-                contenders[name] = functools.partial(udp_rate, tracker, population, self.seconds)
+                measure = functools.partial(udp_rate, tracker, population, self.seconds)
+                contenders[name] = functools.partial(costs.counted, name, tracker.pid, measure, self.seconds)
             rates = await in_turns(contenders, self.rounds)
-        print(f"{ratio_line('growth', rates[str(LARGE)], rates[str(ONE)])} goal=0.8", flush=True)
+        print(f"{costs.line('growth', rates, str(LARGE), str(ONE))} goal=0.8", flush=True)
 
     async def memory(self) -> None:
         """Print the memory usage of an announcer with many peers."""
-        with scratch_directory() as directory:
-            server = tracker_servers.announcer(directory)
-            await server.start()
-            assert server.running is not None
-            try:
-                async with server.client() as client:
-                    for page in announces(STORED, PAGE):
-                        await client.announce(page)
-                    queue = await client.queue()
-                assert (queue.peers, queue.swarms) == (STORED.swarms * STORED.peers, STORED.swarms), queue
-                used = cost(server.running.process.pid)
-            finally:
-                server.running.kill()
+        async with tracker_servers.run_announcer() as server, server.client() as client:
+            for page in announces(STORED, PAGE):
+                await client.announce(page)
+            queue = await client.queue()
+            assert (queue.peers, queue.swarms) == (STORED.swarms * STORED.peers, STORED.swarms), queue
+            used = cost(server.pid)
         print(f"memory: {used.rss / MIB:.0f} MiB resident with {STORED}; goal with a million: {MAX_MEMORY}", flush=True)
 
     async def forwarding(self, name: str, population: ClientPopulation) -> None:

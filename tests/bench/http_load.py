@@ -4,9 +4,10 @@ import re
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import cache
 from pathlib import Path
 
-from bench.tracker_clients import ClientPopulation, target
+from bench.tracker_clients import ClientPopulation, program, target
 from support.common.processes import Running
 from support.peers.process import run
 
@@ -21,8 +22,14 @@ def lacking() -> str:
 
 
 def write_targets(population: ClientPopulation, file: Path) -> None:
-    """Write the clients' request targets, one per line."""
-    file.write_text("".join(f"{target(*member)}\n" for member in population.some(MAX_TARGETS, seed=1)))
+    """Write the clients' requests, one per line: the target and the headers, separated by tabs."""
+    file.write_text(_requests(population))
+
+
+@cache
+def _requests(population: ClientPopulation) -> str:
+    members = population.some(MAX_TARGETS, seed=1)
+    return "".join("\t".join([target(*member), *program(*member).headers]) + "\n" for member in members)
 
 
 def command(port: int, targets: Path, seconds: float, *, keep_alive: bool = True) -> list[object]:

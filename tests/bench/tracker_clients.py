@@ -5,14 +5,15 @@ import random
 import struct
 from collections.abc import Iterator
 from dataclasses import dataclass
-from urllib.parse import quote_from_bytes
 
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
+from support.announcer.client_programs import PROGRAMS, ClientProgram
 
 NUMWANT = 50
 SEEDERS = 0.75
 """Fraction of the clients that are seeders."""
 FIRST_PORT = 1025
+_PROGRAMS = list(PROGRAMS.values())
 _ANNOUNCE = struct.Struct(">8sII20s20sQQQIIIiH")
 
 
@@ -54,14 +55,15 @@ def left(peer: int) -> int:
     return 0 if peer % 4 < 4 * SEEDERS else 1 << 30
 
 
+def program(swarm: int, peer: int) -> ClientProgram:
+    """Return the program with which a client announces over HTTP. All are equally common."""
+    return _PROGRAMS[(swarm + peer) % len(_PROGRAMS)]
+
+
 def target(swarm: int, peer: int) -> str:
-    """Build an HTTP request target like libtorrent's."""
-    info_hash = quote_from_bytes(torrent(swarm), safe="")
-    return (
-        f"/announce?info_hash={info_hash}&peer_id={peer_id(peer).decode()}&port={FIRST_PORT + peer}&uploaded=0"
-        f"&downloaded=0&left={left(peer)}&corrupt=0&key={peer:08X}&numwant={NUMWANT}&compact=1&no_peer_id=1"
-        "&supportcrypto=1&redundant=0"
-    )
+    """Build an HTTP request target."""
+    fields = {"port": FIRST_PORT + peer, "left": left(peer), "numwant": NUMWANT}
+    return f"/announce?{program(swarm, peer).query(torrent(swarm), swarm << 16 | peer, **fields)}"
 
 
 def packet(connection_id: bytes, swarm: int, peer: int) -> bytes:
@@ -71,15 +73,15 @@ def packet(connection_id: bytes, swarm: int, peer: int) -> bytes:
     )
 
 
-def announces(population: ClientPopulation, size: int) -> Iterator[list[pb.ClientAnnounce]]:
+def announces(population: ClientPopulation, size: int, numwant: int = 0) -> Iterator[list[pb.ClientAnnounce]]:
     """Yield the gRPC announces of all clients, in pages of `size`."""
     for peer in range(population.peers):
         for first in range(0, population.swarms, size):
             swarms = range(first, min(first + size, population.swarms))
-            yield [client_announce(swarm, peer) for swarm in swarms]
+            yield [client_announce(swarm, peer, numwant) for swarm in swarms]
 
 
-def client_announce(swarm: int, peer: int) -> pb.ClientAnnounce:
+def client_announce(swarm: int, peer: int, numwant: int) -> pb.ClientAnnounce:
     """Build a client's gRPC announce. Each client has a distinct address."""
     return pb.ClientAnnounce(
         info_hash=torrent(swarm),
@@ -88,5 +90,5 @@ def client_announce(swarm: int, peer: int) -> pb.ClientAnnounce:
         port=FIRST_PORT + peer,
         left=left(peer),
         key=peer.to_bytes(4),
-        numwant=0,
+        numwant=numwant,
     )

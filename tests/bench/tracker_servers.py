@@ -1,11 +1,13 @@
 """The trackers under comparison, each a separate process on loopback."""
 
+import os
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
-from pathlib import Path
 from typing import NamedTuple
+from unittest.mock import patch
 
 from bench.common import scratch_directory
+from compat.released_code import extract
 from support.announcer.server import AnnouncerServer
 from support.peers import npm_tracker, opentracker
 
@@ -22,22 +24,26 @@ Side = Callable[[Sequence[bytes]], AbstractAsyncContextManager[RunningTracker]]
 """Runs a fresh tracker for some torrents."""
 
 
-def announcer(directory: Path) -> AnnouncerServer:
-    """Create an announcer without starting it."""
-    return AnnouncerServer(directory, command=True, swarms={"maxPeers": 2_000_000})
+@asynccontextmanager
+async def run_announcer(release: str = "") -> AsyncIterator[AnnouncerServer]:
+    """Run an announcer, with the code of the commit `release` if that is given."""
+    with scratch_directory() as directory:
+        server = AnnouncerServer(directory, command=True, swarms={"maxPeers": 2_000_000})
+        code = {"PYTHONPATH": str(extract(release, directory / "release", "services") / "services")} if release else {}
+        with patch.dict(os.environ, code):
+            await server.start()
+        assert server.running is not None
+        try:
+            yield server
+        finally:
+            server.running.kill()
 
 
 @asynccontextmanager
 async def ours(torrents: Sequence[bytes]) -> AsyncIterator[RunningTracker]:
     """Run the announcer service."""
-    with scratch_directory() as directory:
-        server = announcer(directory)
-        await server.start()
-        assert server.running is not None
-        try:
-            yield RunningTracker(server.port, server.running.process.pid)
-        finally:
-            server.running.kill()
+    async with run_announcer() as server:
+        yield RunningTracker(server.port, server.pid)
 
 
 @asynccontextmanager
