@@ -65,6 +65,15 @@ async def test_a_lone_write_and_writes_without_a_latency_budget_are_not_gathered
     assert len(calls) == count
 
 
+async def test_large_writes_give_other_tasks_a_turn_although_they_need_not_wait(pair):
+    publisher, turns = pair[0].publisher("/without/subscriber"), []
+    await publisher.write([b"declared"])
+    asyncio.get_running_loop().call_soon(turns.append, "other task")
+    for _ in range(5):
+        await publisher.write([bytes(64_000)])
+    assert turns
+
+
 async def test_order_holds_across_publishers_large_samples_reused_buffers_and_closing(pair):
     writer, subscription = pair
     first, second, buffer, expected = writer.publisher("/a"), writer.publisher("/a"), bytearray(1), []

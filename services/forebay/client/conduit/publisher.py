@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from forebay.client.conduit.errors import ExpiredError, SpillFullError
 from forebay.protocols.conduit.audience import POLL_INTERVAL, UNRELIABLE
+from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.errors import SettingError
 from forebay.util.aliases import renamed
 from forebay.util.library_log import LibraryLogger
@@ -19,10 +20,12 @@ if TYPE_CHECKING:
 
     from forebay.client.conduit.gatherer import Gatherer
     from forebay.protocols.conduit.audience import Audience
-    from forebay.protocols.conduit.conduits.publisher import Congestion, Write
+    from forebay.protocols.conduit.conduits.publisher import Write
 
 WRITES_PER_YIELD = 64
 """Writes after which to yield to the event loop even if the window has space, so that receiving continues."""
+BYTES_PER_YIELD = 256 << 10
+"""The same limit for the size of writes that never give up, because they do not wait while the path can take them."""
 UNSPILL_BATCH = 256
 """Spilled samples moved to the window at a time."""
 
@@ -90,6 +93,7 @@ class Publisher:
         self._spilled: deque[bytes] = deque()
         self._spilled_bytes = 0
         self._writes = 0
+        self._unyielded_bytes = 0
 
     @property
     def aside(self) -> int:
@@ -135,7 +139,7 @@ class Publisher:
         self._writes += 1
         if write.pending:
             await self._writer.written(write)
-        elif in_burst or write.dropped or write.spilled or self._writes % WRITES_PER_YIELD == 0:
+        elif in_burst or write.dropped or write.spilled or self._is_yield_due(samples):
             await asyncio.sleep(0)
         self.unmatched += write.unmatched
         if write.expired:
@@ -145,6 +149,15 @@ class Publisher:
         self.dropped += write.dropped
         self._writer.gather(self.number, in_burst=in_burst)
         return write.written + write.spilled
+
+    def _is_yield_due(self, samples: Sequence[bytes]) -> bool:
+        """Count the size of a write, and return whether other tasks must now get a turn."""
+        if self._congestion is Congestion.BLOCK and self._deadline == inf:
+            self._unyielded_bytes += sum(map(len, samples))
+        if self._writes % WRITES_PER_YIELD and self._unyielded_bytes < BYTES_PER_YIELD:
+            return False
+        self._unyielded_bytes = 0
+        return True
 
     async def deliver(self, samples: Sequence[bytes], *, durable: bool = False) -> int:
         """Publish samples until their subscribers have acknowledged them. They may arrive more than once.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import islice
 from math import inf
-from typing import TYPE_CHECKING, Protocol, cast, runtime_checkable
+from typing import TYPE_CHECKING, Protocol, cast
 
 from forebay.protocols.conduit.conduits.ack_holds import AckHolds
 from forebay.protocols.conduit.conduits.reassembly import ReassemblyManager
@@ -56,17 +56,12 @@ class MessageSink(Protocol):
         ...
 
 
-@runtime_checkable
 class MayOverflow(Protocol):
     """A subscriber's handler that may lose samples rather than refuse them, so that a faster stream can overrun it."""
 
     @property
     def allows_merging(self) -> bool:
         """Whether it keeps up, so that datagrams may be processed together."""
-        ...
-
-    def expect_merged(self, count: int, nbytes: int) -> None:
-        """Make space for samples that arrive earlier because of that."""
         ...
 
 
@@ -272,14 +267,11 @@ class ReceiveManager:
                 return
 
     def _continue_samples(self, peer: Peer, conduit: ReceiveConduit, previous: Data, datagrams: Iterable[bytes]) -> Run:
-        queues = self._may_overflow(peer, previous)
-        if not all(each.allows_merging for each in queues):
+        if not all(each.allows_merging for each in self._may_overflow(peer, previous)):
             return NO_RUN
         run = read_sample_run(datagrams, previous, conduit.mask)
         if not (count := len(run.payloads)):
             return run
-        for queue in queues:
-            queue.expect_merged(count, sum(map(len, run.payloads)))
         self.reassembly.interrupted(peer, previous.conduit, reliable=True)
         conduit.arrive_in_order(count)
         self.holds.delivering = peer.peer_id, previous.conduit
@@ -313,7 +305,8 @@ class ReceiveManager:
 
     def _may_overflow(self, peer: Peer, sample: Data) -> list[MayOverflow]:
         subscriptions = self._declarations.recipients(peer, sample).subscriptions
-        return [each.handler for each in subscriptions if isinstance(each.handler, MayOverflow)]
+        # `isinstance` with a protocol costs as much as a datagram.
+        return [cast("MayOverflow", each.handler) for each in subscriptions if hasattr(each.handler, "allows_merging")]
 
     def _deliver_unreliable(
         self, peer: Peer, conduit: ReceiveConduit, fresh: Sequence[NumberedMessage], now: float

@@ -9,7 +9,7 @@ import time
 from typing import TYPE_CHECKING, Protocol, cast
 
 from forebay.protocols.conduit.transport.local_network import address_family, bind
-from forebay.protocols.conduit.wire.framing import FrameBuffer, frame
+from forebay.protocols.conduit.wire.framing import FrameBuffer, frame, frame_all
 from forebay.protocols.conduit.wire.locators import Locator
 
 if TYPE_CHECKING:
@@ -155,7 +155,7 @@ class TcpStreams:
         if transport is not None:
             while sent < len(datagrams) and transport.get_write_buffer_size() <= MAX_WRITE_BUFFER:
                 some = datagrams[sent : sent + FRAMES_PER_WRITE]
-                transport.write(b"".join(map(frame, some)))
+                transport.write(frame_all(some))
                 sent += len(some)
         elif address not in self._opening and len(self._opening) < self._capacity:
             connecting = self._connect(address, datagrams[0])

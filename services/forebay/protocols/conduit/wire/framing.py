@@ -6,8 +6,14 @@ size of an incomplete message.
 
 from __future__ import annotations
 
+from itertools import groupby
+from typing import TYPE_CHECKING
+
 from forebay.protocols.conduit.wire.messages import Malformed
 from forebay.protocols.conduit.wire.vle import MORE, vle
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
 
 MAX_FRAME = 65_535
 """Maximum datagram size in bytes, the same as over UDP."""
@@ -18,6 +24,15 @@ _LENGTH_OCTETS = 3
 def frame(datagram: bytes) -> bytes:
     """Return the datagram with its length prefix."""
     return vle(len(datagram)) + datagram
+
+
+def frame_all(datagrams: Sequence[bytes]) -> bytes:
+    """Return the datagrams, each with its length prefix."""
+    parts: list[bytes] = []
+    for size, alike in groupby(datagrams, len):
+        prefix = vle(size)
+        parts += prefix, prefix.join(alike)
+    return b"".join(parts)
 
 
 class FrameBuffer:
@@ -57,12 +72,14 @@ class FrameBuffer:
         found: list[bytes] = []
         data, at = bytes(self._octets), 0
         while (length := self._length(data, at)) is not None:
-            start = at + length[0]
-            end = start + length[1]
-            if end > len(data):
+            prefix_size, size = length
+            prefix, step = data[at : at + prefix_size], prefix_size + size
+            if at + step > len(data):
                 break
-            found.append(data[start:end])
-            at = end
+            # Full datagrams have one size, so the prefix repeats.
+            while at + step <= len(data) and data.startswith(prefix, at):
+                found.append(data[at + prefix_size : at + step])
+                at += step
         return found, at
 
     def _length(self, data: bytes, at: int) -> tuple[int, int] | None:

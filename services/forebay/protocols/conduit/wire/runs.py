@@ -40,7 +40,6 @@ def read_sample_run(datagrams: Iterable[bytes], previous: Data, mask: int) -> Ru
     payloads: list[bytes] = []
     count = samples = 0
     asked = is_asking = False
-    # Of the sequence number, only the first octet changes within a block of 128.
     octet = block_end = rest_size = 0
     rest = b""
     try:
@@ -50,9 +49,8 @@ def read_sample_run(datagrams: Iterable[bytes], previous: Data, mask: int) -> Ru
                 break
             while at < size:
                 if octet == block_end:
-                    number = vle(previous.number + 1 + len(payloads) & mask)
-                    octet, rest = number[0], number[1:] + wire_id
-                    block_end, rest_size = (octet | 0x7F) + 1, len(rest)
+                    octet, block_end, rest = _block(previous.number + 1 + len(payloads) & mask, wire_id)
+                    rest_size = len(rest)
                 if data[at] != _HEAD:
                     if data[at] != _ASKING_HEAD:
                         break
@@ -87,14 +85,27 @@ def read_fragment_run(datagrams: Iterable[bytes], base: int, total: int, previou
     tail = vle(id_to_wire(previous.rid)) + vle(size)
     chunks: list[bytes] = []
     asked = False
-    for number, data in enumerate(datagrams, previous.number + 1):
-        rest = vle(number & mask) + tail
-        start = len(plain) + len(rest)
-        if len(data) != start + size:
+    octet = block_end = start = 0
+    rest = b""
+    for data in datagrams:
+        if octet == block_end:
+            octet, block_end, rest = _block(previous.number + 1 + len(chunks) & mask, tail)
+            start = len(plain) + 1 + len(rest)
+        if len(data) != start + size or data[len(plain)] != octet or not data.startswith(rest, len(plain) + 1):
             break
-        if not data.startswith(plain + rest):
-            if not data.startswith(asking + rest):
+        if not data.startswith(plain):
+            if not data.startswith(asking):
                 break
             asked = True
+        octet += 1
         chunks.append(data[start:])
     return Run(len(chunks), chunks, asked)
+
+
+def _block(number: int, tail: bytes) -> tuple[int, int, bytes]:
+    """Return a sequence number's first octet, the end of that octet's block, and the other octets followed by `tail`.
+
+    Within a block of 128 numbers, only the first octet changes.
+    """
+    octets = vle(number)
+    return octets[0], (octets[0] | 0x7F) + 1, octets[1:] + tail

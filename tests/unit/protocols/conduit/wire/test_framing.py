@@ -2,7 +2,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.protocols.conduit.wire.framing import MAX_FRAME, FrameBuffer, frame
+from forebay.protocols.conduit.wire.framing import MAX_FRAME, FrameBuffer, frame, frame_all
 
 DATAGRAMS = st.lists(st.one_of(st.binary(min_size=1, max_size=10), st.just(bytes(200))), max_size=5)
 
@@ -48,3 +48,10 @@ def test_frame_buffer_enforces_a_custom_size_limit():
     buffer = FrameBuffer(limit=10)
     assert buffer.feed(frame(bytes(10)) + frame(bytes(11))) == [bytes(10)]
     assert buffer.problem is not None
+
+
+def test_datagrams_of_equal_and_of_different_sizes_are_framed_together():
+    datagrams = [bytes([index]) * size for index, size in enumerate([200, 200, 200, 1, 1, 201, 200])]
+    stream, frames = frame_all(datagrams), FrameBuffer()
+    assert stream == b"".join(map(frame, datagrams))
+    assert frames.feed(stream[:500]) + frames.feed(stream[500:]) == datagrams
