@@ -1,10 +1,11 @@
 """Offers articles with the client library, in a process of its own so that it can use the release under test.
 
-Arguments: the service's address and the number of articles.
+Arguments: the service's address, the number of articles, and their kind in `CORPORA`.
 """
 
 import sys
 import time
+from functools import partial
 
 import uvloop
 
@@ -14,10 +15,17 @@ from forebay.pb.outfeed.v1.outfeed_pb2 import OUTCOME_ACCEPTED
 from support.outfeed import corpus
 
 SMALL = 2_048
+LARGE = 750_000
+CORPORA = {
+    "uniform": partial(corpus.recent, size=SMALL),
+    "varied": partial(corpus.varied, size=SMALL),
+    "large": partial(corpus.binaries, size=LARGE),
+}
+"""Functions that yield a number of articles."""
 
 
-async def main(address: str, count: int) -> None:
-    contents = [article.content for article in corpus.recent(count, SMALL)]
+async def main(address: str, count: int, kind: str) -> None:
+    contents = [article.content for article in CORPORA[kind](count)]
     async with OutfeedClient.connect(address) as client:
         await client.peers()
         report(ready=True)
@@ -28,4 +36,4 @@ async def main(address: str, count: int) -> None:
 
 
 if __name__ == "__main__":
-    uvloop.run(main(sys.argv[1], int(sys.argv[2])))
+    uvloop.run(main(sys.argv[1], int(sys.argv[2]), sys.argv[3]))

@@ -4,9 +4,8 @@ import asyncio
 import os
 import shutil
 import socket
-import subprocess
 import time
-from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager
 from pathlib import Path
 from typing import NamedTuple
@@ -16,14 +15,15 @@ from bench.common import cost, scratch_directory
 from bench.outfeed_rates import CpuUsage
 from bench.programs import program
 from bench.receivers import discarding
+from compat.released_code import extract
 from support.common.environment import CHECKOUT
 from support.common.ports import free_port
 from support.outfeed.articles import Article
 from support.outfeed.server import OutfeedServer
 from support.peers.inn import NEWS_BIN, InnPeer
+from support.peers.inn_sender import InnSender
 from support.peers.valkey import run_valkey
 
-RELEASED = "84a5cdb"
 CURRENT_SOURCES = CHECKOUT / "services"
 WRITES_IN_FLIGHT = 10
 """The NNTP sender's window is sent in this many writes."""
@@ -40,16 +40,15 @@ class Relay(NamedTuple):
 
 MakeRelay = Callable[[int, int], AbstractAsyncContextManager[Relay]]
 """Starts a relay, given the receiver's port and the number of peers to send there."""
+Send = Callable[[int], Awaitable[tuple[float, float]]]
+"""Sends articles to an NNTP port, and returns the times at which it began and ended."""
 
 
 @contextmanager
-def released_sources() -> Iterator[Path]:
-    """Unpack the released package from the git history."""
-    archive = subprocess.run(["git", "archive", f"{RELEASED}:services"], cwd=CHECKOUT, capture_output=True, check=False)
-    assert not archive.returncode, f"this row needs commit {RELEASED} in the git history: {archive.stderr.decode()}"
+def released_sources(commit: str) -> Iterator[Path]:
+    """Unpack the package of a release from the git history."""
     with scratch_directory() as directory:
-        subprocess.run(["tar", "-x"], input=archive.stdout, cwd=directory, check=True)
-        yield directory
+        yield extract(commit, directory, "services") / "services"
 
 
 @asynccontextmanager
@@ -100,13 +99,13 @@ def _configure_inn(directory: Path, port: int, peers: list[str]) -> None:
     shutil.chown(directory / "cycbuff", "news", "news")
 
 
-async def client_rate(sources: Path, count: int, usage: CpuUsage) -> float:
+async def client_rate(sources: Path, kind: str, count: int, usage: CpuUsage) -> float:
     """Return articles per second from the client library to a peer. Client and service run from `sources`."""
     with patch.dict(os.environ, PYTHONPATH=str(sources)):
         async with (
             discarding() as peer,
             outfeed_relay(peer.port, 1) as relay,
-            program("bench.article_load", relay.address, count) as client,
+            program("bench.article_load", relay.address, count, kind) as client,
         ):
             await client.read_report()
             await peer.until("connections", 1)
@@ -120,18 +119,28 @@ async def client_rate(sources: Path, count: int, usage: CpuUsage) -> float:
     return count / (max(delivered, offered["ended"]) - offered["began"])
 
 
-async def relay_rate(
-    start_relay: MakeRelay, articles: Sequence[Article], peers: int, window: int, usage: CpuUsage
-) -> float:
-    """Return deliveries per second from NNTP to NNTP. The sender leaves up to `window` articles unanswered."""
+async def relay_rate(start_relay: MakeRelay, send: Send, count: int, peers: int, usage: CpuUsage) -> float:
+    """Return deliveries per second from NNTP to NNTP, for a sender of `count` articles."""
     async with discarding() as peer, start_relay(peer.port, peers) as relay:
         await peer.until("connections", peers)
         before = cost(relay.pid)
-        began, ended = await asyncio.to_thread(stream, relay.nntp_port, articles, window)
-        delivered = await peer.until("articles", peers * len(articles))
+        began, ended = await send(relay.nntp_port)
+        delivered = await peer.until("articles", peers * count)
         used = cost(relay.pid) - before
     usage.note(used.cpu, peer)
-    return peers * len(articles) / (max(delivered, ended) - began)
+    return peers * count / (max(delivered, ended) - began)
+
+
+async def send_with_innfeed(sender: InnSender, port: int) -> tuple[float, float]:
+    """A `Send` that runs innfeed with its default window. The time includes innfeed's start."""
+    began = time.perf_counter()
+    await sender.innfeed(port)
+    return began, time.perf_counter()
+
+
+async def send_with_takethis(articles: Sequence[Article], window: int, port: int) -> tuple[float, float]:
+    """A `Send` that leaves up to `window` articles unanswered."""
+    return await asyncio.to_thread(stream, port, articles, window)
 
 
 def stream(port: int, articles: Sequence[Article], window: int) -> tuple[float, float]:

@@ -1,20 +1,28 @@
-"""Outfeed against its last release, INN and a bare loop of `sendall`, in alternating rounds.
+"""Outfeed against its releases, INN and a bare loop of `sendall`, in alternating rounds.
 
     cd tests && ../.venv/bin/python -m bench.outfeed_bench [--rows NAME...] [--articles N] [--rounds N]
 
-    outfeed   client library, durable intake and sending to one peer, against commit 84a5cdb (needs the git history)
-    relay     NNTP in to NNTP out, against innd with innfeed
-    relay-20  the same with innfeed's default window of 20, and varied headers as in a real feed
-    many      the same to 50 peers, in deliveries per second
-    backlog   sending a backlog, against innfeed with a batch file; `innd-1` and `innd-2` send it to a real innd
-    queue     sending the memory queue, without Redis, against the same
-    large     sending a backlog of 750 KB articles, against `sendall`
-    offer     durable intake alone
-    memory    resident memory with a large backlog (a million articles with SCALE=10)
+    relay        NNTP in to NNTP out, against innd with innfeed
+    varied       the same with varied headers, as in a real feed
+    relay-20     varied articles from innfeed, with its default window of 20
+    relay-large  binaries of 750 KB, with a window of 20
+    peers-20     varied articles to 20 peers
+    many         uniform articles to 50 peers
+    grpc         client library, durable intake and sending to one peer, with varied articles, against release 0.7.0
+    grpc-large   the same with binaries of 750 KB
+    outfeed      the same with uniform articles, against commit 84a5cdb
+    backlog      sending a backlog, against innfeed with a batch file; `innd-1` and `innd-2` send it to a real innd
+    queue        sending the memory queue, without Redis, against the same
+    large        sending a backlog of 750 KB articles, against `sendall`
+    offer        durable intake alone
+    memory       resident memory with a large backlog (a million articles with SCALE=10)
 
-Needs root and Debian's inn2. Articles have 2 KB, each peer has one connection, and peers discard what they receive.
-Outfeed syncs every article before it answers; innd does not sync. innfeed has its default window of 20, with which it
-is fastest to a peer on the same machine. On a busy machine, compare the microseconds of CPU.
+A row prints articles per second, and on the line `NAME-cpu` the server's microseconds of CPU time per article. Compare
+those on a busy machine. With several peers, each delivery counts as an article.
+
+Needs root, Debian's inn2 and the git history. Articles have 2 KB, each peer has one connection, and peers discard what
+they receive. Outfeed syncs every article before it answers; innd does not sync. innfeed has its default window of 20,
+with which it is fastest to a peer on the same machine.
 """
 
 import argparse
@@ -24,35 +32,47 @@ import os
 import statistics
 from collections.abc import Awaitable, Callable, Iterator
 
-from bench.article_load import SMALL
+from bench.article_load import CORPORA, LARGE, SMALL
 from bench.common import MIB, in_turns, ratio_line
 from bench.live_feeds import (
     CURRENT_SOURCES,
-    RELEASED,
+    Send,
     client_rate,
     inn_relay,
     outfeed_relay,
     relay_rate,
     released_sources,
+    send_with_innfeed,
+    send_with_takethis,
 )
 from bench.outfeed_rates import CpuUsage, backlog_memory, drain_rate, offer_rate, queue_rate
 from bench.receivers import MakeReceiver, discarding, innd
-from bench.rivals import LARGE, innfeed_rate, innfeed_spool, sendall_rate
+from bench.rivals import innfeed_rate, innfeed_spool, sendall_rate
 from support.common.environment import SCALE
 from support.outfeed import corpus
 from support.outfeed.articles import Article
 
 MANY_PEERS = 50
-INNFEED_WINDOW = 20
+LARGE_WINDOW = 20
+FIRST_RELEASE = "84a5cdb"
+RELEASE = "22df7d3c"
+"""Release 0.7.0."""
 BATCH = 10_000
 Rate = Callable[[list[Article], MakeReceiver, int, CpuUsage], Awaitable[float]]
+Measure = Callable[[CpuUsage], Awaitable[float]]
+
+
+def relays(send: Send, count: int, peers: int) -> dict[str, Measure]:
+    """Return the Outfeed and INN as contenders for one load."""
+    servers = {"outfeed": outfeed_relay, "inn": inn_relay}
+    return {name: functools.partial(relay_rate, start, send, count, peers) for name, start in servers.items()}
 
 
 class Bench:
     """The rows and their settings."""
 
     def __init__(self, articles: int, large: int, backlog: int, rounds: int, window: int) -> None:
-        self.small = list(corpus.recent(articles, SMALL))
+        self.articles = articles
         self.window = window
         self.large = large
         self.backlog = backlog
@@ -61,15 +81,27 @@ class Bench:
             "memory": self.memory,
             "offer": self.offer,
             "large": self.against_sendall,
-            "many": functools.partial(self.against_inn, "many", MANY_PEERS, articles // 20, 1.0),
+            "many": functools.partial(self.against_inn, "many", "uniform", articles // 20, MANY_PEERS, goal=1.0),
             "innd-1": functools.partial(self.against_innfeed, "innd-1", innd, 1, 1.1),
             "innd-2": functools.partial(self.against_innfeed, "innd-2", innd, 2, 1.1),
             "backlog": functools.partial(self.against_innfeed, "backlog", discarding, 1, 2.5),
             "queue": functools.partial(self.against_innfeed, "queue", discarding, 1, 2.0, queue_rate),
-            "relay": functools.partial(self.against_inn, "relay", 1, articles, 1.1),
-            "relay-20": self.with_small_window,
-            "outfeed": self.against_release,
+            "relay": functools.partial(self.against_inn, "relay", "uniform", articles, goal=1.1),
+            "varied": functools.partial(self.against_inn, "varied", "varied", articles // 2),
+            "relay-20": functools.partial(self.from_innfeed, articles // 6),
+            "relay-large": functools.partial(self.against_inn, "relay-large", "large", large // 2),
+            "peers-20": functools.partial(self.against_inn, "peers-20", "varied", articles // 10, 20),
+            "grpc": functools.partial(self.against_release, "grpc", RELEASE, "varied", articles // 3),
+            "grpc-large": functools.partial(
+                self.against_release, "grpc-large", RELEASE, "large", large // 2, cpu_goal=0.7
+            ),
+            "outfeed": functools.partial(self.against_release, "outfeed", FIRST_RELEASE, "uniform", articles, goal=2.5),
         }
+
+    @functools.cached_property
+    def small(self) -> list[Article]:
+        """The articles of the rows that send a backlog or only take in."""
+        return list(CORPORA["uniform"](self.articles))
 
     async def memory(self) -> None:
         """Measure the memory usage of a backlog."""
@@ -89,54 +121,46 @@ class Bench:
         self, name: str, receiver: MakeReceiver, connections: int, goal: float, rate: Rate = drain_rate
     ) -> None:
         """Compare both feeders on the same kind of receiver. If it is CPU-bound, equal rates are enough."""
-        with innfeed_spool(len(self.small)) as sender:
+        with innfeed_spool(corpus.synthetic(self.articles, SMALL)) as sender:
             await self.compare(
                 name,
                 goal,
+                None,
                 outfeed=functools.partial(rate, self.small, receiver, connections),
                 innfeed=functools.partial(innfeed_rate, sender, receiver, connections),
             )
 
-    async def against_release(self) -> None:
+    async def against_release(
+        self, name: str, commit: str, kind: str, count: int, goal: float | None = None, cpu_goal: float | None = None
+    ) -> None:
         """Measure the whole path, from the client library to a peer."""
-        with released_sources() as released:
-            sources = {"outfeed": CURRENT_SOURCES, RELEASED: released}
-            contenders = {name: functools.partial(client_rate, path, len(self.small)) for name, path in sources.items()}
-            await self.compare("outfeed", 2.5, **contenders)
+        with released_sources(commit) as released:
+            sources = {"outfeed": CURRENT_SOURCES, commit: released}
+            contenders = {each: functools.partial(client_rate, path, kind, count) for each, path in sources.items()}
+            await self.compare(name, goal, cpu_goal, **contenders)
 
-    async def against_inn(self, name: str, peers: int, articles: int, goal: float) -> None:
+    async def against_inn(self, name: str, kind: str, count: int, peers: int = 1, goal: float | None = None) -> None:
         """Measure the whole path, from an NNTP sender to the peers."""
-        load = (self.small[:articles], peers, self.window)
-        await self.compare(
-            name,
-            goal,
-            outfeed=functools.partial(relay_rate, outfeed_relay, *load),
-            inn=functools.partial(relay_rate, inn_relay, *load),
-        )
+        window = LARGE_WINDOW if kind == "large" else self.window
+        send = functools.partial(send_with_takethis, list(CORPORA[kind](count)), window)
+        await self.compare(name, goal, None, **relays(send, count, peers))
 
-    async def with_small_window(self) -> None:
-        """Measure the relay as innfeed feeds it by default. The goal is in CPU time, of which less is better."""
-        load = (list(corpus.varied(len(self.small) // 2, SMALL)), 1, INNFEED_WINDOW)
-        ours, rival = await self.compare(
-            "relay-20",
-            None,
-            outfeed=functools.partial(relay_rate, outfeed_relay, *load),
-            inn=functools.partial(relay_rate, inn_relay, *load),
-        )
-        line = ratio_line("relay-20-cpu", statistics.median(ours.sender), statistics.median(rival.sender))
-        print(f"{line} goal=1.5 or less", flush=True)
+    async def from_innfeed(self, count: int) -> None:
+        """Measure the relay as innfeed feeds it by default."""
+        with innfeed_spool(CORPORA["varied"](count)) as sender:
+            send = functools.partial(send_with_innfeed, sender)
+            await self.compare("relay-20", None, 1.0, **relays(send, count, 1))
 
-    async def compare(
-        self, name: str, goal: float | None, **contenders: Callable[[CpuUsage], Awaitable[float]]
-    ) -> list[CpuUsage]:
-        """Run ours and then the rival in alternating rounds, print the ratio of their rates, and return their costs."""
+    async def compare(self, name: str, goal: float | None, cpu_goal: float | None, **contenders: Measure) -> None:
+        """Run ours and then the rival in alternating rounds, and print the ratios of their rates and CPU times."""
         usage = {each: CpuUsage() for each in contenders}
         rounds = {each: functools.partial(measure, usage[each]) for each, measure in contenders.items()}
-        ours, rival = (await in_turns(rounds, self.rounds)).values()
+        rates = await in_turns(rounds, self.rounds)
         for each, costs in usage.items():
             print(f"  {each}: {costs}")
-        print(ratio_line(name, ours, rival) + (f" goal={goal:g}" if goal else ""), flush=True)
-        return list(usage.values())
+        print(ratio_line(name, *rates.values()) + (f" goal={goal:g}" if goal else ""))
+        cpu = [statistics.median(costs.sender) for costs in usage.values()]
+        print(ratio_line(f"{name}-cpu", *cpu) + (f" goal={cpu_goal:g} or less" if cpu_goal else ""), flush=True)
 
     async def against_sendall(self) -> None:
         """Compare sending large articles with a `sendall` loop."""

@@ -11,10 +11,10 @@ import functools
 import os
 import resource
 import socket
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 
-from bench.article_load import SMALL
+from bench.article_load import LARGE, SMALL
 from bench.common import in_turns, scratch_directory
 from bench.outfeed_rates import CpuUsage
 from bench.receivers import RECEIVERS, MakeReceiver, discarding
@@ -22,15 +22,13 @@ from support.outfeed import corpus
 from support.outfeed.articles import Article
 from support.peers.inn_sender import InnSender
 
-LARGE = 750_000
-
 
 @contextmanager
-def innfeed_spool(count: int) -> Iterator[InnSender]:
-    """Create a spool of `count` articles of 2 KB."""
+def innfeed_spool(articles: Iterable[Article]) -> Iterator[InnSender]:
+    """Create a spool of these articles."""
     with scratch_directory() as directory:
         sender = InnSender(directory)
-        sender.spool(corpus.synthetic(count, SMALL))
+        sender.spool(articles)
         os.sync()  # so that no round pays for writing the spool back
         yield sender
 
@@ -79,7 +77,7 @@ async def main() -> None:
     parser.add_argument("--large", type=int, default=500)
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
-    with innfeed_spool(options.articles) as sender:
+    with innfeed_spool(corpus.synthetic(options.articles, SMALL)) as sender:
         small = {
             f"innfeed to {name}, {connections} connections": functools.partial(
                 innfeed_rate, sender, receiver, connections

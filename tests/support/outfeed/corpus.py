@@ -144,6 +144,14 @@ def varied(count: int, size: int) -> Iterator[Article]:
         yield Article(message_id.encode(), f"{head}\r\n{body}".encode())
 
 
+def binaries(count: int, size: int) -> Iterator[Article]:
+    """Yield `varied` articles whose bodies resemble yEnc: lines of 128 random bytes, some with a leading dot."""
+    noise = random.Random(1).randbytes(size).translate(None, b"\0\r\n")
+    body = b"".join(noise[start : start + 128] + b"\r\n" for start in range(0, size * 128 // 130 - 128, 128))
+    for message_id, content in varied(count, 0):
+        yield Article(message_id, content + body)
+
+
 def synthetic(count: int, size: int, start: int = 0) -> Iterator[Article]:
     """Yield `count` articles of exactly `size` bytes each (at least 400), numbered from `start`."""
     line = b"The quick water finds its own way past every stone that was laid in its bed.\r\n"
