@@ -18,7 +18,9 @@ from forebay.conduit.durable.recovery import recover
 from forebay.conduit.durable.retained_writer import RetainedWriter
 from forebay.conduit.durable.subscription import DurableSubscription, no_such_subscription
 from forebay.conduit.errors import RETRY_SECONDS
+from forebay.protocols.conduit.conduits.waiters import Waiters
 from forebay.protocols.conduit.errors import ConduitError
+from forebay.protocols.conduit.transport.watches import until_clear
 from forebay.protocols.conduit.uri.syntax import check_uri
 from forebay.runtime.errors import AlreadyExistsError, ResourceExhaustedError, UnavailableError
 from forebay.spill import SpillError
@@ -38,7 +40,6 @@ if TYPE_CHECKING:
     from forebay.spill import Spill
 
 INCARNATION_BYTES = 8
-MAX_POLL_INTERVAL = 0.01
 REDECLARE_DELAY = 5.0
 """Seconds after which a subscriber that was refused is declared again."""
 
@@ -147,13 +148,11 @@ class DurableManager:
 
     async def stored(self, rid: int) -> None:
         """Wait until the local samples of a resource are in Redis, if it is persistent or has durable subscriptions."""
-        core, delay = self._runtime.core, 0.0
+        core = self._runtime.core
         handlers = (each.handler for each in core.declarations.own.targets(rid).own)
         subscriptions = [each for each in handlers if isinstance(each, DurableSubscription)]
-        while subscriptions and core.undelivered(rid):
-            # They are normally delivered in the next turn of the event loop.
-            await asyncio.sleep(delay)
-            delay = min(MAX_POLL_INTERVAL, delay + MAX_POLL_INTERVAL / 50)
+        if subscriptions:
+            await until_clear(lambda: core.local_obstacle(rid), Waiters())
         for subscription in subscriptions:
             await subscription.stored()
         if self.retained_writer and core.declarations.histories.is_persistent(rid):
