@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:67407c2b9dfd58f7ccc5bdf1c3e507352522f4ac89c7c1e91eea1040523b5fa2
+    forebay.dev/checksum: sha256:bbc2f6caf832336291eefd4582697c905716e4dc76d68ad4d023da875e9944e0
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2402,8 +2402,8 @@ spec:
                   queuedSamples:
                     description: 'Maximum number of samples queued for one gRPC subscriber. Beyond it the subscriber''s `slow`
                       option applies: `SLOW_END` (the default) ends its stream, `SLOW_DROP` drops the oldest samples, and
-                      `SLOW_HOLD` applies backpressure to the senders. From the default upwards, samples that a publisher
-                      sends in merged batches raise the limit by their number, up to about 8 MiB of them.'
+                      `SLOW_HOLD` applies backpressure to the senders. From the default upwards, a burst can raise the limit
+                      by about 8 MiB of samples, unless the option is `SLOW_DROP`.'
                     type: integer
                     minimum: 1
                     maximum: 1000000

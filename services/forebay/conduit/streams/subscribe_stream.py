@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from forebay.conduit.streams.sample_counters import SampleCounters
     from forebay.protocols.conduit.subscribers import Delivery
 
-BATCH = 4096
-"""Approximate maximum samples per response."""
+BATCH = 32_768
+"""Approximate maximum samples per response: more than the node can read from its peers while one is written."""
 BATCH_BYTES = 1024 * 1024
 """Approximate maximum bytes per response. A single sample may exceed it."""
 ENVELOPE_BYTES = 128

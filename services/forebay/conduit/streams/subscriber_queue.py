@@ -21,8 +21,8 @@ MAX_MERGE_BACKLOG = 4096
 """Queued samples at which publishers stop merging."""
 HEADROOM_BYTES = 8 << 20
 """Bounds the samples by which merging raises the limit. It is twice what gRPC buffers for a stream."""
-FRAMING_BYTES = 8
-"""What each sample counts in `HEADROOM_BYTES` besides its payload."""
+SAMPLE_OVERHEAD, DELIVERY_OVERHEAD = 8, 64
+"""What counts in `HEADROOM_BYTES` besides the payloads."""
 
 
 class Slow(Enum):
@@ -69,13 +69,22 @@ class SubscriberQueue(BufferedHandler):
     def expect_merged(self, count: int, nbytes: int) -> None:
         """Raise the limit for `count` merged samples with a total of `nbytes`."""
         if self._takes_merged and count:
-            headroom = MAX_MERGE_BACKLOG + HEADROOM_BYTES * count // (nbytes + FRAMING_BYTES * count)
+            size = nbytes + SAMPLE_OVERHEAD * count + DELIVERY_OVERHEAD
+            headroom = MAX_MERGE_BACKLOG + HEADROOM_BYTES * count // size
             self._limit = max(self._limit, min(self._limit + count, self._configured_limit + headroom))
 
+    def expect_batch(self, payloads: list[bytes]) -> None:
+        """Raise the limit at which the stream ends, as for merged samples."""
+        if self._slow is Slow.END:
+            self.expect_merged(len(payloads), sum(map(len, payloads)))
+
     def capacity(self, payloads: list[bytes]) -> int:
-        """Return how many leading samples it accepts without ending its stream."""
+        """Return how many leading samples it accepts at once, without ending its stream."""
         if self.overrun or self._slow is Slow.DROP:
             return len(payloads)
+        if self._slow is Slow.END and self.samples >= MAX_MERGE_BACKLOG:
+            # Nothing but the cost of single samples slows the senders down for a subscriber that is behind.
+            return 0
         fitting = payloads[: self._limit - self.samples]
         if sum(map(len, fitting)) < self._free_bytes:
             return len(fitting)
@@ -90,6 +99,9 @@ class SubscriberQueue(BufferedHandler):
         """Queue a delivery and return how many samples were accepted."""
         if self.overrun:
             return len(delivery.payloads)
+        if len(delivery.payloads) > max(1, self._limit - self.samples):
+            # The node can read more than the limit from its peers before the stream gets its turn.
+            self.expect_batch(delivery.payloads)
         over = self.samples + len(delivery.payloads) - self._limit
         while self._free_bytes <= 0 and self._slow is Slow.DROP:
             self._drop(1)
@@ -175,6 +187,10 @@ class GuardedQueue(BufferedHandler):
     def capacity(self, payloads: list[bytes]) -> int:
         """See `SubscriberQueue.capacity`."""
         return self._queue.capacity(payloads) if self._admits() else 0
+
+    def expect_batch(self, payloads: list[bytes]) -> None:
+        """See `SubscriberQueue.expect_batch`."""
+        self._queue.expect_batch(payloads)
 
     def __call__(self, delivery: Delivery) -> int:
         """See `SubscriberQueue.put`."""

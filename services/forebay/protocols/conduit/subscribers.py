@@ -51,6 +51,9 @@ class BufferedHandler(ABC):
     def capacity(self, payloads: list[bytes]) -> int:
         """Return a number of leading samples that the next call is certain to accept."""
 
+    def expect_batch(self, payloads: list[bytes]) -> None:  # noqa: B027 optional
+        """Prepare for samples that arrive earlier than they would one at a time."""
+
 
 class DurableHandler:
     """Marks a handler whose samples are stored before they are acknowledged. Publishers are notified."""
@@ -98,16 +101,17 @@ def deliver(
         accepted = subscriptions[0].handler(delivery)
         return len(delivery.payloads) if accepted is None else accepted
     buffers = [each.handler for each in subscriptions if isinstance(each.handler, BufferedHandler) and not each.guard]
+    in_batches = bool(buffers) and len(buffers) == len(subscriptions)
     payloads, position = delivery.payloads, 0
     while position < len(payloads):
-        count = 1
-        if buffers and len(buffers) == len(subscriptions) and not taken:
-            rest = payloads[position:]
-            count = max(1, min(each.capacity(rest) for each in buffers))
-        if not _give(delivery._replace(payloads=payloads[position : position + count]), subscriptions, admits, taken):
+        part = payloads[position : position + 1]
+        if in_batches and not taken:
+            part = _shared_batch(payloads[position:], buffers)
+            in_batches = len(part) > 1
+        if not _give(delivery._replace(payloads=part), subscriptions, admits, taken):
             break
         taken.clear()
-        position += count
+        position += len(part)
     return position
 
 
@@ -124,6 +128,15 @@ def offer(delivery: Delivery, subscriptions: Sequence[Subscription], admits: Cal
             subscription.handler.record_missed(missed)
         refusals += missed
     return refusals
+
+
+def _shared_batch(payloads: list[bytes], buffers: Sequence[BufferedHandler]) -> list[bytes]:
+    """Return the leading samples that all handlers accept, but at least one."""
+    batch = payloads[: max(1, min(each.capacity(payloads) for each in buffers))]
+    if len(batch) > 1:
+        for each in buffers:
+            each.expect_batch(batch)
+    return batch
 
 
 def _give(

@@ -5,7 +5,8 @@ from math import inf
 
 import pytest
 
-from forebay.conduit.streams.subscriber_queue import GuardedQueue, Slow, SubscriberQueue
+from forebay.conduit.settings import ClientSettings
+from forebay.conduit.streams.subscriber_queue import MAX_MERGE_BACKLOG, GuardedQueue, Slow, SubscriberQueue
 from forebay.protocols.conduit.subscribers import Delivery, Subscription, deliver
 
 
@@ -45,3 +46,12 @@ def test_each_subscriber_gets_one_delivery(slow):
     delivery = Delivery(b"peer", 1, "/a", [b"sample"] * 100)
     assert deliver(delivery, subscriptions, bool, set()) == 100
     assert [each.drain(100, 1 << 20) for each in queues] == [[delivery]] * 3
+
+
+def test_default_subscriber_that_is_behind_gets_single_samples_and_room_for_the_earlier_batches():
+    queues = [SubscriberQueue(ClientSettings.queued_samples, Slow.END) for _ in range(2)]
+    subscriptions = [Subscription(number, 1, each) for number, each in enumerate(queues)]
+    for count in (MAX_MERGE_BACKLOG, 3):
+        deliver(Delivery(b"peer", 1, "/a", [b""] * count), subscriptions, bool, set())
+    assert [len(each.payloads) for each in queues[0].drain(10_000, 1 << 20)] == [MAX_MERGE_BACKLOG, 1, 1, 1]
+    assert queues[0].capacity([b""] * 50_000) == ClientSettings.queued_samples + MAX_MERGE_BACKLOG

@@ -98,7 +98,7 @@ def test_queue_that_falls_behind_stops_the_merging_until_it_is_read():
     assert queue.allows_merging
 
 
-@pytest.mark.parametrize(("merged", "headroom"), [(0, 0), (5000, 5000), (10**9, MAX_MERGE_BACKLOG + 8192)])
+@pytest.mark.parametrize(("merged", "headroom"), [(0, 0), (5000, 5000), (10**9, MAX_MERGE_BACKLOG + 8191)])
 def test_merged_samples_raise_the_limit_up_to_a_bound(merged, headroom):
     queue, sample = default_queue(), bytes(1016)
     queue.expect_merged(merged, merged * len(sample))
@@ -106,6 +106,13 @@ def test_merged_samples_raise_the_limit_up_to_a_bound(merged, headroom):
     assert not queue.overrun
     queue.put(delivery(0, 1))
     assert queue.overrun
+
+
+def test_default_queue_absorbs_a_burst_of_datagrams_up_to_a_bound():
+    queue, datagram = default_queue(), Delivery(b"peer", 1, "/a", [bytes(64)] * 16)
+    while not queue.overrun:
+        queue.put(datagram)
+    assert 7 << 20 < (queue.samples - ClientSettings.queued_samples) * 72 < 9 << 20
 
 
 def test_lowered_limit_is_never_raised():
