@@ -18,6 +18,8 @@ MAX_SECONDS = 0.001
 """Writes are gathered only if they follow each other within this time, and only for this long."""
 MAX_SAMPLE_BYTES = 512
 """Larger samples fill a datagram too soon to wait for others."""
+UNKNOWN = -1
+"""The capacity before the first gathered write. A program that waits for replies never needs it."""
 
 
 class Gatherer:
@@ -49,7 +51,7 @@ class Gatherer:
                 return False
             free -= size + HEADER_BYTES
         if free < 0:
-            return False
+            return self._bytes == UNKNOWN and self._ask_capacity() and self.add(publisher, samples)
         self._bytes = free
         self._samples += samples
         return True
@@ -65,12 +67,9 @@ class Gatherer:
         if not (in_burst or (last == publisher and now - at < MAX_SECONDS)):
             return
         self.flush()
-        count, nbytes, largest = self._runtime.core.write_capacity(publisher, now)
-        if count:
-            # Each sample takes at least its header, so one limit covers both.
-            self._bytes = min(nbytes, count * HEADER_BYTES)
-            self._publisher, self._largest, self._until = publisher, min(largest, MAX_SAMPLE_BYTES), now + MAX_SECONDS
-            asyncio.get_running_loop().call_soon(self.flush)
+        self._publisher, self._until = publisher, now + MAX_SECONDS
+        self._bytes, self._largest = UNKNOWN, MAX_SAMPLE_BYTES
+        asyncio.get_running_loop().call_soon(self.flush)
 
     def flush(self) -> None:
         """Write the gathered samples, and stop gathering."""
@@ -78,3 +77,11 @@ class Gatherer:
         if self._samples:
             samples, self._samples = self._samples, []
             self._runtime.write(publisher, samples)
+
+    def _ask_capacity(self) -> bool:
+        """Set the limits to what the publisher can write without waiting, and return whether it can write at all."""
+        count, nbytes, largest = self._runtime.core.write_capacity(self._publisher, monotonic())
+        if count:
+            # Each sample takes at least its header, so one limit covers both.
+            self._bytes, self._largest = min(nbytes, count * HEADER_BYTES), min(largest, MAX_SAMPLE_BYTES)
+        return bool(count)

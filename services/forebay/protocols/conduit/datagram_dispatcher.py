@@ -53,7 +53,7 @@ class DatagramDispatcher:
     def outgoing(self, outgoing: Sequence[OutgoingDatagram], now: float) -> list[AddressedDatagram]:
         """Address the datagrams of conduits."""
         found: list[AddressedDatagram] = []
-        for index, group in groupby(outgoing, _PEER):
+        for index, group in groupby(outgoing, _PEER) if outgoing else ():
             if index is None:
                 found += [self._to_group(datagram, now) for _, datagram in group]
             elif (peer := self._peers.at(index)) is not None:

@@ -21,7 +21,7 @@ from forebay.protocols.conduit.transport.watches import until_clear
 from forebay.protocols.conduit.wire.locators import Locator
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Iterable, Sequence
+    from collections.abc import Callable, Hashable, Sequence
 
     from forebay.protocols.conduit.conduits.publisher_route import Receipt
     from forebay.protocols.conduit.datagram_dispatcher import AddressedDatagram
@@ -206,7 +206,9 @@ class SocketEngine:
             # An exception in an application handler must not stop the node.
             self.advance()
 
-    def _send(self, batch: Iterable[AddressedDatagram]) -> None:
+    def _send(self, batch: Sequence[AddressedDatagram]) -> None:
+        if not batch:
+            return
         udp, membership = self._udp, self._membership
         # Until the node has joined, the kernel would send to the group through an interface of its own choice.
         unjoined = membership.group if membership and membership.error else None

@@ -84,6 +84,9 @@ class UdpSocket:
 
     def send_all(self, datagrams: Sequence[bytes], address: Any) -> None:
         """Send datagrams in order, or count them as lost."""
+        if len(datagrams) == 1:
+            self.send(datagrams[0], address)
+            return
         for size, group in groupby(datagrams, len):
             alike = list(group)
             step = max(1, min(MAX_SEGMENTS, MAX_SEGMENTED_BYTES // size)) if size else 1
