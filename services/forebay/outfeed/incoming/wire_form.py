@@ -35,6 +35,8 @@ class _Pattern(NamedTuple):
 _LONE_DOT = _Pattern.compile(rb"\n\.\r?\n")
 _DOT_AFTER_LF = _Pattern.compile(rb"\n\.")
 _TERMINATOR = _Pattern.compile(re.escape(TERMINATOR))
+_LONE_DOT_AFTER_BARE_LF = re.compile(rb"\n\.(?<!\r\n\.)\r?\n")
+_BARE_LF = "article has a lone dot next to a bare LF: lines must end in CRLF"
 
 
 def find_terminator(data: bytes, start: int) -> int:
@@ -52,14 +54,14 @@ def checked_wire(content: bytes) -> bytes:
         return content
     # With an early terminator, a peer would interpret the rest of the article as commands.
     if found and not content.startswith(TERMINATOR, max(found.start() - 1, 0)):
-        raise ArticleError("article has a lone dot next to a bare LF: lines must end in CRLF")
+        raise ArticleError(_BARE_LF)
     if not found or found.end() < len(content) or content.startswith((b".\r\n", b".\n")):
         raise ArticleError("article is empty or does not end with its first terminating dot")
     return content
 
 
 def to_wire(content: bytes) -> bytes:
-    """Convert plain text with CRLF line endings to wire form, with one copy. Raises `ArticleError`."""
+    """Convert plain text with CRLF line endings to wire form, with one scan and one copy. Raises `ArticleError`."""
     if content[-2:] != b"\r\n":
         raise ArticleError("last line does not end in CRLF" if content else "article is empty")
     search = _DOT_AFTER_LF.small if len(content) < LARGE_BYTES else _DOT_AFTER_LF.large
@@ -73,7 +75,9 @@ def to_wire(content: bytes) -> bytes:
         # A block begins and ends before a line ending, so none is cut off from the dot that follows it.
         start = max(found.start() - 1, 0)
         stop = content.find(b"\r\n", min(start + STUFFED_BLOCK_BYTES, len(content) - 2))
+        if _LONE_DOT_AFTER_BARE_LF.search(content, start, stop + 2):
+            raise ArticleError(_BARE_LF)
         parts += view[done:start], content[start:stop].replace(b"\r\n.", b"\r\n..")
         done = stop
         found = search(content, done)
-    return checked_wire(b"".join([*parts, view[done:], b".\r\n"]))
+    return b"".join([*parts, view[done:], b".\r\n"])

@@ -1,7 +1,6 @@
 """The wire form is the same for small and large articles, wherever their dots are."""
 
 import random
-import re
 
 import pytest
 
@@ -12,7 +11,6 @@ from forebay.outfeed.incoming.wire_form import TERMINATOR, checked_wire, find_te
 from support.outfeed.articles import stuff
 
 PIECES = [b"\r\n", b"\r\n", b"\r\n.", b".", b"\r", b"\n", b"text", b"\xff\x85"]
-LONE_DOT_AFTER_BARE_LF = re.compile(rb"(?<!\r)\n\.\r?\n")
 
 
 def texts():
@@ -29,14 +27,11 @@ def result(convert, content):
 
 @pytest.mark.parametrize("large_bytes", [0, wire_form.LARGE_BYTES])
 @pytest.mark.parametrize("block_bytes", [2, 5, wire_form.STUFFED_BLOCK_BYTES])
-def test_every_leading_dot_is_doubled_and_a_lone_dot_after_a_bare_lf_is_rejected(monkeypatch, large_bytes, block_bytes):
+def test_conversion_in_blocks_equals_stuffing_and_checking_the_whole_text(monkeypatch, large_bytes, block_bytes):
     monkeypatch.setattr(wire_form, "LARGE_BYTES", large_bytes)
     monkeypatch.setattr(wire_form, "STUFFED_BLOCK_BYTES", block_bytes)
     for text in texts():
-        if LONE_DOT_AFTER_BARE_LF.search(text):
-            assert "bare LF" in result(to_wire, text), text
-        else:
-            assert to_wire(text) == stuff(text), text
+        assert result(to_wire, text) == result(checked_wire, stuff(text)), text
 
 
 def test_large_articles_are_checked_like_small_ones(monkeypatch):
