@@ -2,7 +2,7 @@
 
 from forebay.api.pods.container import StorageCredentials
 from forebay.api.v1alpha1 import ObjectStorage
-from forebay.runtime.s3.clouds import identity_variables
+from forebay.runtime.object_storage.clouds import identity_variables
 from forebay.util.bucket_uris import is_azure, is_in_bucket
 
 

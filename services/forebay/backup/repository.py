@@ -23,12 +23,12 @@ from forebay.backup.archive import BackupInfo
 from forebay.backup.errors import ArchiveError, BackupError, LocationError
 from forebay.backup.reader import ArchiveReader
 from forebay.backup.retention import StoredBackup, backup_name, expired, source_of
-from forebay.runtime.s3.access import S3Access, unset_keys
-from forebay.runtime.s3.client import confirm_empty_listing, open_bucket
-from forebay.runtime.s3.clouds import CloudAccess
-from forebay.runtime.s3.errors import converted
-from forebay.runtime.s3.roles import POD_IDENTITY_REMEDY
-from forebay.runtime.s3.transfer import Upload, open_object, part_size
+from forebay.runtime.object_storage.access import S3Access, unset_keys
+from forebay.runtime.object_storage.client import confirm_empty_listing, open_bucket
+from forebay.runtime.object_storage.clouds import CloudAccess
+from forebay.runtime.object_storage.errors import converted
+from forebay.runtime.object_storage.roles import POD_IDENTITY_REMEDY
+from forebay.runtime.object_storage.transfer import Upload, open_object, part_size
 from forebay.util.bucket_uris import is_azure_or_google
 
 RETRIES = 5

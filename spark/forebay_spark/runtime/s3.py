@@ -6,8 +6,8 @@ not among Spark's properties, which appear on command lines and in event logs.
 
 from collections.abc import Mapping
 
-from forebay.runtime.s3 import roles
-from forebay.runtime.s3.access import DEFAULT_REGION, S3Access, unset_keys
+from forebay.runtime.object_storage import roles
+from forebay.runtime.object_storage.access import DEFAULT_REGION, S3Access, unset_keys
 from forebay_spark.errors import OptionError
 
 PROVIDER = "fs.s3a.aws.credentials.provider"

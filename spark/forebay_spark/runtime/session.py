@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from forebay.runtime.network.proxy import no_proxy_variables
-from forebay.runtime.s3.access import endpoint_from_environment
+from forebay.runtime.object_storage.access import endpoint_from_environment
 from forebay_spark.errors import OptionError, SparkFailedError
 from forebay_spark.runtime.java import java_home
 from forebay_spark.runtime.s3_libraries import extra_jars, spark_jars

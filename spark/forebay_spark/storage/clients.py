@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, urlsplit
 
 from forebay.runtime.network.proxy import object_store_proxy_options
-from forebay.runtime.s3.access import KEYS, S3Access
-from forebay.runtime.s3.client import RETRY_DELAYS, TIMEOUT
-from forebay.runtime.s3.clouds import CloudAccess
+from forebay.runtime.object_storage.access import KEYS, S3Access
+from forebay.runtime.object_storage.client import RETRY_DELAYS, TIMEOUT
+from forebay.runtime.object_storage.clouds import CloudAccess
 from forebay.util.bucket_uris import FORMS
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.locations import Location

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING
 
-from forebay.runtime.s3.clouds import CloudAccess
+from forebay.runtime.object_storage.clouds import CloudAccess
 from forebay.util.bucket_uris import is_azure, is_google
 from forebay_spark.errors import OptionError, StorageError
 from forebay_spark.runtime.locations import Location

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from py4j.protocol import Py4JJavaError  # type: ignore[import-untyped]
 from pyspark.errors import PySparkException
 
-from forebay.runtime.s3.errors import DEFAULT_REMEDY, REMEDIES
+from forebay.runtime.object_storage.errors import DEFAULT_REMEDY, REMEDIES
 from forebay_spark.errors import OptionError, StorageError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.s3_libraries import INSTALL_REMEDY

@@ -12,10 +12,10 @@ from http import HTTPStatus
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Literal, cast
 
-from forebay.runtime.s3.access import S3Access
-from forebay.runtime.s3.client import RETRY_DELAYS, confirm_empty_listing, open_bucket
-from forebay.runtime.s3.clouds import CloudAccess
-from forebay.runtime.s3.errors import BUSY, StorageError, converted
+from forebay.runtime.object_storage.access import S3Access
+from forebay.runtime.object_storage.client import RETRY_DELAYS, confirm_empty_listing, open_bucket
+from forebay.runtime.object_storage.clouds import CloudAccess
+from forebay.runtime.object_storage.errors import BUSY, StorageError, converted
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import lease
 from forebay_spark.storage.base import ConflictError, FileInfo, Storage, UnfencedError

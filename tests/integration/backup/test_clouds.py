@@ -9,7 +9,7 @@ import pytest
 from forebay.backup.errors import LocationError
 from forebay.backup.repository import BackupRepository, Reservation
 from forebay.runtime.config.document import ConfigDocument, encode
-from forebay.runtime.s3.transfer import MIN_PART_BYTES
+from forebay.runtime.object_storage.transfer import MIN_PART_BYTES
 from integration.backup.test_object_storage import of_day, upload
 from integration.backup.test_round_trip import take_all
 from support.common.commands import run_command

@@ -13,8 +13,8 @@ from forebay.backup.reader import ArchiveReader
 from forebay.backup.repository import BackupRepository, Reservation
 from forebay.cli.backup.bootstrap import restore_stored
 from forebay.runtime.config.document import ConfigDocument, encode
-from forebay.runtime.s3.errors import StorageError
-from forebay.runtime.s3.transfer import MIN_PART_BYTES
+from forebay.runtime.object_storage.errors import StorageError
+from forebay.runtime.object_storage.transfer import MIN_PART_BYTES
 from integration.backup.test_round_trip import take_all
 from support.common.commands import run_command
 from support.common.eventually import eventually

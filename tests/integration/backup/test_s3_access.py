@@ -9,7 +9,7 @@ import pytest
 from forebay.backup.errors import LocationError
 from forebay.backup.repository import BackupRepository
 from forebay.backup.retention import StoredBackup
-from forebay.runtime.s3.errors import StorageError
+from forebay.runtime.object_storage.errors import StorageError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import arrow_files, delta_location
 from support.peers.s3_proxy import Response, serving

@@ -161,7 +161,7 @@ def test_busy_server_is_named_and_awaited(cloud, root, intercept, monkeypatch, s
     def refuse_at_first(request):
         return refusals.pop() if refusals else forward(cloud.address, request)
 
-    monkeypatch.setattr("forebay.runtime.s3.client.RETRY_DELAYS", (0.001, 0.002))
+    monkeypatch.setattr("forebay.runtime.object_storage.client.RETRY_DELAYS", (0.001, 0.002))
     refusals = [Response(status, {})] * 20
     intercept(refuse_at_first)
     with pytest.raises(StorageError, match=rf"is overloaded or unavailable, so try again later \(HTTP {status}\)"):

@@ -8,7 +8,7 @@ from cryptography import x509
 from pyarrow.parquet import read_table
 
 from forebay.outfeed.log.outcome_servicer import OutcomeLogServicer
-from forebay.runtime.s3.access import S3Access
+from forebay.runtime.object_storage.access import S3Access
 from forebay.runtime.security.certificates import CertificateDirectory
 from forebay.runtime.security.tls import server_credentials
 from forebay_spark.errors import JobError, StorageError

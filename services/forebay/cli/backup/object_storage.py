@@ -26,7 +26,7 @@ from forebay.cli.options import Output
 from forebay.cli.output import print_json
 from forebay.cli.terminal import echo
 from forebay.runtime.errors import AbortedError
-from forebay.runtime.s3.transfer import Upload
+from forebay.runtime.object_storage.transfer import Upload
 
 
 @contextmanager

@@ -4,13 +4,13 @@ import io
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from forebay.runtime.s3.errors import StorageError, converted
+from forebay.runtime.object_storage.errors import StorageError, converted
 from forebay.util.sizes import MEBIBYTE
 
 if TYPE_CHECKING:
     from _typeshed import WriteableBuffer
 
-    from forebay.runtime.s3.client import Bucket
+    from forebay.runtime.object_storage.client import Bucket
 
 MAX_PARTS = 10_000
 MIN_PART_BYTES, MAX_PART_BYTES = 8 * MEBIBYTE, 512 * MEBIBYTE

@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import Self
 
 from forebay.runtime.network.proxy import object_store_proxy_options
-from forebay.runtime.s3 import roles
-from forebay.runtime.s3.access import first_value, is_url
+from forebay.runtime.object_storage import roles
+from forebay.runtime.object_storage.access import first_value, is_url
 from forebay.util.bucket_uris import is_azure, is_google
 
 AZURE_SOURCE = "FOREBAY_AZURE_CREDENTIALS"

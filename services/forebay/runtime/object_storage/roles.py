@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from forebay.runtime.network.proxy import is_direct
-from forebay.runtime.s3.errors import StorageError
+from forebay.runtime.object_storage.errors import StorageError
 from forebay.util.extras import install_hint
 
 SOURCE = "FOREBAY_S3_CREDENTIALS"

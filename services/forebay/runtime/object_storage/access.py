@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import Self
 from urllib.parse import urlsplit
 
-from forebay.runtime.s3 import roles
+from forebay.runtime.object_storage import roles
 
 KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 _CREDENTIALS = (*KEYS, "AWS_SESSION_TOKEN")

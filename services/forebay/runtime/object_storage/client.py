@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Any, TypeAlias, cast
 from uuid import uuid4
 
 from forebay.runtime.network.proxy import object_store_proxy_options
-from forebay.runtime.s3.access import S3Access
-from forebay.runtime.s3.clouds import CloudAccess, local_options
-from forebay.runtime.s3.errors import StorageError as StorageError
-from forebay.runtime.s3.errors import converted, endpoint_remedy
+from forebay.runtime.object_storage.access import S3Access
+from forebay.runtime.object_storage.clouds import CloudAccess, local_options
+from forebay.runtime.object_storage.errors import StorageError as StorageError
+from forebay.runtime.object_storage.errors import converted, endpoint_remedy
 from forebay.util.bucket_uris import is_azure
 
 if TYPE_CHECKING:
