@@ -214,7 +214,9 @@ class TransmitConduit:
     def eager_bytes(self, now: float) -> int:
         """Return how much more than the window's free bytes an eager write can add now."""
         with self._lock:
-            if not self.window.grows or self.suspended or self._paused:
+            # A window of less than two datagrams may be full without holding a complete one.
+            is_narrow = self.settings.window_bytes < 2 * self.settings.mtu
+            if is_narrow or not self.window.grows or self.suspended or self._paused:
                 return 0
             # The other half is for conduit markers and retransmissions.
             return self.window.freed_by(min(self._path.allowance(now) // 2, MAX_EAGER_BYTES))

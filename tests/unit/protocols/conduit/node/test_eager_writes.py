@@ -77,6 +77,11 @@ def test_fixed_window_limits_a_blocking_write():
     assert accepted(device, device.publish(RID), numbered(60, SIZE)) == WINDOW_SAMPLES
 
 
+def test_window_below_the_size_of_a_datagram_has_no_further_capacity():
+    device, _ = warm_pair(conduit=ConduitSettings(window_bytes=1100, max_window_bytes=1 << 20))
+    assert device.node.write_capacity(device.publish(RID), device.net.now).nbytes == 1100
+
+
 @pytest.mark.parametrize("conduit", [0, 1])
 @pytest.mark.parametrize("settings", [{}, {"fill_bytes": 128}, {"max_window_bytes": 40_000}], ids=str)
 def test_blocking_publisher_can_write_its_capacity_until_an_unanswered_path_is_full(conduit, settings):
