@@ -438,7 +438,7 @@ class Dispatcher:
             self.jobs.reschedule(job, now + decision.seconds)
 
     def scale(self, workers: int, now: float) -> int:
-        """Return 1 to start a worker, -1 to retire one, or 0. `workers` excludes those already retiring."""
+        """Return how many workers to start, or to retire if negative. `workers` excludes those already retiring."""
         return self._scaler.step(self.jobs.queue, workers, now)
 
 

@@ -59,14 +59,14 @@ class TokenBucket:
 
 
 class WorkerScaler:
-    """Adds or retires one worker at a time, depending on how full the queue is."""
+    """Keeps the workers within their limits, and there adds or retires one at a time as the queue fills or drains."""
 
     def __init__(self, settings: ForwardingSettings) -> None:
         self.settings = settings
         self._changed = float("-inf")
 
     def step(self, queue: JobQueue, workers: int, now: float) -> int:
-        """Return 1 to start a worker, -1 to retire one, or 0. `workers` excludes those already retiring."""
+        """Return how many workers to start, or to retire if negative. `workers` excludes those already retiring."""
         if now - self._changed < SCALE_INTERVAL:
             return 0
         change = self._wanted(queue, workers)
@@ -76,7 +76,9 @@ class WorkerScaler:
 
     def _wanted(self, queue: JobQueue, workers: int) -> int:
         if workers < self.settings.workers:
-            return 1
+            return self.settings.workers - workers
+        if workers > self.settings.worker_limit:
+            return self.settings.worker_limit - workers
         if queue.reaches(self.settings.scale_threshold):
             return 1 if workers < self.settings.worker_limit else 0
         if not queue.reaches(SCALE_DOWN):

@@ -95,13 +95,14 @@ class WorkerPool:
         while True:
             await self._clock.sleep(SCALE_INTERVAL)
             step = self._dispatcher.scale(self.workers - self._retiring, self._clock.monotonic())
-            if step < 0:
-                self._retiring += 1
-                self._wake_one()
-            elif step > 0 and self._retiring:
-                self._retiring -= 1
-            elif step > 0:
-                self._start(group)
+            for _ in range(abs(step)):
+                if step < 0:
+                    self._retiring += 1
+                    self._wake_one()
+                elif self._retiring:
+                    self._retiring -= 1
+                else:
+                    self._start(group)
 
     async def _check_requests(self, group: asyncio.TaskGroup) -> NoReturn:
         """Replace each worker that waits for an isolated forwarder. Its task ends with its request."""

@@ -44,15 +44,12 @@ def test_workers_never_scale_below_the_base_count(workers, change):
 
 @pytest.mark.parametrize("fill", [0, 39, 50, 60])
 def test_workers_scale_up_to_the_base_count_at_any_fill(fill):
-    assert step(fill, workers=9) == 1
+    assert step(fill, workers=3) == 7
 
 
-def test_raised_base_count_adds_one_worker_per_second():
-    scaling = WorkerScaler(ForwardingSettings(workers=2))
-    scaling.settings = ForwardingSettings(workers=4)
-    assert [scaling.step(filled(0), workers, now) for workers, now in ((2, 0.0), (3, 0.5), (3, 1.0), (4, 2.0))] == [
-        1, 0, 1, 0,
-    ]  # fmt: skip
+@pytest.mark.parametrize("fill", [0, 50, 100])
+def test_workers_above_the_limit_are_retired_at_any_fill(fill):
+    assert step(fill, workers=200) == -180
 
 
 def test_worker_limit_is_at_least_the_base_count():

@@ -2,6 +2,7 @@
 
 import asyncio
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from random import Random
 
 import pytest
@@ -64,6 +65,10 @@ class PoolHarness:
         refusal = self.dispatcher.handle_announce(announce(torrent, **fields), lambda _: True, self.clock.monotonic())
         await settle()
         return refusal
+
+    def set_workers(self, workers):
+        settings = replace(self.dispatcher.settings, workers=workers)
+        self.dispatcher.configure(settings, [spec()], self.clock.monotonic())
 
     @property
     def state(self):
@@ -186,6 +191,42 @@ async def test_pending_scale_down_is_canceled_when_the_queue_refills():
         await harness.clock.run(1)
         await harness.upstream.answer()
         assert harness.pool.workers == 2
+
+
+async def test_raising_workers_ends_refusals_within_a_second():
+    async with running_pool(workers=2, queue_size=10) as harness:
+
+        def first_announce():
+            return harness.dispatcher.handle_announce(announce("new"), lambda _: False, harness.clock.monotonic())
+
+        for number in range(12):
+            await harness.handle_announce(f"t{number}")
+        assert first_announce() is not None
+        harness.set_workers(20)
+        await harness.clock.run(1)
+        assert (harness.pool.workers, len(harness.upstream.waiting)) == (20, 12)
+        assert first_announce() is None
+
+
+async def test_lowered_limit_applies_while_the_queue_is_full():
+    async with running_pool(workers=10, queue_size=100) as harness:
+        for number in range(110):
+            await harness.handle_announce(f"t{number}")
+        harness.set_workers(2)
+        await harness.clock.run(1)
+        await harness.upstream.answer(number=10)
+        assert (harness.pool.workers, len(harness.upstream.waiting)) == (4, 4)
+
+
+async def test_raising_workers_cancels_pending_retirements():
+    async with running_pool(workers=10, queue_size=100) as harness:
+        for number in range(110):
+            await harness.handle_announce(f"t{number}")
+        for workers in (2, 12):
+            harness.set_workers(workers)
+            await harness.clock.run(1)
+        await harness.upstream.answer(number=10)
+        assert (harness.pool.workers, len(harness.upstream.waiting)) == (12, 12)
 
 
 async def test_new_jobs_still_run_after_scale_down():
