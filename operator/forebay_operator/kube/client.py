@@ -254,7 +254,10 @@ class KubeClient:
 
 
 async def _json_lines(stream: aiohttp.StreamReader) -> AsyncIterator[Body]:
-    """Parse a stream line by line. Annotations can make a line longer than aiohttp's own reader allows."""
+    """Parse a stream line by line. Annotations can make a line longer than aiohttp's own reader allows.
+
+    See https://github.com/aio-libs/aiohttp/issues/4453.
+    """
     rest = b""
     async for data in stream.iter_any():
         *lines, rest = (rest + data).split(b"\n")

@@ -1,7 +1,7 @@
 """YAML and JSON parser that records the line number of each value.
 
-It builds plain data from PyYAML's node tree because `safe_load` discards line numbers, accepts duplicate keys and
-expands aliases without limit.
+It builds plain data from PyYAML's node tree because `safe_load` discards line numbers, accepts duplicate keys
+(https://github.com/yaml/pyyaml/issues/165) and expands aliases without limit.
 """
 
 import re

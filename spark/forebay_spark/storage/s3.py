@@ -65,6 +65,7 @@ class S3Storage(Storage):
         found = [FileInfo(bucket / each["path"], each["size"], each["last_modified"].timestamp()) for each in entries]
         parents = {directory, *(file.location.parent for file in found)}
         # obstore drops the slash that ends a marker's key, so there is no object with the key that it lists.
+        # See https://github.com/apache/arrow-rs-object-store/issues/511.
         return sorted(
             file for file in found if file.size or (file.location not in parents and self._head(file.location))
         )

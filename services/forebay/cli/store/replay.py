@@ -125,6 +125,7 @@ class Replay:
             outcomes = await asyncio.shield(moving)
         except asyncio.CancelledError:
             # Before Python 3.11.3, a timeout in a cancelled task raises `CancelledError`.
+            # See https://github.com/python/cpython/issues/102780.
             with suppress(TimeoutError, asyncio.CancelledError):
                 async with asyncio.timeout(INTERRUPT_SECONDS):
                     await moving

@@ -1,4 +1,4 @@
-"""Keeps several accepts open for each method of a grpc.aio server. No other module uses private names of grpcio.
+"""Keeps several accepts open for each method of a grpc.aio server.
 
 grpc.aio has one open accept per method, and renews it in several iterations of the event loop, however long those take.
 Its public API has no setting for that. So new calls starve on a busy service, and wait inside gRPC, where their caller

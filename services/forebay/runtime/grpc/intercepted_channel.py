@@ -3,7 +3,8 @@
 Instrumentation such as OpenTelemetry's adds interceptors to every channel of a program. gRPC then passes the requests
 through a queue to a task of its own, with these effects:
 
-- The task is left behind when the service ends the stream, and asyncio logs errors about it.
+- The task is left behind when the service ends the stream, and asyncio logs errors about it
+  (https://github.com/grpc/grpc/issues/29518).
 - `write` returns before the request is sent, so closing the stream can discard it.
 - `write` and a repeated `read` do not raise the error with which the stream has ended.
 """

@@ -2,6 +2,7 @@
 
 grpc.aio frees a request only in the coroutine that asked for it. If that has been cancelled, a request that still
 arrives stays allocated for good. A service ends streams when it is short of memory, so the shortage would last.
+See https://github.com/grpc/grpc/issues/43360.
 """
 
 import asyncio

@@ -90,5 +90,6 @@ def certificate_chain(tls: Any, *, verified: bool) -> list[bytes]:
     """Return the peer's certificates of an `SSLObject` in DER: those that it sent, or those that verified it."""
     if sys.version_info >= (3, 13):
         return list(tls.get_verified_chain() if verified else tls.get_unverified_chain())
+    # See https://github.com/python/cpython/issues/109109.
     chain = tls._sslobj.get_verified_chain() if verified else tls._sslobj.get_unverified_chain()
     return [ssl.PEM_cert_to_DER_cert(each.public_bytes()) for each in chain]

@@ -30,6 +30,7 @@ def allow_legacy_ca(context: ssl.SSLContext) -> ssl.SSLContext:
 
     Python 3.13 enforces RFC 5280 strictly, which rejects the certificates of older clusters because they lack key
     identifiers. The chain, the validity period and the host name are still verified.
+    See https://github.com/python/cpython/issues/107361.
     """
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     return context

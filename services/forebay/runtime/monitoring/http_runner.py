@@ -1,4 +1,7 @@
-"""Runs an aiohttp application. By default, aiohttp logs a traceback for every request that it cannot parse."""
+"""Runs an aiohttp application. By default, aiohttp logs a traceback for every request that it cannot parse.
+
+See https://github.com/aio-libs/aiohttp/issues/3287.
+"""
 
 import logging
 from collections.abc import Callable

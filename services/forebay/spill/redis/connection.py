@@ -127,7 +127,8 @@ class PipelinedConnection:
                 packed = self._connection.pack_command(*command)
                 try:
                     await self._connection.send_packed_command(packed, check_health=False)
-                except RuntimeError as error:  # uvloop's error for a socket that has just closed
+                except RuntimeError as error:
+                    # uvloop's error for a socket that has just closed: https://github.com/MagicStack/uvloop/issues/506
                     raise RedisConnectionError("the socket is closed") from error
 
     async def _receive(self) -> None:

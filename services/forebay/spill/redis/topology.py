@@ -235,6 +235,7 @@ async def _find_master(address: Address, settings: SpillSettings) -> Endpoint:
 async def _ask_sentinel(arguments: dict[str, Any], connect_timeout: float) -> Any:
     """Return the masters that a Sentinel monitors. Raises `RedisError` or `OSError`."""
     # With `socket_timeout`, redis-py can lose a cancellation on Python 3.11.
+    # See https://github.com/python/cpython/issues/86296.
     sentinel = Redis(retry=Retry(NoBackoff(), 0), **arguments | {"socket_timeout": None})
     sentinel.connection_pool.connection_class = TlsConnection if arguments.get("ssl") else TcpConnection
     seconds = 2 * connect_timeout  # to connect, and to answer

@@ -21,7 +21,10 @@ ALWAYS_BOUNDED = ("position", "timestamp", "priority")
 MAX_COLUMNS = 32
 MAX_STRING_LENGTH = 64
 MAX_DECIMAL_PRECISION = 15
-"""When deltalake rewrites a file, it rounds the bounds of a decimal to a float."""
+"""When deltalake rewrites a file, it rounds the bounds of a decimal to a float.
+
+See https://github.com/delta-io/delta-rs/issues/3905.
+"""
 
 _LAST_CHARACTER = chr(sys.maxunicode)
 _EPOCH = datetime.fromisoformat("1970-01-01")

@@ -97,7 +97,10 @@ class Maintenance:
             raise failures[0]
 
     def _with_string_views(self, files: set[TableFile]) -> Iterator[TableFile]:
-        """Yield the files that deltalake has rewritten in a layout in which its Arrow reader cannot filter strings."""
+        """Yield the files that deltalake has rewritten in a layout in which its Arrow reader cannot filter strings.
+
+        See https://github.com/delta-io/delta-rs/issues/4579.
+        """
         self._checked &= files
         access = self._destination.arrow_files()
         file_system = access.open()
