@@ -12,10 +12,11 @@ bench: venv ## Install the rivals and measure the figures of docs/performance.md
 	$(BENCH) bench.store_bench --seconds 2 --rows store-rabbitmq4 store-jetstream
 	$(BENCH) bench.grpc_bench --rows jetstream-1 jetstream-50
 	$(BENCH) bench.store_bench --seconds 2 --rows mqtt-1 mqtt-subscriber mqtt-memory connections
-	$(BENCH) bench.outfeed_bench --rows relay backlog
-	$(BENCH) bench.announcer_bench --seconds 2 --rivals opentracker --rows announcer http-close udp-swarms
-	$(BENCH) bench.router_bench --rows request router
+	$(BENCH) bench.outfeed_bench --rows relay varied relay-20 relay-large peers-20 grpc grpc-large backlog
+	$(BENCH) bench.announcer_bench --seconds 2 --rivals opentracker --rows announcer http-close udp-swarms grpc
+	$(BENCH) bench.router_bench --rows request grpc-request calls-request router grpc calls
 	$(BENCH) bench.conduit_bench --rows defaults round-trip fleet
+	$(BENCH) bench.conduit_grpc_bench
 	$(BENCH) bench.spark_bench --sizes 150000
 	$(BENCH) bench.archive_rate_bench
 	$(BENCH) bench.replay_rate_bench
@@ -88,6 +89,10 @@ bench-announcer: venv ## Measure announcer against opentracker and bittorrent-tr
 .PHONY: bench-conduit
 bench-conduit: venv ## Measure conduit against zenoh (SCALE=10 for ten times as many samples)
 	$(BENCH) bench.conduit_bench $(ARGS)
+
+.PHONY: bench-conduit-grpc
+bench-conduit-grpc: venv ## Compare conduit's gRPC interface with release 0.7.0
+	$(BENCH) bench.conduit_grpc_bench $(ARGS)
 
 .PHONY: bench-router
 bench-router: venv ## Measure router against nats-server (SCALE=10 for the full sizes)
