@@ -133,7 +133,8 @@ class PeerList:
     ) -> bytes | None:
         """Do `put` and `compact` for a peer that has not changed. For any other, do nothing and return None.
 
-        Most announces are of this kind, and most swarms are small enough to need no random selection.
+        Most announces are of this kind, and most swarms are small enough to need no random selection. A seeder then
+        gets all leechers in their stored order, whereas `compact` begins with a random one.
         """
         index, seeders, clients = self._indexes.get(endpoint), self.seeders, self._clients
         if index is None or clients[index] != client or (index < seeders) != seeder:

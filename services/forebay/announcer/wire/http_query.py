@@ -24,11 +24,20 @@ _PERCENT, _EQUALS, _LINE_FEED, _RETURN = b"%=\n\r"
 _OTHER = rb"(?!(?:info_hash|peer_id|port|left|key|numwant|compact|event|forebay_via)\b)[^&]*+"
 """A parameter that has no effect on a refresh."""
 _REFRESH = re.compile(
-    rb"(?:%b&)*info_hash=([^&]*+)&peer_id=([^&]*+)"
-    rb"(?:&(?:port=([0-9]{1,5}+)|left=(0|[1-9][0-9]*+)|key=([^&]*+)|numwant=([0-9]{1,9}+)|compact=1|%b))*"
-    % (_OTHER, _OTHER)
+    rb"""(?: & (?:
+        info_hash= (?(1)(?!)) ([^&]*+)  # A second one does not match.
+        | peer_id= ([^&]*+)
+        | port= ([0-9]{1,5}+)
+        | left= (0|[1-9][0-9]*+)
+        | key= ([^&]*+)
+        | numwant= ([0-9]{1,9}+)
+        | compact=1
+        | %b
+    ))*"""
+    % _OTHER,
+    re.VERBOSE,
 )
-"""Each parameter matches at most one alternative, so a mismatch takes linear time."""
+"""Parameters in any order, each after an `&`. One matches at most one alternative, so a mismatch takes linear time."""
 
 
 def parameters(query: bytes) -> dict[bytes, bytes]:
@@ -115,7 +124,7 @@ def read_refresh(query: bytes) -> tuple[bytes, bytes, bytes, bool, int | None] |
     The result is what `Swarm.refresh` needs: the info hash, the packed port, the peer id with the key, whether the
     client is a seeder, and `numwant`.
     """
-    if (match := _REFRESH.fullmatch(query)) is None:
+    if (match := _REFRESH.fullmatch(b"&" + query)) is None:
         return None
     info_hash, peer_id, port, left, key, numwant = match.groups(b"")
     try:

@@ -48,6 +48,8 @@ def random_query(random):
     query = program.query(random.choice(TORRENTS), client, port=1000 + client, left=client % 2, numwant=numwant)
     parts = query.split("&")
     if random.random() < 0.2:
+        random.shuffle(parts)
+    if random.random() < 0.2:
         parts.insert(random.choice([0, len(parts), random.randrange(len(parts))]), random.choice(ODD_PARAMETERS))
     if random.random() < 0.1:
         del parts[random.randrange(len(parts))]
@@ -121,6 +123,16 @@ def test_both_parsers_agree_wherever_a_parameter_stands(odd):
             assert (full.event, full.compact, full.via) == ("", True, b"")
             client = full.peer_id + full.key
             assert fields == (full.info_hash, full.port.to_bytes(2), client, full.left == 0, full.numwant)
+
+
+def test_short_parser_accepts_any_order_of_parameters():
+    random = Random(1)
+    parts = PROGRAMS["libtorrent"].query(TORRENTS[0], 1, port=1000, left=5).encode().split(b"&")
+    expected = read_refresh(b"&".join(parts))
+    assert expected is not None
+    for _ in range(50):
+        random.shuffle(parts)
+        assert read_refresh(b"&".join(parts)) == expected
 
 
 @pytest.mark.parametrize("source", SOURCES, ids=["IPv4", "IPv6"])
