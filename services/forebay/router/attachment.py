@@ -51,6 +51,8 @@ class Attachment:
         self.incarnation = hello.incarnation
         self.principals = tuple(principals)
         self.outlet = switch.outlet(hello.process)
+        # An earlier crash happened before the process started, or another router has reported it.
+        self.outlet.crashes_since = switch.clock.monotonic()
         self.threads: dict[str, int] = {}
         """Incarnations by thread name."""
         self.since_ms = int(switch.clock.wall() * 1000)

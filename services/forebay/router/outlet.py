@@ -1,5 +1,6 @@
 """The output queue to one process or link, with watermarks for flow control."""
 
+import math
 import time
 from collections import deque
 from typing import TYPE_CHECKING, Protocol
@@ -67,6 +68,8 @@ class Outlet:
         """Created the first time that the outlet reaches its limit."""
         self.spilling = False
         """Whether the overflow holds parcels, so that new ones must queue behind them."""
+        self.crashes_since = -math.inf
+        """Monotonic time of the earliest crash for which it gets a late notice."""
         self._parcels: deque[pb.Parcel] = deque()
         self._signals: dict[tuple[str, str, pb.SignalKind, str, int], pb.Signal] = {}
         """In order. One copy of each signal suffices, because waiting senders repeat theirs."""
@@ -207,6 +210,7 @@ class Outlet:
         self._signals |= other._signals
         self._receipts += other._receipts
         self._obituaries += other._obituaries
+        self.crashes_since = other.crashes_since
         self._waiters |= other._waiters
         self.nbytes += other.nbytes
         self._high = other._high

@@ -83,10 +83,14 @@ class ProcessTable:
     def _origin(self, process: str) -> str:
         return f"{process}@{self._switch.settings.domain}"
 
-    def has_returned(self, alarm: pb.Alarm) -> bool:
-        """Return whether a peer's alarm is about the crash of a process that has attached here since."""
+    def has_returned(self, alarm: pb.Alarm, clock_lead_ms: int) -> bool:
+        """Return whether a peer's alarm is about the crash of a process that has attached here since.
+
+        `clock_lead_ms` is how far the clock of the router that raised it is ahead.
+        """
+        raised_ms = alarm.time.ToMilliseconds() - clock_lead_ms
         alive_at = self._alive_at.get(alarm.origin, 0.0)
-        return alarm.name in CRASH_ALARMS and alarm.time.ToMilliseconds() < int(alive_at * 1000)
+        return alarm.name in CRASH_ALARMS and raised_ms < int(alive_at * 1000)
 
     def _former(self, hello: pb.Hello, principals: Sequence[str]) -> Attachment | None:
         """Return a previous attachment of the same process that is still considered alive."""

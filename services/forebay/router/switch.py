@@ -25,7 +25,7 @@ from forebay.protocols.router.skal import (
 )
 from forebay.router.alarm_board import AlarmBoard
 from forebay.router.backlog import Backlog
-from forebay.router.crash_log import CrashLog
+from forebay.router.crash_log import CrashLog, CrashRecord
 from forebay.router.group_routes import GroupRoutes
 from forebay.router.held_broadcasts import HeldBroadcasts
 from forebay.router.outlet import Outlet, OverflowStore, Waiter
@@ -395,20 +395,20 @@ class Switch:
         """Forward a crash notice to every process and link, once."""
         if obituary.id in self.crashes.arrivals or (obituary.late and not self._trim(obituary)):
             return
-        self.crashes.add(obituary, self.clock.monotonic())
+        record = self.crashes.add(obituary, self.clock.monotonic())
         # The process may only have lost its connection.
         addresses = map(split, obituary.threads)
         self.unknown_recipients.expect(name for name, domain in addresses if domain == self.settings.domain)
         for outlet in self.outlets | self.links:
-            if outlet is not source:
+            is_too_old = obituary.late and record.crashed_at < outlet.crashes_since
+            if outlet is not source and not is_too_old:
                 outlet.obituary(obituary)
 
-    def repeat_obituaries(self, outlet: Outlet, since: float) -> None:
-        """Send a link the crash notices that have arrived since a monotonic time."""
-        for obituary in self.crashes.since(since):
-            obituary.late = True
-            if self._trim(obituary):
-                outlet.obituary(obituary)
+    def repeat_obituary(self, record: CrashRecord, outlet: Outlet) -> None:
+        """Send a link a crash notice that it may have missed."""
+        obituary = record.late_notice(self.clock.monotonic())
+        if self._trim(obituary):
+            outlet.obituary(obituary)
 
     def _trim(self, obituary: pb.Obituary) -> bool:
         """Remove the threads that run again from a late notice, and return whether it is still of use.
@@ -421,10 +421,14 @@ class Switch:
         return bool(obituary.threads)
 
     def _runs_again(self, address: str, since_ms: int) -> bool:
-        name, domain = split(address)
-        entry = self.registry.entries.get(name) if domain == self.settings.domain else None
+        entry = self.find_thread(address)
         # A peer's entry may be the crashed one, whose removal has yet to arrive.
         return entry is not None and (entry.outlet in self.outlets or entry.since_ms > since_ms)
+
+    def find_thread(self, address: str) -> ThreadRecord | None:
+        """Return the registered thread of this domain that has a full address, if any."""
+        name, domain = split(address)
+        return self.registry.entries.get(name) if domain == self.settings.domain else None
 
     # Threads and groups of this router.
 

@@ -11,10 +11,11 @@ A link fails in two stages, so that a short outage loses nothing:
 """
 
 import enum
+import math
 import secrets
-from collections import OrderedDict
+from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable, Iterator
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 import structlog
 
@@ -33,6 +34,9 @@ from forebay.router.switch import Switch
 from forebay.router.unknown_recipient_buffer import RESTART_FACTOR
 from forebay.runtime.errors import AlreadyExistsError, FieldViolation, InvalidArgumentError, PermissionDeniedError
 
+if TYPE_CHECKING:
+    from forebay.router.crash_log import CrashRecord
+
 ITSELF = "ITSELF"
 """Error reason when a router has dialed its own address."""
 MAX_SILENCE_ALLOWANCE = 10.0
@@ -50,6 +54,8 @@ REMEMBER_SECONDS = 600.0
 """How long the frame numbers of an abandoned router are remembered. It may return and retransmit."""
 MAX_CUTS = 10_000
 """Lost peers and domains that are remembered, so that they get the crash notices that they have missed."""
+REPEATS_PER_TICK = 25
+"""Missed crash notices that are sent at once. Each goes to every process, so thousands would stall the other router."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -101,8 +107,12 @@ class Neighbor:
         self.incoming = ReceiveWindow()
         self.cut_at: float | None = None
         """Monotonic time at which an earlier link was cut, until the neighbor has acknowledged the news of that."""
-        self.has_caught_up = False
-        """Whether it was sent the crash notices that it had missed."""
+        self.may_catch_up = hello.late_obituaries
+        """Whether it can be sent the crash notices of a cut, which happens once."""
+        self.missed: deque[CrashRecord] = deque()
+        """Those of them that are still to be sent."""
+        self.clock_lead_ms = 0
+        """How far a peer's clock is ahead of this router's; 0 if unknown."""
         self._neighbors = neighbors
         self._threads = pb.ThreadChanges()
         self._routes: pb.RouteChanges | None = None
@@ -179,6 +189,8 @@ class Neighbor:
         else:
             return None
         request.received, request.sent_ms = self.incoming.received, int(now * 1000)
+        if self.inside:
+            request.wall_ms = self._neighbors.wall_ms()
         self._must_write = False
         return request
 
@@ -212,6 +224,8 @@ class Neighbor:
         self.last_heard = now
         if sent_ms := request.sent_ms:
             self.window.limit.incoming_delay.update(sent_ms / 1000, now)
+        if wall_ms := request.wall_ms:
+            self.clock_lead_ms = wall_ms - self._neighbors.wall_ms()
         was_ready = self.window.ready
         for contents in self.window.acknowledge(request.received, now):
             self.outlet.delivered(contents.freight.parcels)
@@ -335,7 +349,7 @@ class LocalProcesses(Protocol):
         """Remove a local thread. Without a `problem`, it has only moved to the other router."""
         ...
 
-    def has_returned(self, alarm: pb.Alarm) -> bool:
+    def has_returned(self, alarm: pb.Alarm, clock_lead_ms: int) -> bool:
         """Return whether a peer's alarm is about the crash of a process that has attached here since."""
         ...
 
@@ -381,6 +395,10 @@ class NeighborTable:
         """Return a neighbor, or None if it is unknown or was abandoned."""
         return self._known.get((domain, router))
 
+    def wall_ms(self) -> int:
+        """Return the milliseconds since the epoch."""
+        return int(self._switch.clock.wall() * 1000)
+
     def hello(self, link: int, cost: int) -> pb.LinkHello:
         """Return this router's hello."""
         settings = self._switch.settings
@@ -391,6 +409,7 @@ class NeighborTable:
             link=link,
             cost=cost,
             fragments=True,
+            late_obituaries=True,
             heartbeat_ms=round(settings.heartbeat * 1000),
         )
 
@@ -416,6 +435,7 @@ class NeighborTable:
             if remembered := self._abandoned.pop((key, hello.incarnation), None):
                 neighbor.incoming = remembered[0]
             neighbor.cut_at = self._cuts.pop(neighbor.side, None)
+            outlet.crashes_since = self._crashes_since(neighbor)
             if neighbor.inside:
                 self._switch.unknown_recipients.open()
         if retry:
@@ -428,6 +448,12 @@ class NeighborTable:
         neighbor.principals = None if principals is None else tuple(principals)
         self._begin(neighbor, hello)
         return neighbor
+
+    def _crashes_since(self, neighbor: Neighbor) -> float:
+        """Return the time of the earliest crash that concerns a new neighbor, unless it returns from a cut."""
+        if not neighbor.may_catch_up:
+            return math.inf  # release 0.7.0 would pass a late notice to processes that started after the crash
+        return -math.inf if neighbor.inside else self._switch.clock.monotonic()
 
     def check(self, hello: pb.LinkHello, principals: Iterable[str] | None) -> None:
         """Check a hello without opening a link; see `check_hello`."""
@@ -455,9 +481,15 @@ class NeighborTable:
 
     def catch_up(self, neighbor: Neighbor, since: float) -> None:
         """Send a neighbor the crash notices of a cut. Either side may know of the cut, as the other may be new."""
-        if not neighbor.has_caught_up:
-            neighbor.has_caught_up = True
-            self._switch.repeat_obituaries(neighbor.outlet, since)
+        if neighbor.may_catch_up:
+            neighbor.may_catch_up = False
+            neighbor.outlet.crashes_since = -math.inf
+            neighbor.missed.extend(self._switch.crashes.since(since))
+            self._repeat_crashes(neighbor)
+
+    def _repeat_crashes(self, neighbor: Neighbor) -> None:
+        for _ in range(min(len(neighbor.missed), REPEATS_PER_TICK)):
+            self._switch.repeat_obituary(neighbor.missed.popleft(), neighbor.outlet)
 
     def _send_state(self, neighbor: Neighbor) -> None:
         """Send all local threads, groups and alarms to a peer, and subscribe it to changes."""
@@ -523,6 +555,7 @@ class NeighborTable:
     def _remember_cut(self, neighbor: Neighbor, undelivered: Iterable[pb.Freight]) -> None:
         arrivals = self._switch.crashes.arrivals
         times = [arrivals.get(each.id) for freight in undelivered for each in freight.obituaries]
+        times += [record.arrived_at for record in neighbor.missed]
         times += [neighbor.last_heard, neighbor.cut_at, self._cuts.get(neighbor.side)]
         self._cuts[neighbor.side] = min(time for time in times if time is not None)
         if len(self._cuts) > MAX_CUTS:
@@ -580,12 +613,13 @@ class NeighborTable:
         """Return whether this router knows that the cause of an alarm has ended, although it has just learned of it."""
         switch = self._switch
         if alarm.router != switch.settings.router:
-            return self._processes.has_returned(alarm)
+            source = self.find(self.domain, alarm.router)
+            return self._processes.has_returned(alarm, source.clock_lead_ms if source else 0)
         # This router raised it before a restart. A stall that lasts is raised again.
         if alarm.name == ALARM_LINK_DOWN:
             router, domain = split(alarm.origin)
             return self.find(domain, router) is not None
-        return alarm.name in (ALARM_STALLED, ALARM_RECIPIENT_STALLED) or self._processes.has_returned(alarm)
+        return alarm.name in (ALARM_STALLED, ALARM_RECIPIENT_STALLED) or self._processes.has_returned(alarm, 0)
 
     def _alarm_changed(self, alarm: pb.Alarm) -> None:
         """Tell the peers. A learned change is passed on too, because a peer may be cut off from its source."""
@@ -611,7 +645,9 @@ class NeighborTable:
         switch.signals(freight.signals)
         switch.receipts(freight.receipts)
         for obituary in freight.obituaries:
-            switch.obituary(obituary, outlet)
+            # Another domain may not declare this domain's threads dead. If they are, their router says so too.
+            if neighbor.inside or not any(map(switch.find_thread, obituary.threads)):
+                switch.obituary(obituary, outlet)
 
     # Timers.
 
@@ -625,6 +661,7 @@ class NeighborTable:
                 self._declare_down(neighbor, "the link was lost and not restored in time")
             elif neighbor.state is LinkState.UP:
                 neighbor.tick(now)
+                self._repeat_crashes(neighbor)
                 if window.exhausted:
                     self._declare_down(neighbor, f"no acknowledgement after {window.retry.attempts} attempts")
                 elif (stalled := window.stalled_for(now)) > STALL_SECONDS + self._silence_limit(neighbor):

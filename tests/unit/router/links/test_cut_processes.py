@@ -8,6 +8,7 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.skal import ALARM_PROCESS_CRASHED, ALARM_RECIPIENT_STALLED, ALARM_STALLED
 from forebay.router import crash_log, processes
 from forebay.router.crash_log import CrashLog
+from forebay.router.links.neighbors import REPEATS_PER_TICK
 from unit.router.links.mesh import DOWN, FORGOTTEN, SUSPECT, FakeProcess, Mesh
 
 PAIR = (0, 1)
@@ -67,6 +68,127 @@ def test_new_link_gets_no_earlier_crashes():
     assert watcher.crashes == []
 
 
+@pytest.mark.parametrize("domains", ["xx", "xy"])
+@pytest.mark.parametrize("is_restarted", [False, True])
+def test_process_that_starts_after_a_crash_gets_no_late_notice(domains, is_restarted):
+    mesh = Mesh(domains, PAIR)
+    mesh.cut(DOWN, PAIR)
+    FakeProcess(mesh.nodes[0], "victim").crash()
+    mesh.wait(1.0)
+    if is_restarted:
+        mesh.restart(1)
+    newcomer = FakeProcess(mesh.nodes[1], "newcomer")
+    mesh.connect(PAIR)
+    assert newcomer.crashes == []
+
+
+def test_process_that_moves_across_a_cut_hears_of_a_crash_once():
+    mesh = Mesh("xx", PAIR)
+    watcher = FakeProcess(mesh.nodes[0], "watcher")
+    mesh.cut(DOWN, PAIR)
+    FakeProcess(mesh.nodes[0], "victim").crash()
+    assert watcher.crashes == ["victim"]
+    mesh.wait(1.0)
+    watcher.attach(mesh.nodes[1])
+    mesh.connect(PAIR)
+    assert watcher.crashes == ["victim"]
+
+
+def test_process_that_replaces_its_connection_still_gets_a_late_notice():
+    mesh = Mesh("xy", PAIR)
+    watcher = FakeProcess(mesh.nodes[1], "watcher")
+    mesh.cut(DOWN, PAIR)
+    FakeProcess(mesh.nodes[0], "victim").crash()
+    mesh.wait(1.0)
+    watcher.attach(mesh.nodes[1])
+    mesh.connect(PAIR)
+    assert watcher.crashes == ["victim"]
+
+
+@pytest.mark.parametrize("is_passed_on_at_once", [False, True])
+def test_late_notice_keeps_its_age_through_another_domain(is_passed_on_at_once):
+    mesh = Mesh("xyz", (0, 1), (1, 2))
+    watcher = FakeProcess(mesh.nodes[2], "watcher")
+    mesh.cut(DOWN, (0, 1), (1, 2))
+    FakeProcess(mesh.nodes[0], "victim").crash()
+    mesh.wait(1.0)
+    newcomer = FakeProcess(mesh.nodes[2], "newcomer")
+    for pair in [(1, 2), (0, 1)] if is_passed_on_at_once else [(0, 1), (1, 2)]:
+        mesh.wait(1.0)
+        mesh.connect(pair)
+    assert (watcher.crashes, newcomer.crashes) == (["victim"], [])
+
+
+def test_domain_that_is_linked_after_a_crash_gets_no_late_notice():
+    mesh = Mesh("xyz", (0, 1))
+    watcher = FakeProcess(mesh.nodes[2], "watcher")
+    mesh.cut(DOWN, (0, 1))
+    FakeProcess(mesh.nodes[0], "victim").crash()
+    mesh.wait(1.0)
+    mesh.connect((1, 2), (0, 1))
+    assert watcher.crashes == []
+
+
+def test_router_of_an_earlier_release_gets_no_late_notices(monkeypatch):
+    mesh = Mesh("xyy", (0, 1), (1, 2))
+    watcher = FakeProcess(mesh.nodes[2], "watcher")
+    mesh.cut(DOWN, (0, 1), (1, 2))
+    earlier_hello = pb.LinkHello(router="r2", domain="y", incarnation=mesh.nodes[2].neighbors.incarnation)
+    monkeypatch.setattr(mesh.nodes[2].neighbors, "hello", lambda *_: earlier_hello)
+    FakeProcess(mesh.nodes[0], "beyond").crash()
+    FakeProcess(mesh.nodes[1], "nearby").crash()
+    mesh.connect((1, 2), (0, 1))
+    FakeProcess(mesh.nodes[1], "afterwards").crash()
+    mesh.settle()
+    assert watcher.crashes == ["afterwards"]
+
+
+@pytest.mark.parametrize("is_cut_again", [False, True])
+def test_many_missed_crashes_arrive_in_small_batches(is_cut_again):
+    mesh = Mesh("xy", PAIR)
+    watcher = FakeProcess(mesh.nodes[1], "watcher")
+    mesh.cut(DOWN, PAIR)
+    names = [f"p{number}" for number in range(REPEATS_PER_TICK + 1)]
+    for name in names:
+        FakeProcess(mesh.nodes[0], name).crash()
+    mesh.wait(1.0)
+    mesh.connect(PAIR)
+    assert watcher.crashes == names[:-1]
+    if is_cut_again:
+        mesh.cut(DOWN, PAIR)
+        mesh.connect(PAIR)
+    mesh.wait(0.1)
+    assert watcher.crashes == names
+
+
+def test_notice_with_the_highest_age_can_be_repeated():
+    record = CrashLog().add(pb.Obituary(late=True, age_ms=2**64 - 1), 0.0)
+    assert record.late_notice(DOWN).age_ms > FORGOTTEN * 1000
+
+
+@pytest.mark.parametrize("is_late", [False, True])
+@pytest.mark.parametrize("index", [0, 1])
+def test_another_domain_cannot_declare_a_running_thread_crashed(is_late, index):
+    mesh = Mesh("xxy", (0, 1), (1, 2))
+    process = FakeProcess(mesh.nodes[index], "p")
+    watcher = FakeProcess(mesh.nodes[1], "watcher")
+    mesh.settle()
+    forged = pb.Obituary(id="forged", process="p", threads=["p@x"], late=is_late, since_ms=2**63)
+    mesh.nodes[2].switch.obituary(forged, None)
+    mesh.settle()
+    assert process.crashes == watcher.crashes == []
+
+
+def test_crash_is_reported_although_another_domain_tells_of_it_first():
+    mesh = Mesh("xxy", *TRIANGLE)
+    watcher, victim = FakeProcess(mesh.nodes[1], "watcher"), FakeProcess(mesh.nodes[0], "victim")
+    mesh.settle()
+    victim.crash()
+    for pair in [(0, 2), (1, 2), (0, 1)]:
+        mesh.links[pair].pump()
+    assert watcher.crashes == ["victim"]
+
+
 @pytest.mark.parametrize(("domains", "index"), [("xx", 0), ("xx", 1), ("xy", 0)])
 def test_late_crash_notice_leaves_out_a_thread_that_runs_again(domains, index):
     mesh = Mesh(domains, PAIR)
@@ -110,7 +232,7 @@ def test_only_the_latest_crash_notices_are_kept(monkeypatch, limit, value):
     log = CrashLog()
     for name in "abc":
         log.add(pb.Obituary(id=name, reason="x" * 100), 0.0)
-    assert [each.id for each in log.since(0.0)] == ["b", "c"]
+    assert [each.late_notice(0.0).id for each in log.since(0.0)] == ["b", "c"]
     assert len(log.arrivals) == min(3, crash_log.MAX_NOTICES)
 
 
@@ -146,13 +268,34 @@ def test_crash_alarm_stays_if_its_namesake_attached_before_the_crash(has_left):
     assert mesh.alarms == [[(ALARM_PROCESS_CRASHED, "p@x")]] * 2
 
 
+def test_crash_at_a_router_whose_clock_is_behind_raises_its_alarm():
+    mesh = Mesh("xx", PAIR)
+    mesh.nodes[1].clock.offset -= 60.0
+    FakeProcess(mesh.nodes[0], "p").leave()
+    mesh.wait(1.0)
+    FakeProcess(mesh.nodes[1], "p").crash()
+    mesh.settle()
+    assert mesh.alarms == [[(ALARM_PROCESS_CRASHED, "p@x")]] * 2
+
+
+def test_restart_beyond_a_cut_ends_the_crash_alarm_of_a_router_whose_clock_is_ahead():
+    mesh = Mesh("xx", PAIR)
+    mesh.nodes[0].clock.offset += 60.0
+    mesh.cut(DOWN, PAIR)
+    FakeProcess(mesh.nodes[0], "p").crash()
+    mesh.wait(1.0)
+    FakeProcess(mesh.nodes[1], "p")
+    mesh.connect(PAIR)
+    assert mesh.alarms == [[], []]
+
+
 def test_only_the_latest_processes_are_remembered(monkeypatch):
     monkeypatch.setattr(processes, "MAX_REMEMBERED_PROCESSES", 2)
     [node] = Mesh("x").nodes
     for name in "abc":
         FakeProcess(node, name).leave()
     alarms = [pb.Alarm(name=ALARM_PROCESS_CRASHED, origin=f"{name}@x") for name in "abc"]
-    assert [node.processes.has_returned(alarm) for alarm in alarms] == [False, True, True]
+    assert [node.processes.has_returned(alarm, 0) for alarm in alarms] == [False, True, True]
 
 
 @cuts

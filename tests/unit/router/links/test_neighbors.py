@@ -37,7 +37,7 @@ class Router:
         self.switch.remove_thread(entry.name, entry.outlet)
         self.evicted.append((entry.name, bool(problem)))
 
-    def has_returned(self, alarm):
+    def has_returned(self, alarm, clock_lead_ms):
         return False
 
 

@@ -346,20 +346,22 @@ class Receipt(_message.Message):
     def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., incarnation: _Optional[int] = ..., first: _Optional[int] = ..., count: _Optional[int] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., flags: _Optional[int] = ..., extra: _Optional[str] = ..., ttl: _Optional[int] = ..., notice: _Optional[str] = ..., load: _Optional[int] = ..., prefetch: _Optional[int] = ..., concurrent: _Optional[bool] = ...) -> None: ...
 
 class Obituary(_message.Message):
-    __slots__ = ("id", "process", "threads", "reason", "late", "since_ms")
+    __slots__ = ("id", "process", "threads", "reason", "late", "since_ms", "age_ms")
     ID_FIELD_NUMBER: _ClassVar[int]
     PROCESS_FIELD_NUMBER: _ClassVar[int]
     THREADS_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     LATE_FIELD_NUMBER: _ClassVar[int]
     SINCE_MS_FIELD_NUMBER: _ClassVar[int]
+    AGE_MS_FIELD_NUMBER: _ClassVar[int]
     id: str
     process: str
     threads: _containers.RepeatedScalarFieldContainer[str]
     reason: str
     late: bool
     since_ms: int
-    def __init__(self, id: _Optional[str] = ..., process: _Optional[str] = ..., threads: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ..., late: _Optional[bool] = ..., since_ms: _Optional[int] = ...) -> None: ...
+    age_ms: int
+    def __init__(self, id: _Optional[str] = ..., process: _Optional[str] = ..., threads: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ..., late: _Optional[bool] = ..., since_ms: _Optional[int] = ..., age_ms: _Optional[int] = ...) -> None: ...
 
 class Freight(_message.Message):
     __slots__ = ("parcels", "signals", "receipts", "obituaries")
@@ -533,7 +535,7 @@ class Alarm(_message.Message):
     def __init__(self, name: _Optional[str] = ..., severity: _Optional[_Union[Severity, str]] = ..., on: _Optional[bool] = ..., auto_off: _Optional[bool] = ..., origin: _Optional[str] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., comment: _Optional[str] = ..., revision: _Optional[int] = ..., router: _Optional[str] = ...) -> None: ...
 
 class LinkRequest(_message.Message):
-    __slots__ = ("hello", "threads", "routes", "freight", "number", "received", "alarms", "base", "epoch", "fragment", "sent_ms", "cut_ms")
+    __slots__ = ("hello", "threads", "routes", "freight", "number", "received", "alarms", "base", "epoch", "fragment", "sent_ms", "cut_ms", "wall_ms")
     HELLO_FIELD_NUMBER: _ClassVar[int]
     THREADS_FIELD_NUMBER: _ClassVar[int]
     ROUTES_FIELD_NUMBER: _ClassVar[int]
@@ -546,6 +548,7 @@ class LinkRequest(_message.Message):
     FRAGMENT_FIELD_NUMBER: _ClassVar[int]
     SENT_MS_FIELD_NUMBER: _ClassVar[int]
     CUT_MS_FIELD_NUMBER: _ClassVar[int]
+    WALL_MS_FIELD_NUMBER: _ClassVar[int]
     hello: LinkHello
     threads: ThreadChanges
     routes: RouteChanges
@@ -558,10 +561,11 @@ class LinkRequest(_message.Message):
     fragment: LinkFragment
     sent_ms: int
     cut_ms: int
-    def __init__(self, hello: _Optional[_Union[LinkHello, _Mapping]] = ..., threads: _Optional[_Union[ThreadChanges, _Mapping]] = ..., routes: _Optional[_Union[RouteChanges, _Mapping]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., number: _Optional[int] = ..., received: _Optional[int] = ..., alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., base: _Optional[int] = ..., epoch: _Optional[int] = ..., fragment: _Optional[_Union[LinkFragment, _Mapping]] = ..., sent_ms: _Optional[int] = ..., cut_ms: _Optional[int] = ...) -> None: ...
+    wall_ms: int
+    def __init__(self, hello: _Optional[_Union[LinkHello, _Mapping]] = ..., threads: _Optional[_Union[ThreadChanges, _Mapping]] = ..., routes: _Optional[_Union[RouteChanges, _Mapping]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., number: _Optional[int] = ..., received: _Optional[int] = ..., alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., base: _Optional[int] = ..., epoch: _Optional[int] = ..., fragment: _Optional[_Union[LinkFragment, _Mapping]] = ..., sent_ms: _Optional[int] = ..., cut_ms: _Optional[int] = ..., wall_ms: _Optional[int] = ...) -> None: ...
 
 class LinkResponse(_message.Message):
-    __slots__ = ("hello", "threads", "routes", "freight", "number", "received", "alarms", "base", "epoch", "fragment", "sent_ms", "cut_ms")
+    __slots__ = ("hello", "threads", "routes", "freight", "number", "received", "alarms", "base", "epoch", "fragment", "sent_ms", "cut_ms", "wall_ms")
     HELLO_FIELD_NUMBER: _ClassVar[int]
     THREADS_FIELD_NUMBER: _ClassVar[int]
     ROUTES_FIELD_NUMBER: _ClassVar[int]
@@ -574,6 +578,7 @@ class LinkResponse(_message.Message):
     FRAGMENT_FIELD_NUMBER: _ClassVar[int]
     SENT_MS_FIELD_NUMBER: _ClassVar[int]
     CUT_MS_FIELD_NUMBER: _ClassVar[int]
+    WALL_MS_FIELD_NUMBER: _ClassVar[int]
     hello: LinkHello
     threads: ThreadChanges
     routes: RouteChanges
@@ -586,7 +591,8 @@ class LinkResponse(_message.Message):
     fragment: LinkFragment
     sent_ms: int
     cut_ms: int
-    def __init__(self, hello: _Optional[_Union[LinkHello, _Mapping]] = ..., threads: _Optional[_Union[ThreadChanges, _Mapping]] = ..., routes: _Optional[_Union[RouteChanges, _Mapping]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., number: _Optional[int] = ..., received: _Optional[int] = ..., alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., base: _Optional[int] = ..., epoch: _Optional[int] = ..., fragment: _Optional[_Union[LinkFragment, _Mapping]] = ..., sent_ms: _Optional[int] = ..., cut_ms: _Optional[int] = ...) -> None: ...
+    wall_ms: int
+    def __init__(self, hello: _Optional[_Union[LinkHello, _Mapping]] = ..., threads: _Optional[_Union[ThreadChanges, _Mapping]] = ..., routes: _Optional[_Union[RouteChanges, _Mapping]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., number: _Optional[int] = ..., received: _Optional[int] = ..., alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., base: _Optional[int] = ..., epoch: _Optional[int] = ..., fragment: _Optional[_Union[LinkFragment, _Mapping]] = ..., sent_ms: _Optional[int] = ..., cut_ms: _Optional[int] = ..., wall_ms: _Optional[int] = ...) -> None: ...
 
 class LinkFragment(_message.Message):
     __slots__ = ("offset", "total", "data")
@@ -599,7 +605,7 @@ class LinkFragment(_message.Message):
     def __init__(self, offset: _Optional[int] = ..., total: _Optional[int] = ..., data: _Optional[bytes] = ...) -> None: ...
 
 class LinkHello(_message.Message):
-    __slots__ = ("router", "domain", "incarnation", "link", "cost", "fragments", "heartbeat_ms")
+    __slots__ = ("router", "domain", "incarnation", "link", "cost", "fragments", "heartbeat_ms", "late_obituaries")
     ROUTER_FIELD_NUMBER: _ClassVar[int]
     DOMAIN_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
@@ -607,6 +613,7 @@ class LinkHello(_message.Message):
     COST_FIELD_NUMBER: _ClassVar[int]
     FRAGMENTS_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_MS_FIELD_NUMBER: _ClassVar[int]
+    LATE_OBITUARIES_FIELD_NUMBER: _ClassVar[int]
     router: str
     domain: str
     incarnation: int
@@ -614,7 +621,8 @@ class LinkHello(_message.Message):
     cost: int
     fragments: bool
     heartbeat_ms: int
-    def __init__(self, router: _Optional[str] = ..., domain: _Optional[str] = ..., incarnation: _Optional[int] = ..., link: _Optional[int] = ..., cost: _Optional[int] = ..., fragments: _Optional[bool] = ..., heartbeat_ms: _Optional[int] = ...) -> None: ...
+    late_obituaries: bool
+    def __init__(self, router: _Optional[str] = ..., domain: _Optional[str] = ..., incarnation: _Optional[int] = ..., link: _Optional[int] = ..., cost: _Optional[int] = ..., fragments: _Optional[bool] = ..., heartbeat_ms: _Optional[int] = ..., late_obituaries: _Optional[bool] = ...) -> None: ...
 
 class ThreadChanges(_message.Message):
     __slots__ = ("added", "removed", "complete", "groups_added", "groups_removed")
