@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:30917f9da7c26eff7f37f2a9a327c0ac038c54b434cdca93a9e7e0acda96b394
+    forebay.dev/checksum: sha256:605b7f8cdb7c340fb41e706cc4dcb7a36f20122a2573378196178ae230f5405b
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1323,8 +1323,9 @@ spec:
                   fieldPath: .pod.caFrom
               durability:
                 description: When a write to Redis counts as complete. With `everysec`, a service waits only for the reply
-                  of Redis. A power loss can then lose the last second of entries, which the service queues again. With `always`,
-                  a service waits until Redis has synced the write to disk, which is slower.
+                  of Redis. A power loss can then lose the last second of entries. An Outfeed queues them again from its disk,
+                  but other services lose them, also from a durable subscription. With `always`, a service waits until Redis
+                  has synced the write to disk, which is slower.
                 type: string
                 enum:
                 - everysec
