@@ -6,6 +6,8 @@ import threading
 from collections.abc import Callable
 from types import FrameType
 
+from forebay.client.running_loop import running_loop
+
 SignalHandler = Callable[[int, FrameType | None], object]
 
 BLOCKED_SECONDS = 0.5
@@ -28,7 +30,7 @@ def between_callbacks(handler: SignalHandler) -> SignalHandler:
 
     def on_signal(number: int, frame: FrameType | None) -> None:
         nonlocal waiting
-        loop = asyncio._get_running_loop()
+        loop = running_loop()
         if waiting or loop is None or asyncio.current_task(loop) is not None:
             handler(number, frame)
         else:
@@ -59,7 +61,7 @@ def between_steps(handler: SignalHandler) -> SignalHandler:
 
     def on_signal(number: int, frame: FrameType | None) -> None:
         nonlocal repetition
-        loop = asyncio._get_running_loop()
+        loop = running_loop()
         if stop_waiting() or loop is None or not hasattr(signal, "pthread_kill"):
             at_once(number, frame)
             return

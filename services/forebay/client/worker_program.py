@@ -9,6 +9,7 @@ from concurrent.futures import wait
 from contextlib import contextmanager
 
 from forebay.client.errors import ClientError
+from forebay.client.running_loop import running_loop
 from forebay.client.secret import Endpoint, choose_host
 from forebay.client.settings import ConsumeSettings
 from forebay.client.signals import between_steps
@@ -100,7 +101,7 @@ def run_worker(
 
 def _check_context() -> None:
     check_native_threads()
-    if threading.current_thread() is not threading.main_thread() or asyncio._get_running_loop() is not None:
+    if threading.current_thread() is not threading.main_thread() or running_loop() is not None:
         raise ClientError(
             "run_worker handles signals, so it needs the main thread and no running event loop: "
             "use Store.worker here, or SyncStore.worker without asyncio"

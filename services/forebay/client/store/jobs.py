@@ -291,7 +291,7 @@ class JobTracker:
     def release(self, unstarted: Iterable[Delivery]) -> None:
         """Give up these deliveries, and those that wait for their keys. With reservations, they return uncounted."""
         for delivery in (*self.take_waiting(), *unstarted):
-            job = cast("Job", delivery._job)
+            job = _job_of(delivery)
             job.finish()
             if self.reservation_seconds:
                 job.outcome = _RELEASE
@@ -345,7 +345,7 @@ class JobTracker:
             following = line.popleft()
             if not line:
                 del self._waiting[job.key]
-            self._holders[job.key] = cast("Job", following._job)
+            self._holders[job.key] = _job_of(following)
             self._on_ready(following)
 
     def _acknowledged_job(self, name: bytes, buffer: SettlementBuffer) -> Job:
@@ -377,3 +377,8 @@ class JobTracker:
         if self.rules.ordering_header:
             return message.headers.get(self.rules.ordering_header, "")
         return message.address if self.rules.ordered_by_address else ""
+
+
+def _job_of(delivery: Delivery) -> Job:
+    """Return the job that a `JobTracker` has given to a delivery."""
+    return cast("Job", delivery._job)

@@ -73,9 +73,10 @@ class Requester:
         self, reply: asyncio.Future[Delivery | None], seconds: float, problem: Callable[[], str]
     ) -> None:
         """Wait until the reply queue exists. An earlier reply would be dropped."""
-        if self._consumer._connected.is_set():
+        connection = self._consumer._connected
+        if connection.is_set():
             return
-        connected = asyncio.ensure_future(self._consumer._connected.wait())
+        connected = asyncio.ensure_future(connection.wait())
         events: list[asyncio.Future[Any]] = [connected, reply]
         try:
             done, _ = await asyncio.wait(events, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)

@@ -185,8 +185,8 @@ class Worker:
             await asyncio.wait(self._jobs)
 
     def _as_job(self, delivery: Delivery) -> Delivery:
-        if delivery._job:
-            delivery._job.start()
+        if run := delivery._job:
+            run.start()
         job = ThreadSafeDelivery(delivery, self._inbox) if self._threads else delivery
         if self._send_reply:
             job._replies = []

@@ -12,6 +12,7 @@ from typing import Any, Generic, Self, TypeVar
 from forebay.client.channels import parse_target
 from forebay.client.errors import ClientError, ClosedError
 from forebay.client.inbox import Inbox
+from forebay.client.running_loop import running_loop
 from forebay.client.secret import read_secret
 from forebay.runtime import DeadlineExceededError
 from forebay.runtime.arguments import Directory, Seconds, as_seconds, as_tls_directory
@@ -58,7 +59,7 @@ class BackgroundLoop:
     def check_may_block(self) -> asyncio.AbstractEventLoop:
         """Like `get`, and raise `ClientError` on the loop's own thread."""
         loop = self.get()
-        if asyncio._get_running_loop() is loop:
+        if running_loop() is loop:
             raise ClientError("a blocking client was called from its own event loop: use the asyncio client here")
         return loop
 
