@@ -3,7 +3,7 @@
 import asyncio
 import pickle
 import sys
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing, suppress
 from types import SimpleNamespace
 
 import grpc
@@ -144,6 +144,19 @@ def test_every_client_names_a_refused_connection():
     for call in refused_calls(address):
         with pytest.raises(UnavailableError, match=f"^cannot connect to {address}: connection refused"):
             asyncio.run(call)
+
+
+async def test_port_of_an_http_server_is_recognized():
+    async def answer(reader, writer):
+        with closing(writer), suppress(ConnectionError):
+            writer.write(b"HTTP/1.1 400 Bad Request\r\n\r\n")
+            await reader.read()
+
+    async with await asyncio.start_server(answer, "127.0.0.1", 0) as server:
+        address = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        async with Store.connect(address) as store:
+            with pytest.raises(UnavailableError, match="the port answers in HTTP/1"):
+                await store.queues()
 
 
 @pytest.mark.parametrize(

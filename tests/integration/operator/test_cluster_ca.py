@@ -11,6 +11,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 from cryptography.x509 import IPAddress
+from kopf._cogs.clients.auth import APIContext
 
 from forebay.runtime import KubeApi, LeaseError
 from forebay_operator.errors import KubeError
@@ -39,8 +40,7 @@ async def operator_client(access: Access) -> object:
 
 
 async def kopf_session(access: Access) -> object:
-    context = (await login()).as_ssl_context()
-    async with aiohttp.ClientSession() as session, session.get(f"{access.url}/version", ssl=context) as response:
+    async with APIContext(await login()).session as session, session.get(f"{access.url}/version") as response:
         return await response.json()
 
 

@@ -1,11 +1,15 @@
 import json
 import logging
 from io import StringIO
+from unittest.mock import AsyncMock, Mock
 
 import pytest
+from kopf._cogs.clients import api
 from kopf._cogs.clients.errors import APIForbiddenError
+from kopf._core.reactor import running
 
 from forebay.runtime import configure_logs
+from forebay_operator.handlers import watch_settings
 from forebay_operator.kopf_logging import RetryLogFilter, quieten_kopf
 
 
@@ -44,12 +48,16 @@ def lines():
 
 
 def test_kopf_warning_about_os_signals_is_suppressed(lines):
-    logging.getLogger("kopf._core.reactor.running").warning("OS signals are ignored: not in the main thread.")
+    running.logger.warning("OS signals are ignored: not in the main thread.")
     assert lines() == []
 
 
-def test_repeated_kopf_request_failures_produce_one_warning(lines):
-    for attempt in range(1, 5):
-        message = f"Request attempt #{attempt} failed; will retry: GET https://k/pods -> TimeoutError()"
-        logging.getLogger("kopf._cogs.clients.watching").error(message)
+async def test_repeated_kopf_request_failures_produce_one_warning(lines, monkeypatch):
+    monkeypatch.setattr(api, "asyncio", AsyncMock())  # no pause between the attempts
+    fake_context = Mock()
+    fake_context.session.request = AsyncMock(side_effect=[*[TimeoutError] * 4, LookupError])
+    with pytest.raises(LookupError):
+        await api.request(
+            "get", "https://k/pods", settings=watch_settings(), context=fake_context, logger=logging.getLogger("kopf")
+        )
     assert [line["level"] for line in lines()] == ["warning"]

@@ -3,6 +3,8 @@
 from types import SimpleNamespace
 from unittest.mock import Mock
 
+import pyspark.daemon
+
 from forebay_spark import daemon
 from forebay_spark.daemon import freezing_imports, is_redundant_archive
 
@@ -27,3 +29,8 @@ def test_only_a_task_that_has_imported_modules_is_followed_by_a_freeze(monkeypat
     run = freezing_imports(lambda name: modules.setdefault(name, 7))
     assert [run(name) for name in ("pyarrow", "pyarrow", "pandas")] == [7, 7, 7]
     assert [name for name, *_ in collector.method_calls] == ["collect", "freeze"] * 2
+
+
+def test_pyspark_daemon_looks_up_the_function_that_is_replaced():
+    assert callable(pyspark.daemon.worker)
+    assert "worker" in pyspark.daemon.manager.__code__.co_names
