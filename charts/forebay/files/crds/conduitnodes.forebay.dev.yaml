@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:bbc2f6caf832336291eefd4582697c905716e4dc76d68ad4d023da875e9944e0
+    forebay.dev/checksum: sha256:528058c097ff4a52d00676eec5f31787f165dc5760c24548cea04e237f4c3ff8
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2402,8 +2402,7 @@ spec:
                   queuedSamples:
                     description: 'Maximum number of samples queued for one gRPC subscriber. Beyond it the subscriber''s `slow`
                       option applies: `SLOW_END` (the default) ends its stream, `SLOW_DROP` drops the oldest samples, and
-                      `SLOW_HOLD` applies backpressure to the senders. From the default upwards, a burst can raise the limit
-                      by about 8 MiB of samples, unless the option is `SLOW_DROP`.'
+                      `SLOW_HOLD` applies backpressure to the senders.'
                     type: integer
                     minimum: 1
                     maximum: 1000000

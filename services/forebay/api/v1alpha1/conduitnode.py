@@ -198,8 +198,7 @@ class ConduitLimits(Model):
     """Maximum number of samples queued for one gRPC subscriber.
 
     Beyond it the subscriber's `slow` option applies: `SLOW_END` (the default) ends its stream, `SLOW_DROP` drops the
-    oldest samples, and `SLOW_HOLD` applies backpressure to the senders. From the default upwards, a burst can raise the
-    limit by about 8 MiB of samples, unless the option is `SLOW_DROP`.
+    oldest samples, and `SLOW_HOLD` applies backpressure to the senders.
     """
     queued_size: Annotated[int, Size("1KB", "16GiB")] = 64 * MEBIBYTE
     """Total size of the samples queued for one gRPC subscriber at which its `slow` option applies."""

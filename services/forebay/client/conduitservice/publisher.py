@@ -5,14 +5,11 @@
 - `deliver` repeats its samples if the attachment has ended meanwhile, or any sample was lost or had no subscriber.
 - After a cut that a proxy's size limit may have caused, batches are resent one at a time. A batch that a proxy keeps
   refusing is given up, because it would block all later ones.
-- In a burst, small batches share a request if the service allows it. Each keeps its own outcome.
 """
 
 import asyncio
-import time
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
-from itertools import chain
 from typing import Any, NamedTuple
 
 from grpc import StatusCode
@@ -20,7 +17,6 @@ from grpc.aio import AioRpcError
 
 from forebay.client.channels import channel_of, service_errors
 from forebay.client.conduitservice.attachment_stream import TIMEOUT, StreamLostCallback, is_lost
-from forebay.client.conduitservice.merger import BatchMerger, merge_cost
 from forebay.client.errors import ClosedError, ProtocolError
 from forebay.client.failures import explain, is_proxy_refusal
 from forebay.client.resending import Resending, may_be_cut, may_be_too_large
@@ -36,8 +32,6 @@ from forebay.util.library_log import LibraryLogger
 from forebay.util.misuse import check_payloads
 
 PUBLISH = f"/{pb.DESCRIPTOR.services_by_name['ConduitService'].full_name}/Publish"
-CLOSE_TIMEOUT = 1.0
-"""Seconds that closing waits for the write of merged batches."""
 
 log = LibraryLogger(__name__)
 
@@ -64,11 +58,10 @@ class PublishResult(NamedTuple):
 class _PendingBatch:
     """A batch whose outcome has not arrived."""
 
-    __slots__ = ("again", "merge_cost", "samples", "settled", "was_cut")
+    __slots__ = ("again", "samples", "settled", "was_cut")
 
-    def __init__(self, samples: Sequence[bytes], merge_cost: int = 0) -> None:
+    def __init__(self, samples: Sequence[bytes]) -> None:
         self.samples = samples
-        self.merge_cost = merge_cost
         self.settled: asyncio.Future[PublishResult] = asyncio.get_running_loop().create_future()
         self.again = False
         self.was_cut = False
@@ -119,12 +112,6 @@ class Publisher:
         self._write_lock = asyncio.Lock()
         self._pending: deque[_PendingBatch] = deque()
         self._opening: _PendingBatch | None = None
-        self._merger = BatchMerger()
-        self._flushing: asyncio.Task[None] | None = None
-        """Writes the merged batches, unless a later call does."""
-        self._callers = 0
-        """Calls that hold or await the order lock."""
-        self._answered = asyncio.Event()
         self._resending = Resending()
         self._error: Exception | None = None
         self._running: asyncio.Task[None] | None = None
@@ -158,72 +145,17 @@ class Publisher:
             ClosedError: The publisher is closed.
         """
         check_payloads("samples", samples)
-        if not self._callers and (batch := self._merge(samples)):
-            return batch.settled
-        self._callers += 1
-        try:
-            async with self._order_lock:
-                batch = await self._send(samples)
-        finally:
-            self._callers -= 1
-        self._merger.returned_at = time.monotonic()
-        return batch.settled
-
-    async def _send(self, samples: Sequence[bytes]) -> _PendingBatch:
-        """Merge a batch or write it, after the samples of all earlier calls."""
-        if batch := self._merge(samples):
-            return batch
-        if self._merger.unanswered:
-            cost = merge_cost(samples) if self._merger.is_burst(time.monotonic()) else 0
-            await self._flush()
-            if cost:
-                await self._until_room(cost)
-                if batch := self._merge(samples):
-                    return batch
-        await self._ready.wait()
-        async with self._write_lock:
-            if self._error:
-                raise self._error
-            # The request checks the samples and copies them, so that the caller may reuse its list.
-            request = pb.PublishRequest(samples=samples)
-            batch = _PendingBatch(request.samples)
-            self._pending.append(batch)
-            await self._write(self._requests, request)
-        return batch
-
-    def _merge(self, samples: Sequence[bytes]) -> _PendingBatch | None:
-        """Add a call to the merged request, if it is part of a burst and fits."""
-        merger, now = self._merger, time.monotonic()
-        if not (self._pending and merger.is_burst(now) and (cost := merge_cost(samples)) and merger.fits(cost, now)):
-            return None
-        batch = _PendingBatch(tuple(samples), cost)
-        self._pending.append(batch)
-        merger.add(batch.samples, cost, now)
-        self._flushing = self._flushing or asyncio.ensure_future(self._flush_later())
-        return batch
-
-    async def _until_room(self, cost: int) -> None:
-        while self._merger.is_full(cost):
-            self._answered.clear()
-            await self._answered.wait()
-        # The burst continues, because the program has not paused.
-        self._merger.returned_at = time.monotonic()
-
-    async def _flush_later(self) -> None:
-        # The calls that already wait for the lock can still join the request.
         async with self._order_lock:
-            self._flushing = None
-            await self._flush()
-
-    async def _flush(self) -> None:
-        async with self._write_lock:
-            if batches := self._merger.take():
-                request = pb.PublishRequest(samples=chain.from_iterable(batches), merged_batches=map(len, batches))
+            await self._ready.wait()
+            async with self._write_lock:
+                if self._error:
+                    raise self._error
+                # The request checks the samples and copies them, so that the caller may reuse its list.
+                request = pb.PublishRequest(samples=samples)
+                batch = _PendingBatch(request.samples)
+                self._pending.append(batch)
                 await self._write(self._requests, request)
-
-    def _set_merge_window(self, nbytes: int) -> None:
-        self._merger.set_window(nbytes, time.monotonic())
-        self._answered.set()
+        return batch.settled
 
     async def matched(self) -> bool:
         """Return whether samples would reach a subscriber now.
@@ -308,11 +240,7 @@ class Publisher:
 
     async def close(self) -> None:
         """Undeclare the publisher. Batches in flight may be lost, and their futures raise `ClosedError`."""
-        try:
-            if self._flushing and self._ready.is_set():
-                await asyncio.wait([self._flushing], timeout=CLOSE_TIMEOUT)
-        finally:
-            self.fail(ClosedError("the publisher was closed"))
+        self.fail(ClosedError("the publisher was closed"))
         await self._stop()
         await self._forget(self)
 
@@ -336,7 +264,6 @@ class Publisher:
 
     def lost(self) -> None:
         """Pause sending. Internal: called when the connection to the service is lost."""
-        self._set_merge_window(0)
         if not self._error:
             self._ready.clear()
 
@@ -349,8 +276,6 @@ class Publisher:
                 # Mark the exception as retrieved, in case nobody awaits the future.
                 batch.settled.exception()
         self._pending.clear()
-        self._merger.take()
-        self._set_merge_window(0)
         self._ready.set()
 
     async def _until_ready(self) -> None:
@@ -448,7 +373,6 @@ class Publisher:
             else:
                 self.fail(explain(error, channel_of(self._stub)))
         finally:
-            self._set_merge_window(0)
             beginning.cancel()
             requests.abort()
             call.cancel()
@@ -480,12 +404,10 @@ class Publisher:
             if self._pending and self._pending[0] is self._opening:
                 self._pending.popleft()
             batches = list(self._pending)
-            self._merger.take()
             # The opening request has no samples but gets an outcome of its own.
             self._opening = _PendingBatch(())
             self._pending.extendleft([_PendingBatch(()), self._opening])
-            opening = pb.PublishRequest(client=client, publisher=self.number, wants_merge_window=True)
-            ok = await self._write(requests, opening)
+            ok = await self._write(requests, pb.PublishRequest(client=client, publisher=self.number))
             # Ask for heartbeats now, because the node reads no request while a batch waits for window space.
             ok = ok and await self._write(requests, pb.PublishRequest())
             # All at once, they would exceed the size limit of a proxy again before any had its outcome.
@@ -500,10 +422,8 @@ class Publisher:
                 requests.start(self._heartbeat)
                 self._ready.set()
 
-    def _heartbeat(self) -> pb.PublishRequest | None:
-        """Return an empty batch. Like every request, it gets an outcome, so it must not overtake merged batches."""
-        if self._merger.batches:
-            return None
+    def _heartbeat(self) -> pb.PublishRequest:
+        """Return an empty batch. Like every request, it gets an outcome."""
         self._pending.append(_PendingBatch(()))
         return pb.PublishRequest()
 
@@ -523,7 +443,6 @@ class Publisher:
                 self._count_lost(response.lost)
                 for result in response.results:
                     self._settle(result)
-                self._set_merge_window(response.merge_window)
         raise failed("the service has ended the stream")
 
     def _settle(self, result: pb.BatchResult) -> None:
@@ -534,7 +453,6 @@ class Publisher:
                 self.fail(ProtocolError("the service reported outcomes for batches that were not sent"))
                 return
             batch = self._pending.popleft()
-            self._merger.unanswered -= batch.merge_cost
             if not batch.settled.done():
                 batch.settled.set_result(_to_result(batch, result))
 

@@ -27,7 +27,6 @@ if TYPE_CHECKING:
     from forebay.conduit.streams.sample_counters import SampleCounters
     from forebay.protocols.conduit.conduits.publisher import PublisherSettings
     from forebay.protocols.conduit.conduits.publisher_route import Receipt
-    from forebay.protocols.conduit.subscribers import Handler
     from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
     from forebay.spill import Spool
 
@@ -81,18 +80,6 @@ class PublisherHandle:
         """Whether its samples go to a single peer and to nobody else."""
         targets = self._runtime.core.declarations.own.targets(self.settings.rid)
         return len(targets.peers) == 1 and not (targets.own or targets.buffered)
-
-    @property
-    def is_local(self) -> bool:
-        """Whether it can write, and its samples concern no peer."""
-        targets = self._runtime.core.declarations.own.targets(self.settings.rid)
-        concerns_peers = targets.peers or targets.buffered or targets.catching_up or targets.skipped or targets.absent
-        return self.exists and self._publisher.named and not concerns_peers
-
-    @property
-    def local_handlers(self) -> list[Handler]:
-        """The handlers of its subscribers on this node."""
-        return [each.handler for each in self._runtime.core.declarations.own.targets(self.settings.rid).own]
 
     def check(self, samples: Sequence[bytes]) -> None:
         """Raise `SampleTooLargeError` if writing the samples would."""

@@ -42,17 +42,17 @@ class OutcomeBuffer:
     def __len__(self) -> int:
         return len(self._results)
 
-    def add(self, outcome: BatchOutcome, batches: int = 1) -> None:
-        """Add the outcome of the next batch, or that of several which were all accepted."""
+    def add(self, outcome: BatchOutcome) -> None:
+        """Add the outcome of the next batch."""
         if outcome.all_accepted and self._open:
             last = self._results[-1]
-            last.count += batches
+            last.count += 1
             last.accepted += outcome.accepted
             last.unmatched += outcome.unmatched
         else:
-            self._results.append(pb.BatchResult(first=self._number, count=batches, **outcome._asdict()))
+            self._results.append(pb.BatchResult(first=self._number, count=1, **outcome._asdict()))
         self._open = outcome.all_accepted
-        self._number += batches
+        self._number += 1
 
     def take(self) -> list[pb.BatchResult]:
         """Remove and return all results, in order."""

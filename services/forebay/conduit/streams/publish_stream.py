@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 from forebay.conduit.errors import stopping, translate_errors
 from forebay.conduit.streams.outcomes import OutcomeBuffer
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime.errors import invalid_field
 from forebay.runtime.grpc.response_size import (
     split,
 )
@@ -16,13 +15,10 @@ from forebay.runtime.grpc.response_size import (
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, AsyncIterator
 
-    from forebay.conduit.streams.outcomes import BatchOutcome
     from forebay.conduit.streams.publisher import Publisher
 
 MAX_UNSENT_OUTCOMES = 4096
 """Number of unsent results at which the stream stops reading requests."""
-MERGE_WINDOW = 256 * 1024
-"""See `PublishResponse.merge_window`."""
 
 
 class PublishStream:
@@ -39,9 +35,6 @@ class PublishStream:
         self._working: asyncio.Task[None] | None = None
         self._wants_heartbeats = False
         self._is_publishing = False
-        self._wants_merge_window = False
-        self._merge_window = 0
-        """The window that the client has been sent."""
 
     def end(self) -> None:
         """Stop reading requests. The outcomes of completed batches are still sent."""
@@ -60,18 +53,16 @@ class PublishStream:
 
         Raises `NotFoundError` if the publisher was removed, and `UnavailableError` after `end`.
         """
-        self._wants_merge_window = opening.wants_merge_window
         self._working = working = asyncio.ensure_future(self._work(opening, requests))
         working.add_done_callback(lambda _: self._changed.set())
         self._publisher.on_loss = self._changed.set
         try:
             while not working.done() or self._outcomes:
                 results, lost = self._outcomes.take(), self._publisher.handle.lost
-                # A client that waits for its window must learn that the outcomes will take time.
-                if results or lost > self._lost or (self._merge_window and self._is_publishing):
-                    self._lost, self._merge_window = lost, MERGE_WINDOW if self._may_merge() else 0
+                if results or lost > self._lost:
+                    self._lost = lost
                     self._room.set()
-                    for part in split(pb.PublishResponse(results=results, lost=lost, merge_window=self._merge_window)):
+                    for part in split(pb.PublishResponse(results=results, lost=lost)):
                         yield part
                 else:
                     await self._changed.wait()
@@ -83,33 +74,19 @@ class PublishStream:
         finally:
             working.cancel()
 
-    def _may_merge(self) -> bool:
-        return self._wants_merge_window and not self._is_publishing and self._publisher.allows_merging
-
     async def _work(self, opening: pb.PublishRequest, requests: AsyncIterator[pb.PublishRequest]) -> None:
         await self._publish(opening)
         async for request in requests:
             self._wants_heartbeats |= not request.samples
             await self._publish(request)
+            while len(self._outcomes) >= MAX_UNSENT_OUTCOMES:
+                self._room.clear()
+                await self._room.wait()
 
     async def _publish(self, request: pb.PublishRequest) -> None:
         # The first request may only name the publisher and have no samples.
         self._is_publishing = True
-        if self._merge_window:
-            self._changed.set()
-        samples, sizes = request.samples[:], request.merged_batches[:]
-        if sizes and sum(sizes) != len(samples):
-            raise invalid_field("merged_batches", f"adds up to {sum(sizes)}: must add up to {len(samples)} samples")
-        if sizes:
-            async for outcome, batches in self._publisher.publish_merged(samples, sizes):
-                await self._report(outcome, batches)
-        else:
-            await self._report(await self._publisher.publish(samples), 1)
+        outcome = await self._publisher.publish(request.samples[:])
         self._is_publishing = False
-
-    async def _report(self, outcome: BatchOutcome, batches: int) -> None:
-        self._outcomes.add(outcome, batches)
+        self._outcomes.add(outcome)
         self._changed.set()
-        while len(self._outcomes) >= MAX_UNSENT_OUTCOMES:
-            self._room.clear()
-            await self._room.wait()

@@ -9,13 +9,12 @@ from typing import TYPE_CHECKING
 
 from forebay.conduit.streams.attachments import Quota
 from forebay.conduit.streams.outcomes import BatchOutcome
-from forebay.conduit.streams.subscriber_queue import SubscriberQueue
 from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.errors import ConduitError, SampleTooLargeError, UnknownPublisherError, WindowFullError
 from forebay.protocols.conduit.transport.watches import until_clear
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+    from collections.abc import Awaitable, Callable, Sequence
 
     from forebay.conduit.spilling.publisher_spill_queue import PublisherHandle, PublisherSpillQueue
     from forebay.conduit.streams.sample_counters import SampleCounters
@@ -66,54 +65,6 @@ class Publisher:
             outcome = await self._published(samples)
         self._counters.add(outcome)
         return outcome
-
-    @property
-    def allows_merging(self) -> bool:
-        """Whether the client may merge batches, which raises their rate many times.
-
-        Only the queues of this node's gRPC subscribers show in time that the rate is too high. A peer acknowledges also
-        what its subscribers cannot take, and a full window would set off the policies of other publishers.
-        """
-        settings = self.handle.settings
-        only_waits = settings.reliable and settings.congestion is Congestion.BLOCK and settings.deadline == inf
-        if not (only_waits and self._discovery.finished and self.handle.is_local):
-            return False
-        return all(isinstance(each, SubscriberQueue) and each.allows_merging for each in self.handle.local_handlers)
-
-    async def publish_merged(
-        self, samples: Sequence[bytes], sizes: Sequence[int]
-    ) -> AsyncIterator[tuple[BatchOutcome, int]]:
-        """Publish batches with these numbers of samples. Yield the outcomes, each with the number of its batches.
-
-        Raises `UnknownPublisherError`.
-        """
-        nbytes = sum(map(len, samples))
-        for each in self.handle.local_handlers:
-            if isinstance(each, SubscriberQueue):
-                each.expect_merged(len(samples), nbytes)
-        start, may_fit = 0, len(samples) <= MAX_SAMPLES
-        for done, size in enumerate(sizes):
-            if may_fit and self._is_idle and (may_fit := self._fits(samples[start:])):
-                yield await self.publish(samples[start:]), len(sizes) - done
-                return
-            yield await self.publish(samples[start : start + size]), 1
-            start += size
-            # Let the subscribers run, as they would between two requests.
-            await asyncio.sleep(0)
-
-    @property
-    def _is_idle(self) -> bool:
-        """Whether a batch would be accepted whole, unless a sample is too large."""
-        if not self.allows_merging or self._runtime.core.local_obstacle(self.handle.settings.rid):
-            return False
-        return self.handle.receipt().settled
-
-    def _fits(self, samples: Sequence[bytes]) -> bool:
-        try:
-            self.handle.check(samples)
-        except SampleTooLargeError:
-            return False
-        return True
 
     async def drained(self) -> None:
         """Wait until all accepted samples are acknowledged, stored or lost. Raises `UnknownPublisherError`."""

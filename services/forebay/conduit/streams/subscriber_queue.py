@@ -9,20 +9,12 @@ from itertools import accumulate
 from math import inf
 from typing import TYPE_CHECKING
 
-from forebay.conduit.settings import ClientSettings
 from forebay.protocols.conduit.subscribers import BufferedHandler
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from forebay.protocols.conduit.subscribers import Delivery
-
-MAX_MERGE_BACKLOG = 4096
-"""Queued samples at which publishers stop merging."""
-HEADROOM_BYTES = 8 << 20
-"""Bounds the samples by which merging raises the limit. It is twice what gRPC buffers for a stream."""
-SAMPLE_OVERHEAD, DELIVERY_OVERHEAD = 8, 64
-"""What counts in `HEADROOM_BYTES` besides the payloads."""
 
 
 class Slow(Enum):
@@ -37,11 +29,7 @@ class Slow(Enum):
 
 
 class SubscriberQueue(BufferedHandler):
-    """Deliveries in arrival order. It is the handler of its subscriber in the core.
-
-    Merged samples arrive earlier than they would in requests of their own, and fill gRPC's buffers before the queue
-    shows that the subscriber is behind. The limit rises by their number, so that they never cause an overflow.
-    """
+    """Deliveries in arrival order. It is the handler of its subscriber in the core."""
 
     def __init__(self, limit: int, slow: Slow, max_bytes: float = inf) -> None:
         """`limit` is the capacity in samples. The queue is also full once it holds `max_bytes`."""
@@ -53,43 +41,20 @@ class SubscriberQueue(BufferedHandler):
         """With DROP, the samples dropped since the last `take_missed`."""
         self.samples = 0
         """Number of queued samples."""
+        self.may_overflow = slow is not Slow.HOLD
         self._limit = limit
-        self._configured_limit = limit
         self._free_bytes = max_bytes
-        is_small = limit < ClientSettings.queued_samples or max_bytes < ClientSettings.queued_bytes
-        self._takes_merged = slow is not Slow.DROP and not is_small
         self._slow = slow
         self._waiting: deque[Delivery] = deque()
 
-    @property
-    def allows_merging(self) -> bool:
-        """Whether publishers may merge their batches."""
-        return self.overrun or (self._takes_merged and self.samples < MAX_MERGE_BACKLOG)
-
-    def expect_merged(self, count: int, nbytes: int) -> None:
-        """Raise the limit for `count` merged samples with a total of `nbytes`."""
-        if self._takes_merged and count:
-            size = nbytes + SAMPLE_OVERHEAD * count + DELIVERY_OVERHEAD
-            headroom = MAX_MERGE_BACKLOG + HEADROOM_BYTES * count // size
-            self._limit = max(self._limit, min(self._limit + count, self._configured_limit + headroom))
-
-    def expect_batch(self, payloads: list[bytes]) -> None:
-        """Raise the limit at which the stream ends, as for merged samples."""
-        if self._slow is Slow.END:
-            self.expect_merged(len(payloads), sum(map(len, payloads)))
-
     def capacity(self, payloads: list[bytes]) -> int:
-        """Return how many leading samples it accepts at once, without ending its stream."""
-        if self.overrun or self._slow is Slow.DROP:
-            return len(payloads)
-        if self._slow is Slow.END and self.samples >= MAX_MERGE_BACKLOG:
-            # Nothing but the cost of single samples slows the senders down for a subscriber that is behind.
-            return 0
+        """Return how many leading samples fit."""
         fitting = payloads[: self._limit - self.samples]
         if sum(map(len, fitting)) < self._free_bytes:
             return len(fitting)
         # The sample that reaches the limit of bytes is still accepted.
-        return bisect_left(list(accumulate(map(len, fitting[:-1]), initial=0)), self._free_bytes) if fitting else 0
+        offsets = list(accumulate(map(len, fitting), initial=0))
+        return bisect_left(offsets, self._free_bytes)
 
     def __call__(self, delivery: Delivery) -> int:
         """See `put`."""
@@ -99,9 +64,6 @@ class SubscriberQueue(BufferedHandler):
         """Queue a delivery and return how many samples were accepted."""
         if self.overrun:
             return len(delivery.payloads)
-        if len(delivery.payloads) > max(1, self._limit - self.samples):
-            # The node can read more than the limit from its peers before the stream gets its turn.
-            self.expect_batch(delivery.payloads)
         over = self.samples + len(delivery.payloads) - self._limit
         while self._free_bytes <= 0 and self._slow is Slow.DROP:
             self._drop(1)
@@ -181,16 +143,13 @@ class GuardedQueue(BufferedHandler):
     """A subscriber's queue that takes samples only while `admits` returns True."""
 
     def __init__(self, queue: SubscriberQueue, admits: Callable[[], bool]) -> None:
+        self.may_overflow = queue.may_overflow
         self._queue = queue
         self._admits = admits
 
     def capacity(self, payloads: list[bytes]) -> int:
         """See `SubscriberQueue.capacity`."""
         return self._queue.capacity(payloads) if self._admits() else 0
-
-    def expect_batch(self, payloads: list[bytes]) -> None:
-        """See `SubscriberQueue.expect_batch`."""
-        self._queue.expect_batch(payloads)
 
     def __call__(self, delivery: Delivery) -> int:
         """See `SubscriberQueue.put`."""

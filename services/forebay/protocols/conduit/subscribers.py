@@ -47,12 +47,12 @@ class CountsMissed(Protocol):
 class BufferedHandler(ABC):
     """A handler that knows beforehand what it accepts, so that it can get whole batches beside other subscribers."""
 
+    may_overflow = False
+    """Whether it loses samples rather than refuse them, so that only the cost of delivering paces its senders."""
+
     @abstractmethod
     def capacity(self, payloads: list[bytes]) -> int:
-        """Return a number of leading samples that the next call is certain to accept."""
-
-    def expect_batch(self, payloads: list[bytes]) -> None:  # noqa: B027 optional
-        """Prepare for samples that arrive earlier than they would one at a time."""
+        """Return a number of leading samples that the next call is certain to accept, unless it `may_overflow`."""
 
 
 class DurableHandler:
@@ -100,18 +100,18 @@ def deliver(
     if len(subscriptions) == 1 and not subscriptions[0].guard and not taken:
         accepted = subscriptions[0].handler(delivery)
         return len(delivery.payloads) if accepted is None else accepted
-    buffers = [each.handler for each in subscriptions if isinstance(each.handler, BufferedHandler) and not each.guard]
-    in_batches = bool(buffers) and len(buffers) == len(subscriptions)
+    buffers = _holding_buffers(subscriptions)
     payloads, position = delivery.payloads, 0
     while position < len(payloads):
-        part = payloads[position : position + 1]
-        if in_batches and not taken:
-            part = _shared_batch(payloads[position:], buffers)
-            in_batches = len(part) > 1
+        count = 1
+        if buffers and not taken:
+            rest = payloads[position:]
+            count = max(1, min(each.capacity(rest) for each in buffers))
+        part = payloads[position : position + count]
         if not _give(delivery._replace(payloads=part), subscriptions, admits, taken):
             break
         taken.clear()
-        position += len(part)
+        position += count
     return position
 
 
@@ -130,13 +130,15 @@ def offer(delivery: Delivery, subscriptions: Sequence[Subscription], admits: Cal
     return refusals
 
 
-def _shared_batch(payloads: list[bytes], buffers: Sequence[BufferedHandler]) -> list[bytes]:
-    """Return the leading samples that all handlers accept, but at least one."""
-    batch = payloads[: max(1, min(each.capacity(payloads) for each in buffers))]
-    if len(batch) > 1:
-        for each in buffers:
-            each.expect_batch(batch)
-    return batch
+def may_overflow(subscriptions: Sequence[Subscription]) -> bool:
+    """Return whether faster deliveries could overrun a subscriber."""
+    return any(isinstance(each.handler, BufferedHandler) and each.handler.may_overflow for each in subscriptions)
+
+
+def _holding_buffers(subscriptions: Sequence[Subscription]) -> list[BufferedHandler]:
+    """Return the handlers if they can all share batches, and otherwise none."""
+    buffers = [each.handler for each in subscriptions if isinstance(each.handler, BufferedHandler) and not each.guard]
+    return buffers if len(buffers) == len(subscriptions) and not may_overflow(subscriptions) else []
 
 
 def _give(

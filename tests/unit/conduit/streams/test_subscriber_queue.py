@@ -2,8 +2,7 @@
 
 import pytest
 
-from forebay.conduit.settings import ClientSettings
-from forebay.conduit.streams.subscriber_queue import MAX_MERGE_BACKLOG, Slow, SubscriberQueue
+from forebay.conduit.streams.subscriber_queue import Slow, SubscriberQueue
 from forebay.protocols.conduit.subscribers import Delivery
 
 
@@ -86,36 +85,9 @@ def test_slow_subscriber_policy_also_applies_at_the_byte_limit(slow, accepted, r
     assert (queue.overrun, queue.missed) == (slow is Slow.END, 2 * (slow is Slow.DROP))
 
 
-def default_queue():
-    return SubscriberQueue(ClientSettings.queued_samples, Slow.END, ClientSettings.queued_bytes)
-
-
-def test_queue_that_falls_behind_stops_the_merging_until_it_is_read():
-    queue = default_queue()
-    queue.put(Delivery(b"peer", 1, "/a", [b""] * MAX_MERGE_BACKLOG))
-    assert not queue.allows_merging
-    queue.drain(1, 1000)
-    assert queue.allows_merging
-
-
-@pytest.mark.parametrize(("merged", "headroom"), [(0, 0), (5000, 5000), (10**9, MAX_MERGE_BACKLOG + 8191)])
-def test_merged_samples_raise_the_limit_up_to_a_bound(merged, headroom):
-    queue, sample = default_queue(), bytes(1016)
-    queue.expect_merged(merged, merged * len(sample))
-    queue.put(Delivery(b"peer", 1, "/a", [sample] * (ClientSettings.queued_samples + headroom)))
-    assert not queue.overrun
-    queue.put(delivery(0, 1))
+@pytest.mark.parametrize("limit", [100, 16_384, 20_000])
+def test_burst_does_not_raise_the_limit(limit):
+    queue = SubscriberQueue(limit, Slow.END)
+    queue.put(Delivery(b"peer", 1, "/a", [b""] * (limit - 1)))
+    queue.put(delivery(0, 2))
     assert queue.overrun
-
-
-def test_default_queue_absorbs_a_burst_of_datagrams_up_to_a_bound():
-    queue, datagram = default_queue(), Delivery(b"peer", 1, "/a", [bytes(64)] * 16)
-    while not queue.overrun:
-        queue.put(datagram)
-    assert 7 << 20 < (queue.samples - ClientSettings.queued_samples) * 72 < 9 << 20
-
-
-def test_lowered_limit_is_never_raised():
-    queue = SubscriberQueue(5, Slow.HOLD)
-    queue.expect_merged(10, 10)
-    assert queue.put(delivery(0, 10)) == 5

@@ -294,28 +294,22 @@ class UndeclareResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class PublishRequest(_message.Message):
-    __slots__ = ("client", "publisher", "samples", "wants_merge_window", "merged_batches")
+    __slots__ = ("client", "publisher", "samples")
     CLIENT_FIELD_NUMBER: _ClassVar[int]
     PUBLISHER_FIELD_NUMBER: _ClassVar[int]
     SAMPLES_FIELD_NUMBER: _ClassVar[int]
-    WANTS_MERGE_WINDOW_FIELD_NUMBER: _ClassVar[int]
-    MERGED_BATCHES_FIELD_NUMBER: _ClassVar[int]
     client: bytes
     publisher: int
     samples: _containers.RepeatedScalarFieldContainer[bytes]
-    wants_merge_window: bool
-    merged_batches: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, client: _Optional[bytes] = ..., publisher: _Optional[int] = ..., samples: _Optional[_Iterable[bytes]] = ..., wants_merge_window: _Optional[bool] = ..., merged_batches: _Optional[_Iterable[int]] = ...) -> None: ...
+    def __init__(self, client: _Optional[bytes] = ..., publisher: _Optional[int] = ..., samples: _Optional[_Iterable[bytes]] = ...) -> None: ...
 
 class PublishResponse(_message.Message):
-    __slots__ = ("results", "lost", "merge_window")
+    __slots__ = ("results", "lost")
     RESULTS_FIELD_NUMBER: _ClassVar[int]
     LOST_FIELD_NUMBER: _ClassVar[int]
-    MERGE_WINDOW_FIELD_NUMBER: _ClassVar[int]
     results: _containers.RepeatedCompositeFieldContainer[BatchResult]
     lost: int
-    merge_window: int
-    def __init__(self, results: _Optional[_Iterable[_Union[BatchResult, _Mapping]]] = ..., lost: _Optional[int] = ..., merge_window: _Optional[int] = ...) -> None: ...
+    def __init__(self, results: _Optional[_Iterable[_Union[BatchResult, _Mapping]]] = ..., lost: _Optional[int] = ...) -> None: ...
 
 class GetPublisherRequest(_message.Message):
     __slots__ = ("client", "publisher")

@@ -17,7 +17,7 @@ from forebay.protocols.conduit.conduits.settings import (
 )
 from forebay.protocols.conduit.session.identity import session_incarnation
 from forebay.protocols.conduit.session.problems import ProblemKind, Report
-from forebay.protocols.conduit.subscribers import Delivery, deliver, offer
+from forebay.protocols.conduit.subscribers import Delivery, deliver, may_overflow, offer
 from forebay.protocols.conduit.wire.messages import (
     AckNack,
     BatchData,
@@ -53,15 +53,6 @@ class MessageSink(Protocol):
 
     def receive(self, peer: Peer, message: NumberedMessage, now: float) -> bool:
         """Handle a message that is not a sample. Return False to have it retransmitted."""
-        ...
-
-
-class MayOverflow(Protocol):
-    """A subscriber's handler that may lose samples rather than refuse them, so that a faster stream can overrun it."""
-
-    @property
-    def allows_merging(self) -> bool:
-        """Whether it keeps up, so that datagrams may be processed together."""
         ...
 
 
@@ -267,7 +258,7 @@ class ReceiveManager:
                 return
 
     def _continue_samples(self, peer: Peer, conduit: ReceiveConduit, previous: Data, datagrams: Iterable[bytes]) -> Run:
-        if not all(each.allows_merging for each in self._may_overflow(peer, previous)):
+        if self._may_overflow(peer, previous):
             return NO_RUN
         run = read_sample_run(datagrams, previous, conduit.mask)
         if not (count := len(run.payloads)):
@@ -292,7 +283,6 @@ class ReceiveManager:
     ) -> Run:
         """Add the fragments before the last one, which a subscriber may refuse."""
         if self._may_overflow(peer, chunk):
-            # Large samples fill a queue before their number shows that it is behind.
             return NO_RUN
         reassembly = self.reassembly.of(peer)
         inner = islice(datagrams, reassembly.inner_left(previous))
@@ -303,10 +293,8 @@ class ReceiveManager:
             conduit.accept(count, count)
         return run
 
-    def _may_overflow(self, peer: Peer, sample: Data) -> list[MayOverflow]:
-        subscriptions = self._declarations.recipients(peer, sample).subscriptions
-        # `isinstance` with a protocol costs as much as a datagram.
-        return [cast("MayOverflow", each.handler) for each in subscriptions if hasattr(each.handler, "allows_merging")]
+    def _may_overflow(self, peer: Peer, sample: Data) -> bool:
+        return may_overflow(self._declarations.recipients(peer, sample).subscriptions)
 
     def _deliver_unreliable(
         self, peer: Peer, conduit: ReceiveConduit, fresh: Sequence[NumberedMessage], now: float

@@ -4,8 +4,7 @@ from random import Random
 
 import pytest
 
-from forebay.conduit.settings import ClientSettings
-from forebay.conduit.streams.subscriber_queue import MAX_MERGE_BACKLOG, Slow, SubscriberQueue
+from forebay.conduit.streams.subscriber_queue import GuardedQueue, Slow, SubscriberQueue
 from forebay.protocols.conduit.authenticator import Authentication
 from forebay.protocols.conduit.conduits.ack_holds import Hold
 from forebay.protocols.conduit.conduits.settings import SAFE_DATAGRAM_BYTES
@@ -138,20 +137,13 @@ def test_hold_of_a_subscriber_withholds_the_acknowledgement_of_a_batch():
     assert len(node.outgoing()) == 1
 
 
-def test_datagrams_for_a_grpc_subscriber_are_merged_only_while_it_keeps_up():
-    receiver, queue = Receiver({}), SubscriberQueue(ClientSettings.queued_samples, Slow.END)
-    receiver.hub.node.subscribe(RID + 2, queue, receiver.net.now)
-
-    def count_replies(datagrams, samples_each=1):
-        samples = [receiver.sample(at, b"", RID + 2, asks=True) for at in range(datagrams * samples_each)]
-        receiver.first += len(samples)
-        return len(
-            receiver.receive([encoded(*samples[at : at + samples_each]) for at in range(0, len(samples), samples_each)])
-        )
-
-    assert count_replies(10) == 2
-    count_replies(1, MAX_MERGE_BACKLOG)
-    assert count_replies(10) == 10
+@pytest.mark.parametrize("is_guarded", [False, True])
+@pytest.mark.parametrize(("slow", "replies"), [(Slow.HOLD, 2), (Slow.END, 10), (Slow.DROP, 10)])
+def test_datagrams_are_merged_unless_their_subscriber_may_overflow(slow, replies, is_guarded):
+    receiver, queue = Receiver({}), SubscriberQueue(100_000, slow)
+    receiver.hub.node.subscribe(RID + 2, GuardedQueue(queue, lambda: True) if is_guarded else queue, receiver.net.now)
+    samples = [receiver.sample(at, b"", RID + 2, asks=True) for at in range(10)]
+    assert len(receiver.receive(map(encoded, samples))) == replies
 
 
 @pytest.mark.parametrize(("handler", "replies"), [(lambda _: None, 3), (SubscriberQueue(100, Slow.END), 10)])
