@@ -108,11 +108,13 @@ NO_ACTIVE_FILE = (
 
 FLAGS: Mapping[str, FlagMapping] = {
     "<": FlagMapping(
-        "`maxSize`, 3 bytes more for the final dot; unlike innd, Forebay also counts dot-stuffing",
+        "`maxSize`; `<1000` becomes 1003, because Forebay counts the final dot line. It also counts dot-stuffing",
         _limit("maxSize", 0, TERMINATOR_BYTES),
         selects_articles=True,
     ),
-    ">": FlagMapping("`minSize`, likewise", _limit("minSize", 0, TERMINATOR_BYTES), selects_articles=True),
+    ">": FlagMapping(
+        "`minSize`; `>1000` becomes 1003 too", _limit("minSize", 0, TERMINATOR_BYTES), selects_articles=True
+    ),
     "Ac": FlagMapping('`articleTypes: ["!control"]`', _kind("!control"), selects_articles=True),
     "AC": FlagMapping("`articleTypes: [control]`", _kind("control"), selects_articles=True),
     "Ad": FlagMapping("`needsDistribution`", _constant("needsDistribution", True), selects_articles=True),
@@ -121,7 +123,7 @@ FLAGS: Mapping[str, FlagMapping] = {
         "not used: Forebay cannot tell which articles innd's filters rejected; with `dontrejectfiltered`, add `Af` to "
         "the entry that feeds Forebay, or use `forebay channel --follow-sites`"
     ),
-    "Aj": FlagMapping("not used: always in effect; patterns are matched against the Newsgroups header"),
+    "Aj": FlagMapping("always in effect: patterns are matched against the Newsgroups header"),
     "Ao": FlagMapping("not used: there is no overview"),
     "AO": FlagMapping("`originators.unnamed`", lambda draft, location, text: None),
     "Ap": FlagMapping("omits `pathIdentity`, which otherwise is the site's name"),
@@ -130,7 +132,7 @@ FLAGS: Mapping[str, FlagMapping] = {
     "F": FlagMapping(INND_DELIVERY),
     "G": FlagMapping("`maxCrossposts`; 1 if no number is given", _limit("maxCrossposts", 1), selects_articles=True),
     "H": FlagMapping(
-        "`maxHops`, one more for the name that innd adds to Path: `H` and `H1` are 2", _hops, selects_articles=True
+        "`maxHops`; `H` and `H1` become 2, because innd adds its own name to Path", _hops, selects_articles=True
     ),
     "I": FlagMapping(INND_DELIVERY),
     "N": FlagMapping(
@@ -144,7 +146,7 @@ FLAGS: Mapping[str, FlagMapping] = {
         "`hashfeed`; `method: sum` for `Q@`; additional ranges go in `further`", _hashfeed, selects_articles=True
     ),
     "S": FlagMapping(INND_DELIVERY),
-    "T": FlagMapping("not used: `Tm` into innfeed makes an entry a Peerfeed; other types are reported and skipped"),
+    "T": FlagMapping("a `Tm` funnel into innfeed becomes a Peerfeed; entries of other types are reported and skipped"),
     "U": FlagMapping("`maxFollowups`; 1 if no number is given", _limit("maxFollowups", 1), selects_articles=True),
     "W": FlagMapping(INND_DELIVERY),
 }
