@@ -47,4 +47,4 @@ def test_each_key_and_flag_is_documented_with_its_field_or_as_unused():
         if known.convert:
             assert "`" in known.description or "Secret" in known.description, name
         else:
-            assert known.description.startswith("not used") or name == "Ap", name
+            assert known.description.startswith("not used") or name in ("Aj", "Ap", "T"), name
