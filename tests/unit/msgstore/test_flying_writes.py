@@ -1,3 +1,7 @@
+from contextlib import closing
+
+from forebay.msgstore import MessageStore, RealDisk
+from forebay.msgstore.bodies.buffered_index import BufferedIndex
 from forebay.msgstore.bodies.flying_writes import FlyingWrite, FlyingWrites, Put
 
 ID = bytes(16)
@@ -39,3 +43,20 @@ def test_pending_write_set_is_empty_after_all_writes_are_discarded():
     writes.discard(two)
     assert not writes
     assert not writes.cancel(ID)
+
+
+async def test_put_that_is_overtaken_by_a_blocking_put_of_its_id_keeps_both_references(tmp_path, monkeypatch):
+    puts = [Put(ID, (b"body",))]
+    with closing(MessageStore.open(RealDisk(tmp_path), index=BufferedIndex)) as store:
+        send = store._committer.send
+
+        def send_late(*args):
+            store.put_blocking(puts)
+            return send(*args)
+
+        monkeypatch.setattr(store._committer, "send", send_late)
+        await store.put(puts)
+        store.remove([ID])
+        assert await store.fetch([ID]) == [b"body"]
+        store.remove([ID])
+        assert (store.stats.messages, store.stats.live_bytes) == (0, 0)

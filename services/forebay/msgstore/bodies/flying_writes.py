@@ -26,7 +26,7 @@ class FlyingWrite:
         self.id, self.parts, self.refs = put
         self.size = len(self.parts[0]) if len(self.parts) == 1 else sum(map(len, self.parts))
         self.fresh = False
-        """The ID was neither stored nor flying when this write was admitted, so it needs no second lookup."""
+        """The ID was not stored at admission, and no other write can store it first, so it needs no second lookup."""
 
     def body(self) -> bytes:
         """Return the body as one bytes object."""
@@ -46,10 +46,12 @@ class FlyingWrites:
 
     def add(self, write: FlyingWrite) -> bool:
         """Register a write. Return False if another write of the same ID is flying."""
-        alone = self._first.setdefault(write.id, write) is write
-        if not alone:
-            self._later.setdefault(write.id, []).append(write)
-        return alone
+        first = self._first.setdefault(write.id, write)
+        if first is write:
+            return True
+        first.fresh = False  # Another thread may commit the later write before it.
+        self._later.setdefault(write.id, []).append(write)
+        return False
 
     def add_all(self, writes: Sequence[FlyingWrite]) -> list[bool]:
         """Register writes, and return the result of `add` for each."""

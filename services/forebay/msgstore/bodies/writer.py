@@ -122,7 +122,7 @@ class _TouchedFile(NamedTuple):
 
 
 class Writer:
-    """Commits batches of flying writes. One thread commits, and any may call `seal_garbage`."""
+    """Commits batches of flying writes. Any thread may call `commit` and `seal_garbage`."""
 
     def __init__(
         self,
