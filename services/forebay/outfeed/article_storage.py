@@ -1,7 +1,7 @@
 """An outfeed's on-disk state (bodies, feed log, history, outcome log), opened, flushed and closed in order."""
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from datetime import timedelta
@@ -11,7 +11,8 @@ import structlog
 
 from forebay.api.v1alpha1 import Outfeed
 from forebay.backup.export import BackupSource
-from forebay.msgstore import DiskFullError, MessageStore, RealDisk, StoreFailedError, StoreSettings
+from forebay.feed_log.log_segment import LogRecord
+from forebay.msgstore import DiskFullError, MessageStore, Put, RealDisk, StoreFailedError, StoreSettings
 from forebay.msgstore.bodies.buffered_index import BufferedIndex
 from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk_health import DiskFault
@@ -79,7 +80,6 @@ class ArticleStorage:
             history.flush()  # The log may forget only the articles that the history has on disk.
             on_error.pop_all()
         feedlog.history_mark = feedlog.head - 1
-        feedlog.store = store
         reuse_large_buffers()
         outcomes = OutcomeLog(RealDisk(directory), OutcomeLogSettings(), clock, feedlog.groups_of)
         log.info(
@@ -106,6 +106,35 @@ class ArticleStorage:
         moves them, and would count restored ones twice.
         """
         return BackupSource(outfeed, (HISTORY, OUTCOMES), StoreSettings().reserve, self.history.files())
+
+    async def append(self, records: Sequence[LogRecord], bodies: Sequence[Put], *, alone: bool) -> int:
+        """Sync the bodies and then the records, so that the log never refers to a missing body.
+
+        Returns and raises like `FeedLog.append`, and must not be cancelled.
+
+        Set `alone` only if no other call is in progress. The log's thread then writes the bodies too, because a return
+        to the event loop in between costs as much as several articles. Otherwise the store's thread writes them, so
+        that their sync overlaps that of earlier records.
+        """
+        stored = False
+
+        def put_bodies() -> None:
+            nonlocal stored
+            self.store.put_blocking(bodies)
+            stored = True
+
+        try:
+            if alone:
+                return await self.feedlog.append(records, put_bodies)
+            await self.store.put(bodies)
+            stored = True
+            return await self.feedlog.append(records)
+        except StoreFailedError:
+            raise  # The next start may find the records, and then refuses these articles as duplicates.
+        except Exception:
+            if stored:
+                self.store.remove([put.id for put in bodies for _ in range(put.refs)])
+            raise
 
     async def flush(self, checkpoints: Mapping[int, int]) -> None:
         """Make releases and checkpoints durable, then release the bodies that are no longer needed.

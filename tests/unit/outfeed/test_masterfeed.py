@@ -3,6 +3,7 @@
 import asyncio
 import errno
 import gc
+import threading
 from contextlib import contextmanager, suppress
 from operator import attrgetter
 from types import SimpleNamespace
@@ -12,6 +13,7 @@ from structlog.testing import capture_logs
 
 from forebay.msgstore import DiskFullError, StoreFailedError
 from forebay.msgstore.disk import RealFile
+from forebay.outfeed.article_storage import ArticleStorage
 from forebay.outfeed.disk_space import RESERVE
 from forebay.outfeed.errors import HistoryFullError, IntakeFullError, LogFullError
 from forebay.outfeed.incoming.intake import CheckResult, Verdict
@@ -106,11 +108,37 @@ def gate(target, name):
         yield gate
 
 
+@contextmanager
+def slow_log_sync():
+    """Syncs of the feed log wait until the block ends. Yields an event that is set when one has begun."""
+    begun, released = threading.Event(), threading.Event()
+    real = RealFile.datasync
+
+    def datasync(file):
+        if file.name.endswith(".log"):
+            begun.set()
+            released.wait()
+        real(file)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(RealFile, "datasync", datasync)
+        try:
+            yield begun
+        finally:
+            released.set()
+
+
 def failing(error):
     def fail(*args):
         raise error
 
     return fail
+
+
+def appending(*, alone):
+    """Return `ArticleStorage.append` with a fixed choice of the thread that writes the bodies."""
+    real = ArticleStorage.append
+    return lambda *args, **_: real(*args, alone=alone)
 
 
 def failing_async(error):
@@ -219,8 +247,10 @@ async def test_article_is_not_offered_to_peers_until_it_is_durable(intake):
     assert intake.peers[0].names == ["a"]
 
 
-async def test_bodies_are_synced_before_their_records_are_written(intake, monkeypatch):
+@pytest.mark.parametrize("alone", [True, False])
+async def test_bodies_are_synced_before_their_records_are_written(intake, monkeypatch, alone):
     await offer(intake, content("first"))  # creates the files
+    monkeypatch.setattr(ArticleStorage, "append", appending(alone=alone))
     events = []
 
     def record(name):
@@ -237,6 +267,18 @@ async def test_bodies_are_synced_before_their_records_are_written(intake, monkey
     record("datasync")
     assert verdicts(await intake.masterfeed.take([wire("a"), wire("b")])) == [ACCEPTED, ACCEPTED]
     assert events == ["append messages", "datasync messages", "append log", "datasync log"]
+
+
+@pytest.mark.holds_threads
+async def test_bodies_of_a_second_batch_are_synced_during_the_log_sync_of_the_first(intake):
+    with slow_log_sync() as begun:
+        first = asyncio.ensure_future(offer(intake, content("a")))
+        await eventually(begun.is_set)
+        second = asyncio.ensure_future(offer(intake, content("b")))
+        await eventually(lambda: intake.storage.store.stats.messages == 2)
+        assert not second.done()
+    await asyncio.gather(first, second)
+    assert intake.peers[0].names == ["a", "b"]
 
 
 async def test_article_stays_pending_for_a_peer_detached_during_the_write(intake):
@@ -335,22 +377,34 @@ async def test_check_defers_an_article_that_is_being_written(intake):
     [
         ("feedlog.capacity", "check", LogFullError("log full"), False),
         ("history", "reserve", HistoryFullError("history full"), False),
-        ("store", "put_blocking", DiskFullError("disk full"), False),
+        ("store._writer", "_check_space", OSError(errno.ENOSPC, "no space"), False),
         ("feedlog", "append", LogFullError("log full"), True),
-        ("feedlog._writer", "commit", DiskFullError("disk full"), False),
+        ("feedlog._writer", "_write", DiskFullError("disk full"), False),
     ],
     ids=["log", "history", "store", "log at the last moment", "disk of the log"],
 )
-async def test_full_storage_stores_nothing_and_the_batch_can_be_offered_again(intake, part, method, error, later):
+@pytest.mark.parametrize("alone", [True, False])
+async def test_full_storage_stores_nothing_and_the_batch_can_be_offered_again(
+    intake, part, method, error, later, alone
+):
     with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(ArticleStorage, "append", appending(alone=alone))
         fail = failing_async(error) if later else failing(error)
         patch.setattr(attrgetter(part)(intake.storage), method, fail)
-        with pytest.raises(IntakeFullError, match=str(error)):
+        with pytest.raises(IntakeFullError, match=error.args[-1]):
             await offer(intake, content("a"), content("b"))
     assert not intake.peers[0].offered
     assert intake.storage.store.stats.messages == 0
     assert intake.masterfeed.counts.accepted == 0
     assert verdicts(await offer(intake, content("a"), content("b"))) == [ACCEPTED, ACCEPTED]
+
+
+async def test_refused_copy_of_a_stored_article_does_not_release_its_body(intake, monkeypatch):
+    await intake.masterfeed.offer([content("a")], wire=False, recipients={0: ["east"]})
+    monkeypatch.setattr(intake.storage.store, "put_blocking", failing(DiskFullError("disk full")))
+    with pytest.raises(IntakeFullError):
+        await intake.masterfeed.offer([content("a"), content("b")], wire=False, recipients={0: ["west"]})
+    assert await intake.masterfeed.stored_body(message_id("a")) == wire("a")
 
 
 async def test_full_history_also_refuses_articles_that_no_peer_wants(intake):

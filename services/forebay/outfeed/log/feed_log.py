@@ -14,7 +14,6 @@ from typing import TypeVar
 
 from forebay.feed_log.log_segment import SEGMENT_BITS, SLOT_MASK, LogRecord
 from forebay.feed_log.releases import state
-from forebay.msgstore import MessageStore, Put
 from forebay.msgstore.committer import Committer
 from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk import Disk
@@ -181,15 +180,13 @@ class FeedLog:
         """Number of the last completed flush."""
         self.history_mark = -1
         """The on-disk history covers all seqs up to this one; later segments are kept whole. Set by the owner."""
-        self.store: MessageStore
-        """Receives the bodies that are passed to `append`. Set by the owner."""
         self._disk = disk
         self._files = recovered.files
         self._ownership = recovered.ownership
         self._journal = recovered.journal
         self._peers = recovered.peers
         self._writer = LogWriter(disk, recovered.files, recovered.next_number, settings.reserve, fault)
-        self._committer: Committer[Batch] = Committer("feedlog-append", self._commit, limit=MAX_PENDING)
+        self._committer: Committer[Batch] = Committer("feedlog-append", self._writer.commit, limit=MAX_PENDING)
         self._thread = LogThread(fault)
         self._compactor = LogCompactor(self._files, self._ownership, self._journal, self._thread)
         self._maintenance = asyncio.Lock()
@@ -278,36 +275,21 @@ class FeedLog:
 
     # Articles
 
-    async def append(self, records: Sequence[LogRecord], bodies: Sequence[Put] = ()) -> int:
-        """Append records durably, after their bodies, and return the first of their consecutive sequence numbers.
+    async def append(self, records: Sequence[LogRecord], prepare: Callable[[], None] | None = None) -> int:
+        """Append records durably and return the first of their consecutive sequence numbers.
 
-        They are written even if the caller is cancelled. After `LogFullError` or `DiskFullError`, nothing is stored.
-        After `StoreFailedError`, the next start may find the records, and then also their bodies.
+        `prepare` runs on the appending thread before they are written, and prevents that if it raises.
+
+        The records are written even if the caller is cancelled. After `LogFullError` or `DiskFullError`, nothing is
+        stored. After `StoreFailedError`, the next start may find the records.
         """
         self.capacity.check()
         if not records:
             return self.head
-        batch = Batch(records, bodies)
+        batch = Batch(records, prepare)
         await self._committer.submit(batch, len(records))
         self._admit()
         return batch.first
-
-    def _commit(self, batches: list[Batch]) -> None:
-        """Sync the bodies and then the records, so that the log never refers to a missing body.
-
-        One thread does both, because a return to the event loop in between costs as much as several articles.
-        """
-        bodies = [put for batch in batches for put in batch.bodies]
-        if bodies:
-            self.store.put_blocking(bodies)
-        try:
-            self._writer.commit(batches)
-        except StoreFailedError:
-            raise  # The next start may find the records, and then refuses these articles as duplicates.
-        except Exception:
-            if bodies:
-                self.store.remove([put.id for put in bodies for _ in range(put.refs)])
-            raise
 
     def release(self, peer: int, tokens: Sequence[Token]) -> list[Token]:
         """Mark articles as no longer needed by the peer, and return the distinct ones that it still needed.

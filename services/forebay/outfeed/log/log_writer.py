@@ -1,7 +1,7 @@
 """Appends to the feed log with group commit: pending batches share one write and one sync."""
 
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -16,7 +16,6 @@ from forebay.feed_log.log_segment import (
     encode,
     segment_name,
 )
-from forebay.msgstore import Put
 from forebay.msgstore.disk import Disk, File
 from forebay.msgstore.disk_health import DiskFault
 from forebay.msgstore.errors import DiskFullError
@@ -31,8 +30,8 @@ class Batch:
     """Records to append. `commit` sets `first` to the sequence number of the first one."""
 
     records: Sequence[LogRecord]
-    bodies: Sequence[Put] = ()
-    """The bodies that must be durable before the records are written."""
+    prepare: Callable[[], None] | None = None
+    """Called before any record of the commit is written."""
     first: int = -1
 
 
@@ -74,6 +73,9 @@ class LogWriter:
         """
         if self._fault.error:
             raise self._fault.error
+        for batch in batches:
+            if batch.prepare:
+                batch.prepare()
         if self._disk.free_bytes() < self._reserve:
             raise DiskFullError(f"feed log: less than {self._reserve} bytes are free; free disk space")
         touched = [self._current] if self._current else []
