@@ -208,9 +208,9 @@ def settings(data):
 def conduit_datagrams(data):
     messages, _ = decoder.decode(data, 14)
     previous = Data(0, True, False, 0, 1, None, b"ab")
-    if payloads := runs.read_sample_run([data], previous, (1 << 14) - 1).payloads:
+    for payloads, _ in runs.read_sample_run([data], previous, (1 << 14) - 1):
         assert payloads == [each.payload for each in messages]
-    if chunks := runs.read_fragment_run([data], 0, 3, previous, (1 << 14) - 1).payloads:
+    if chunks := runs.read_fragment_run([data], 0, 3, previous, (1 << 14) - 1)[0]:
         assert chunks == [each.chunk.payload for each in messages]
 
 

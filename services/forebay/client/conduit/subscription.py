@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable
 from inspect import isawaitable, iscoroutinefunction
-from itertools import accumulate
 from math import inf
 from typing import TYPE_CHECKING, Self
 
@@ -61,17 +59,12 @@ class Subscription:
         """Queue a delivery and return how many samples fit. Internal: called by the node."""
         payloads = delivery.payloads
         space = self._limit - self._samples if self._free_bytes > 0 else 0
-        size = sum(map(len, payloads))
-        if size > self._free_bytes:
-            # The sample that reaches the limit is the last to be accepted.
-            space = min(space, 1 + bisect_left(list(accumulate(map(len, payloads))), self._free_bytes))
         if len(payloads) > space:
             payloads = payloads[:space]
             delivery = delivery._replace(payloads=payloads)
-            size = sum(map(len, payloads))
         if payloads:
             self._samples += len(payloads)
-            self._free_bytes -= size
+            self._free_bytes -= sum(map(len, payloads))
             self._waiting.append(delivery)
             self._notifier.wake()
         return len(payloads)

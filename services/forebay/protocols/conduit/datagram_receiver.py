@@ -46,7 +46,7 @@ SESSION_MESSAGES = STATE_CHANGING | {Scout, Ping, Pong}
 SESSIONLESS = frozenset({Scout, Hello, Open, Close, Ping})
 """Messages that a peer may send without a session, and that therefore do not resume one."""
 MAX_RUN_BYTES = 64 << 10
-"""Size of the datagrams that may become one delivery. It bounds the delay of their acknowledgement."""
+"""Size of the datagrams that may share one acknowledgement. It bounds the delay of that acknowledgement."""
 
 
 class DatagramReceiver:
@@ -87,7 +87,7 @@ class DatagramReceiver:
             replies, last = self._receive_one(datagram, source, now)
             yield replies
             position += 1
-            if position < len(datagrams) and isinstance(last, (Data, Fragment)):
+            if position < len(datagrams) and isinstance(last, (Data, Fragment)) and last.reliable:
                 count, replies = self._receive_run(last, _following(datagrams, position, source), source, now)
                 yield replies
                 position += count

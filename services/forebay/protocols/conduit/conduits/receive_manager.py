@@ -29,7 +29,7 @@ from forebay.protocols.conduit.wire.messages import (
     Migrate,
     WriteData,
 )
-from forebay.protocols.conduit.wire.runs import NO_RUN, Run, read_fragment_run, read_sample_run
+from forebay.protocols.conduit.wire.runs import read_fragment_run, read_sample_run
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterable, Sequence
@@ -112,12 +112,14 @@ class ReceiveManager:
     def continued(
         self, peer: Peer, previous: Data | Fragment, datagrams: Iterable[bytes], now: float
     ) -> tuple[int, list[Acknowledgement]]:
-        """Process, as if they were one, the leading datagrams that only continue the stream after a message.
+        """Process the leading datagrams that only continue the stream after a reliable message, and answer them once.
 
         Return their number, and the ACKNACKs to send.
         """
         sample = previous.chunk if isinstance(previous, Fragment) else previous
-        if not isinstance(sample, Data) or not sample.reliable or sample.prid is not None:
+        if not isinstance(sample, Data) or sample.prid is not None:
+            return 0, []
+        if may_overflow(self._declarations.recipients(peer, sample).subscriptions):
             return 0, []
         conduit = self._conduits.get(peer, {}).get(sample.conduit)
         if conduit is None or not conduit.busy.acquire(blocking=False):
@@ -126,14 +128,14 @@ class ReceiveManager:
             if not conduit.continues(sample.number):
                 return 0, []
             if isinstance(previous, Fragment):
-                run = self._continue_fragments(peer, conduit, previous, sample, datagrams)
+                count, asked = self._continue_fragments(peer, conduit, previous, sample, datagrams)
             else:
-                run = self._continue_samples(peer, conduit, sample, datagrams)
+                count, asked = self._continue_samples(peer, conduit, sample, datagrams)
         finally:
             conduit.busy.release()
-        if not run.datagrams:
+        if not count:
             return 0, []
-        return run.datagrams, self._answer(peer, sample.conduit, conduit, now, asked=run.asked)
+        return count, self._answer(peer, sample.conduit, conduit, now, asked=asked)
 
     def synch(self, peer: Peer, message: Synch, now: float) -> tuple[list[Acknowledgement], bool]:
         """Process a SYNCH. Return the ACKNACKs to send, and whether it casts doubt on the session."""
@@ -252,49 +254,54 @@ class ReceiveManager:
             conduit.accept(len(run), accepted)
             position += accepted
             if accepted < len(run):
-                self.refused += 1
-                if peer.acknowledges_selectively(run[0].conduit):
-                    conduit.hold(ready[position:])
+                self._keep_refused(peer, conduit, ready[position:])
                 return
 
-    def _continue_samples(self, peer: Peer, conduit: ReceiveConduit, previous: Data, datagrams: Iterable[bytes]) -> Run:
-        if self._may_overflow(peer, previous):
-            return NO_RUN
-        run = read_sample_run(datagrams, previous, conduit.mask)
-        if not (count := len(run.payloads)):
-            return run
-        self.reassembly.interrupted(peer, previous.conduit, reliable=True)
-        conduit.arrive_in_order(count)
+    def _continue_samples(
+        self, peer: Peer, conduit: ReceiveConduit, previous: Data, datagrams: Iterable[bytes]
+    ) -> tuple[int, bool]:
+        """Deliver datagrams until one is refused. Return their number, and whether any asks for an answer.
+
+        Each remains a delivery of its own, because a subscriber may write a delivery into a window that is small.
+        """
+        count, asked = 0, False
         self.holds.delivering = peer.peer_id, previous.conduit
         try:
-            accepted = self._deliver_samples(peer, previous, run.payloads[:], conduit.taken)
+            for payloads, asks in read_sample_run(datagrams, previous, conduit.mask):
+                if not count:
+                    self.reassembly.interrupted(peer, previous.conduit, reliable=True)
+                count += 1
+                asked |= asks
+                conduit.arrive_in_order(len(payloads))
+                accepted = self._deliver_samples(peer, previous, payloads[:], conduit.taken)
+                conduit.accept(len(payloads), accepted)
+                if conduit.refused:
+                    rest = enumerate(payloads[accepted:], conduit.expected)
+                    refused = [previous._replace(number=at & conduit.mask, payload=each) for at, each in rest]
+                    self._keep_refused(peer, conduit, refused)
+                    break
         finally:
             self.holds.delivering = None
-        conduit.accept(count, accepted)
-        if accepted < count:
-            self.refused += 1
-            if peer.acknowledges_selectively(previous.conduit):
-                refused = enumerate(run.payloads[accepted:], conduit.expected)
-                conduit.hold([previous._replace(number=at & conduit.mask, payload=each) for at, each in refused])
-        return run
+        return count, asked
 
     def _continue_fragments(
         self, peer: Peer, conduit: ReceiveConduit, previous: Fragment, chunk: Data, datagrams: Iterable[bytes]
-    ) -> Run:
-        """Add the fragments before the last one, which a subscriber may refuse."""
-        if self._may_overflow(peer, chunk):
-            return NO_RUN
+    ) -> tuple[int, bool]:
+        """Like `_continue_samples`, for the fragments before the last one, which a subscriber may refuse."""
         reassembly = self.reassembly.of(peer)
         inner = islice(datagrams, reassembly.inner_left(previous))
-        run = read_fragment_run(inner, previous.base, previous.total, chunk, conduit.mask)
-        if count := len(run.payloads):
+        chunks, asked = read_fragment_run(inner, previous.base, previous.total, chunk, conduit.mask)
+        if count := len(chunks):
             conduit.arrive_in_order(count)
-            reassembly.add_inner(chunk.conduit, run.payloads)
+            reassembly.add_inner(chunk.conduit, chunks)
             conduit.accept(count, count)
-        return run
+        return count, asked
 
-    def _may_overflow(self, peer: Peer, sample: Data) -> bool:
-        return may_overflow(self._declarations.recipients(peer, sample).subscriptions)
+    def _keep_refused(self, peer: Peer, conduit: ReceiveConduit, refused: Sequence[NumberedMessage]) -> None:
+        """Count a refusal, and buffer the messages if their sender will not repeat them."""
+        self.refused += 1
+        if peer.acknowledges_selectively(refused[0].conduit):
+            conduit.hold(refused)
 
     def _deliver_unreliable(
         self, peer: Peer, conduit: ReceiveConduit, fresh: Sequence[NumberedMessage], now: float

@@ -6,7 +6,7 @@ ends before the first datagram that holds anything else, which is left to `decod
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.wire.encoder import conduit_marker
 from forebay.protocols.conduit.wire.extension_codec import fragment_marker
@@ -14,7 +14,7 @@ from forebay.protocols.conduit.wire.header import SDATA, R, S
 from forebay.protocols.conduit.wire.vle import MORE, id_to_wire, vle
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Iterator
 
     from forebay.protocols.conduit.wire.messages import Data
 
@@ -22,63 +22,58 @@ _HEAD = SDATA | R
 _ASKING_HEAD = _HEAD | S
 
 
-class Run(NamedTuple):
-    """The content of consecutive datagrams."""
+def read_sample_run(datagrams: Iterable[bytes], previous: Data, mask: int) -> Iterator[tuple[list[bytes], bool]]:  # noqa: C901 (a loop without calls)
+    """Read the leading datagrams that hold only the samples after `previous`. Numbers wrap at `mask`.
 
-    datagrams: int
-    payloads: list[bytes]
-    asked: bool
-    """Whether any message requests an acknowledgement."""
-
-
-NO_RUN = Run(0, [], False)
-
-
-def read_sample_run(datagrams: Iterable[bytes], previous: Data, mask: int) -> Run:  # noqa: C901 (a loop without calls)
-    """Read the leading datagrams that hold only the samples after `previous`. Numbers wrap at `mask`."""
+    Yield the payloads of each, and whether it requests an acknowledgement.
+    """
     marker, wire_id = conduit_marker(previous.conduit), vle(id_to_wire(previous.rid))
-    payloads: list[bytes] = []
-    count = samples = 0
-    asked = is_asking = False
+    first = previous.number + 1
     octet = block_end = rest_size = 0
     rest = b""
-    try:
-        for data in datagrams:
-            at, size = len(marker), len(data)
-            if size == at or not data.startswith(marker):
-                break
+    for data in datagrams:
+        at, size = len(marker), len(data)
+        if size == at or not data.startswith(marker):
+            return
+        payloads: list[bytes] = []
+        asked = False
+        try:
             while at < size:
                 if octet == block_end:
-                    octet, block_end, rest = _block(previous.number + 1 + len(payloads) & mask, wire_id)
+                    octet, block_end, rest = _block(first + len(payloads) & mask, wire_id)
                     rest_size = len(rest)
                 if data[at] != _HEAD:
                     if data[at] != _ASKING_HEAD:
-                        break
-                    is_asking = True
+                        return
+                    asked = True
                 start = at + 2 + rest_size
                 if data[at + 1] != octet or data[at + 2 : start] != rest:
-                    break
+                    return
                 length = data[start]
                 if length >= MORE:
                     start += 1
                     if not 0 < data[start] < MORE:
-                        break
+                        return
                     length += (data[start] << 7) - MORE
                 start += 1
                 at = start + length
                 payloads.append(data[start:at])
                 octet += 1
-            if at != size:
-                break
-            count, samples, asked = count + 1, len(payloads), is_asking
-    except IndexError:
-        pass  # truncated message: the general decoder reports the field
-    del payloads[samples:]
-    return Run(count, payloads, asked)
+        except IndexError:
+            return
+        if at > size:
+            return
+        first += len(payloads)
+        yield payloads, asked
 
 
-def read_fragment_run(datagrams: Iterable[bytes], base: int, total: int, previous: Data, mask: int) -> Run:
-    """Read the leading datagrams that each hold the next fragment of a sample, of the same size as `previous`."""
+def read_fragment_run(
+    datagrams: Iterable[bytes], base: int, total: int, previous: Data, mask: int
+) -> tuple[list[bytes], bool]:
+    """Read the leading datagrams that each hold the next fragment of a sample, of the same size as `previous`.
+
+    Return their payloads, and whether any requests an acknowledgement.
+    """
     size = len(previous.payload)
     markers = conduit_marker(previous.conduit) + fragment_marker(base, total)
     plain, asking = markers + bytes((_HEAD,)), markers + bytes((_ASKING_HEAD,))
@@ -99,7 +94,7 @@ def read_fragment_run(datagrams: Iterable[bytes], base: int, total: int, previou
             asked = True
         octet += 1
         chunks.append(data[start:])
-    return Run(len(chunks), chunks, asked)
+    return chunks, asked
 
 
 def _block(number: int, tail: bytes) -> tuple[int, int, bytes]:

@@ -1,4 +1,4 @@
-"""Datagrams that arrive together have the same effect as single ones, with fewer deliveries and acknowledgements."""
+"""Datagrams that arrive together have the same effect as single ones, with fewer acknowledgements."""
 
 from random import Random
 
@@ -102,15 +102,15 @@ def test_batches_have_the_effect_of_single_datagrams_despite_loss_repetition_and
             assert batched.state == single.state
         assert batched.receive([synch]) == single.receive([synch])
         single.first = batched.first = single.first + count
-    assert len(batched.deliveries) < len(single.deliveries)
+    assert batched.deliveries == single.deliveries
 
 
 @sessions
-def test_datagrams_that_continue_a_stream_become_one_delivery_and_one_acknowledgement(options):
+def test_datagrams_that_continue_a_stream_keep_their_deliveries_and_share_an_acknowledgement(options):
     single, batched, samples = Receiver(options), Receiver(options), numbered(20)
     replies = [reply for each in single.datagrams_of(samples) for reply in single.receive([each])]
     assert batched.receive(batched.datagrams_of(samples)) == [replies[0], replies[-1]]
-    assert (batched.deliveries, batched.hub.received[RID]) == ([1, 19], samples)
+    assert (batched.deliveries, batched.hub.received[RID]) == ([1] * 20, samples)
 
 
 def test_refused_samples_of_a_batch_pause_the_sender_and_need_no_retransmission():

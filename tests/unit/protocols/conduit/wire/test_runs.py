@@ -1,6 +1,5 @@
 """A run holds exactly what the general decoder finds in its datagrams."""
 
-from itertools import takewhile
 from random import Random
 
 import pytest
@@ -8,7 +7,7 @@ import pytest
 from forebay.protocols.conduit.wire.decoder import decode
 from forebay.protocols.conduit.wire.encoder import conduit_marker, encode
 from forebay.protocols.conduit.wire.messages import Data, Fragment
-from forebay.protocols.conduit.wire.runs import Run, read_fragment_run, read_sample_run
+from forebay.protocols.conduit.wire.runs import read_fragment_run, read_sample_run
 
 TOTAL = 100
 
@@ -35,24 +34,25 @@ def damage(random, datagrams):
 
 
 def decoded_run(datagrams, previous, bits, unwrap):
-    """Return the run according to the general decoder. `unwrap` returns the samples of a datagram's messages."""
-    samples = []
-
-    def continues(data):
+    """Return the samples of each datagram of the run according to the general decoder. `unwrap` finds them."""
+    run, first = [], previous.number + 1
+    for data in datagrams:
         messages, malformed = decode(data, bits)
         found = unwrap(messages)
         expected = [
             previous._replace(number=number % (1 << bits), s=each.s, payload=each.payload)
-            for number, each in enumerate(found, previous.number + 1 + len(samples))
+            for number, each in enumerate(found, first)
         ]
         # Flags that the general decoder ignores end a run too.
         if malformed or not found or found != expected or datagram(messages) != data:
-            return False
-        samples.extend(found)
-        return True
+            break
+        run.append(found)
+        first += len(found)
+    return run
 
-    count = len(list(takewhile(continues, datagrams)))
-    return Run(count, [each.payload for each in samples], any(each.s for each in samples))
+
+def content(samples):
+    return [each.payload for each in samples], any(each.s for each in samples)
 
 
 @pytest.mark.parametrize("bits", [7, 14, 28])
@@ -74,7 +74,8 @@ def test_run_of_samples_matches_the_general_decoder(bits):
         ]
         datagrams = [datagram(samples[at : at + 3]) for at in (0, 3, 6)]
         damage(random, datagrams)
-        assert read_sample_run(datagrams, previous, mask) == decoded_run(datagrams, previous, bits, unwrap)
+        expected = decoded_run(datagrams, previous, bits, unwrap)
+        assert list(read_sample_run(datagrams, previous, mask)) == list(map(content, expected))
 
 
 @pytest.mark.parametrize("bits", [7, 14, 28])
@@ -97,4 +98,5 @@ def test_run_of_fragments_matches_the_general_decoder(bits):
         ]
         datagrams = [datagram([Fragment(5, TOTAL, chunk)]) for chunk in chunks]
         damage(random, datagrams)
-        assert read_fragment_run(datagrams, 5, TOTAL, previous, mask) == decoded_run(datagrams, previous, bits, unwrap)
+        expected = [chunk for (chunk,) in decoded_run(datagrams, previous, bits, unwrap)]
+        assert read_fragment_run(datagrams, 5, TOTAL, previous, mask) == content(expected)
