@@ -3,9 +3,11 @@
     cd tests && ../.venv/bin/python -m bench.conduit_grpc_bench [--rounds N] [--seconds N] [--rows NAME...]
 
     pipelined        One sample for each `send`, without waiting for outcomes, and one subscriber.
+    merged           The same with `merge=True`, which release 0.7.0 does not have.
     two-subscribers  Batches of 100 samples, and two subscribers.
+    two-holding      The same with `slow=SLOW_HOLD`.
 
-Samples have 64 bytes, and all settings are the defaults. One Python process publishes and subscribes at one node, and
+Samples have 64 bytes, and other settings are the defaults. One Python process publishes and subscribes at one node, and
 runs the same release as that node. The rate is in published samples per second. The CPU time is that of both.
 """
 
@@ -35,9 +37,15 @@ LOAD = Path(__file__).with_name("conduit_grpc_load.py")
 class Row(NamedTuple):
     batch: int
     subscribers: int
+    options: tuple[str, ...] = ()
 
 
-ROWS = {"pipelined": Row(batch=1, subscribers=1), "two-subscribers": Row(batch=100, subscribers=2)}
+ROWS = {
+    "pipelined": Row(batch=1, subscribers=1),
+    "merged": Row(batch=1, subscribers=1, options=("merge",)),
+    "two-subscribers": Row(batch=100, subscribers=2),
+    "two-holding": Row(batch=100, subscribers=2, options=("hold",)),
+}
 
 
 class ServedNode(ConduitProcess):
@@ -59,7 +67,7 @@ class Side:
 
     async def measure(self, row: Row, seconds: float) -> float:
         """Run one round and return its rate."""
-        arguments = self._node.address, row.batch, row.subscribers, seconds
+        arguments = self._node.address, row.batch, row.subscribers, seconds, *row.options
         environment = os.environ | {"PYTHONPATH": str(self._code)}
         before = cost(self._node.pid)
         client = await asyncio.create_subprocess_exec(

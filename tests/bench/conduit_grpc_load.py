@@ -1,12 +1,17 @@
-"""The client of conduit_grpc_bench, for any release since 0.7.0. Arguments: ADDRESS BATCH SUBSCRIBERS SECONDS."""
+"""The client of conduit_grpc_bench, for any release since 0.7.0.
+
+Arguments: ADDRESS BATCH SUBSCRIBERS SECONDS [merge] [hold]
+"""
 
 import asyncio
+import inspect
 import json
 import sys
 import time
 from collections import deque
 
 from forebay.client.conduitservice import ConduitClient, Publisher, Subscription
+from forebay.pb.conduit.v1 import conduit_pb2 as pb
 
 URI = "/bench/samples"
 SAMPLE, LAST = bytes(64), b"last"
@@ -39,10 +44,12 @@ async def receive(subscription: Subscription) -> int:
     return count
 
 
-async def main(address: str, batch: int, subscribers: int, seconds: float) -> None:
+async def main(address: str, batch: int, subscribers: int, seconds: float, options: list[str]) -> None:
     async with ConduitClient.connect(address) as client, client.attach("bench") as attachment:
-        subscriptions = [await attachment.subscribe(URI) for _ in range(subscribers)]
-        publisher = await attachment.publisher(URI)
+        slow = pb.SLOW_HOLD if "hold" in options else None
+        subscriptions = [await attachment.subscribe(URI, slow=slow) for _ in range(subscribers)]
+        merges = "merge" in options and "merge" in inspect.signature(attachment.publisher).parameters
+        publisher = await (attachment.publisher(URI, merge=True) if merges else attachment.publisher(URI))
         await publisher.publish([])
         started, cpu = time.monotonic(), time.process_time()
         sent, *received = await asyncio.gather(publish(publisher, batch, seconds), *map(receive, subscriptions))
@@ -51,4 +58,4 @@ async def main(address: str, batch: int, subscribers: int, seconds: float) -> No
 
 
 if __name__ == "__main__":
-    asyncio.run(main(sys.argv[1], int(sys.argv[2]), int(sys.argv[3]), float(sys.argv[4])))
+    asyncio.run(main(sys.argv[1], int(sys.argv[2]), int(sys.argv[3]), float(sys.argv[4]), sys.argv[5:]))

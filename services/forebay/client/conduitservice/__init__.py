@@ -7,8 +7,9 @@ sample is reported in `PublishResult.reason`.
 from forebay.client.conduitservice.attachment import Attachment
 from forebay.client.conduitservice.client import ConduitClient
 from forebay.client.conduitservice.consumer import Consumer, DurableDelivery
-from forebay.client.conduitservice.publisher import Publisher, PublishResult
+from forebay.client.conduitservice.publisher import Publisher
 from forebay.client.conduitservice.query_responder import QueryResponder
+from forebay.client.conduitservice.results import PublishResult
 from forebay.client.conduitservice.subscription import Subscription
 from forebay.client.errors import ClosedError, ProtocolError
 from forebay.pb.conduit.v1.conduit_pb2 import (

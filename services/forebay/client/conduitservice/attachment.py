@@ -186,6 +186,7 @@ class Attachment:
         conduit: int = 0,
         switching: bool = False,
         history: int = 0,
+        merge: bool = False,
     ) -> Publisher:
         """Declare a publisher.
 
@@ -198,6 +199,7 @@ class Attachment:
             conduit: Number of the multicast conduit to send on.
             switching: Whether to use a peer's unicast conduit while that peer is the only subscriber.
             history: Number of recent reliable samples to retain for late subscribers.
+            merge: Whether to join small batches that are sent without waiting for their outcomes into larger ones.
 
         Returns:
             The publisher.
@@ -217,7 +219,7 @@ class Attachment:
                 **self._resource(resource),
             )
 
-        publisher = Publisher(request, self._forget, self._stream.cut)
+        publisher = Publisher(request, self._forget, self._stream.cut, merge=merge)
         await self._declare(publisher)
         return publisher
 

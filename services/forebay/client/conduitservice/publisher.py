@@ -10,13 +10,15 @@
 import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 from grpc import StatusCode
 from grpc.aio import AioRpcError
 
 from forebay.client.channels import channel_of, service_errors
 from forebay.client.conduitservice.attachment_stream import TIMEOUT, StreamLostCallback, is_lost
+from forebay.client.conduitservice.merger import BatchMerger
+from forebay.client.conduitservice.results import PublishResult
 from forebay.client.errors import ClosedError, ProtocolError
 from forebay.client.failures import explain, is_proxy_refusal
 from forebay.client.resending import Resending, may_be_cut, may_be_too_large
@@ -34,25 +36,6 @@ from forebay.util.misuse import check_payloads
 PUBLISH = f"/{pb.DESCRIPTOR.services_by_name['ConduitService'].full_name}/Publish"
 
 log = LibraryLogger(__name__)
-
-
-class PublishResult(NamedTuple):
-    """The outcome of a batch, in samples. The accepted samples are always a prefix of the batch."""
-
-    accepted: int
-    """Samples that were sent, are queued for sending, or had no subscriber."""
-    spilled: int = 0
-    """Accepted samples that went to the Spill."""
-    dropped: int = 0
-    expired: int = 0
-    """Samples whose deadline passed while the window was full."""
-    refused: int = 0
-    reason: str = ""
-    """Reason for the refusal: `WINDOW_FULL`, `SAMPLE_TOO_LARGE` or `TOO_MANY_SAMPLES`."""
-    problem: str = ""
-    """Description of the refusal, with the remedy."""
-    again: bool = False
-    """Whether the batch was resent after a lost connection, so that its samples may have been published twice."""
 
 
 class _PendingBatch:
@@ -86,6 +69,8 @@ class Publisher:
         request: Callable[[], pb.DeclarePublisherRequest],
         forget: Callable[["Publisher"], Awaitable[None]],
         cut: StreamLostCallback,
+        *,
+        merge: bool = False,
     ) -> None:
         """`request` builds the declaration; `cut` is called with the client token and cause if the stream is lost."""
         self.number = 0
@@ -112,6 +97,7 @@ class Publisher:
         self._write_lock = asyncio.Lock()
         self._pending: deque[_PendingBatch] = deque()
         self._opening: _PendingBatch | None = None
+        self._merger = BatchMerger(self._send) if merge else None
         self._resending = Resending()
         self._error: Exception | None = None
         self._running: asyncio.Task[None] | None = None
@@ -145,6 +131,11 @@ class Publisher:
             ClosedError: The publisher is closed.
         """
         check_payloads("samples", samples)
+        if self._merger and not self._error:
+            return await self._merger.send(samples)
+        return await self._send(samples)
+
+    async def _send(self, samples: Sequence[bytes]) -> asyncio.Future[PublishResult]:
         async with self._order_lock:
             await self._ready.wait()
             async with self._write_lock:
@@ -320,6 +311,8 @@ class Publisher:
             self._on_stream_lost(client, error)
 
     async def _until_drained(self) -> None:
+        if self._merger:
+            await self._merger.written()
         if last := next((batch for batch in reversed(self._pending) if batch.samples), None):
             await self._until_settled(last)
         while not await self._drain():
