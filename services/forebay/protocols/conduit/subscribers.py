@@ -137,7 +137,8 @@ def may_overflow(subscriptions: Sequence[Subscription]) -> bool:
 
 def _holding_buffers(subscriptions: Sequence[Subscription]) -> list[BufferedHandler]:
     """Return the handlers if they can all share batches, and otherwise none."""
-    buffers = [each.handler for each in subscriptions if isinstance(each.handler, BufferedHandler) and not each.guard]
+    handlers: list[object] = [each.handler for each in subscriptions if not each.guard]
+    buffers = [each for each in handlers if isinstance(each, BufferedHandler)]
     return buffers if len(buffers) == len(subscriptions) and not may_overflow(subscriptions) else []
 
 
