@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from itertools import groupby
-from operator import itemgetter
 from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.protocols.conduit.session.session_manager import AddressedMessage, Audience
@@ -17,14 +15,29 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.session.peer import Peer, PeerTable
     from forebay.protocols.conduit.wire.messages import Acknowledgement
 
-_PEER = itemgetter(0)
-
 
 class AddressedDatagram(NamedTuple):
     """A datagram and its destination, ready for a transport."""
 
     address: Hashable
     datagram: bytes
+    unreliable: bool = False
+    """Whether it holds unreliable samples."""
+
+
+def group_into_bursts(batch: Sequence[AddressedDatagram]) -> list[tuple[Hashable, list[bytes]]]:
+    """Group the consecutive datagrams for one address that may share a system call.
+
+    Unreliable samples may not, because only the cost of sending keeps them from overrunning their receiver.
+    """
+    bursts: list[tuple[Hashable, list[bytes]]] = []
+    may_share = False
+    for address, datagram, unreliable in batch:
+        if unreliable or not may_share or address != bursts[-1][0]:
+            bursts.append((address, []))
+        bursts[-1][1].append(datagram)
+        may_share = not unreliable
+    return bursts
 
 
 class DatagramDispatcher:
@@ -53,11 +66,12 @@ class DatagramDispatcher:
     def outgoing(self, outgoing: Sequence[OutgoingDatagram], now: float) -> list[AddressedDatagram]:
         """Address the datagrams of conduits."""
         found: list[AddressedDatagram] = []
-        for index, group in groupby(outgoing, _PEER) if outgoing else ():
+        for index, datagram, unreliable in outgoing:
             if index is None:
-                found += [self._to_group(datagram, now) for _, datagram in group]
+                found.append(self._to_group(datagram, now, unreliable=unreliable))
             elif (peer := self._peers.at(index)) is not None:
-                found += [self._to(peer, peer.address, peer.peer_id, datagram, now) for _, datagram in group]
+                peer.sent = now
+                found.append(AddressedDatagram(peer.address, self._signed(datagram, peer.peer_id), unreliable))
         return found
 
     def answers(self, peer: Peer, answers: Iterable[Acknowledgement], now: float) -> list[AddressedDatagram]:
@@ -74,13 +88,11 @@ class DatagramDispatcher:
     ) -> AddressedDatagram:
         if peer:
             peer.sent = now
-        if self._authenticator is not None:
-            datagram = self._authenticator.sign(datagram, receiver)
-        # In half the time of the named tuple's own constructor.
-        return tuple.__new__(AddressedDatagram, (address, datagram))
+        return AddressedDatagram(address, self._signed(datagram, receiver))
 
-    def _to_group(self, datagram: bytes, now: float) -> AddressedDatagram:
+    def _to_group(self, datagram: bytes, now: float, *, unreliable: bool = False) -> AddressedDatagram:
         self._peers.group_sent = now
-        return AddressedDatagram(
-            self._group, datagram if self._authenticator is None else self._authenticator.sign(datagram, b"")
-        )
+        return AddressedDatagram(self._group, self._signed(datagram, b""), unreliable)
+
+    def _signed(self, datagram: bytes, receiver: bytes) -> bytes:
+        return datagram if self._authenticator is None else self._authenticator.sign(datagram, receiver)

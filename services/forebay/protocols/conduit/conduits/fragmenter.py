@@ -174,7 +174,8 @@ class _FragmentSeries:
     def _encoded(self, chunks: Sequence[bytes]) -> list[bytes]:
         message, numbers, first = self._message, self._numbers, self._base + self._position
         marker = fragment_marker(self._base & numbers.mask, self.count)
-        if isinstance(message, Data) and message.prid is None and not message.s:
-            return encode_samples(first, numbers.mask, message.rid, chunks, reliable=message.reliable, marker=marker)
+        # Unreliable fragments that leave faster would overrun their receiver sooner.
+        if isinstance(message, Data) and message.reliable and message.prid is None and not message.s:
+            return encode_samples(first, numbers.mask, message.rid, chunks, marker=marker)
         parts = [message._replace(payload=chunk) for chunk in chunks]
         return [marker + each for each in MESSAGE_ENCODER.encode(first, numbers, parts)]

@@ -43,8 +43,6 @@ MAX_EAGER_BYTES = 48 << 10
 """Bytes that eager writes may send before the next `take`. Larger bursts save little more."""
 SYNCH = -1
 """Key of a SYNCH among the recently requested sequence numbers."""
-_new_tuple = tuple.__new__
-"""Creates a named tuple in half the time of its own constructor."""
 
 
 class Link(NamedTuple):
@@ -67,6 +65,8 @@ class OutgoingDatagram(NamedTuple):
     peer: int | None
     """Slot index of the destination peer; None for the multicast group."""
     datagram: bytes
+    unreliable: bool = False
+    """Whether it holds unreliable samples."""
 
 
 class ConduitMembers:
@@ -334,7 +334,7 @@ class TransmitConduit:
                 found += self._retransmit(now)
                 found += self._transmit(now)
             if self._packer.full:
-                found += [OutgoingDatagram(self.peer, datagram) for datagram in self._packer.full]
+                found += [OutgoingDatagram(self.peer, datagram, unreliable=True) for datagram in self._packer.full]
                 self._packer.full = []
             if self._synch_when_sent and not (self.window.waiting or self.suspended):
                 found += self._poll(now)
@@ -533,7 +533,7 @@ class TransmitConduit:
         datagram = self._marker + b"".join(samples)
         if first < self.fragmenter.end and (self._joining or not self.fragmenter.largest):
             return [OutgoingDatagram(member, datagram) for member in self.members.lagging(stop)]
-        return [_new_tuple(OutgoingDatagram, (self.peer, datagram))]
+        return [OutgoingDatagram(self.peer, datagram)]
 
     def _poll(self, now: float) -> list[OutgoingDatagram]:
         """Return a SYNCH for the members that owe an acknowledgement, by multicast if there are several."""

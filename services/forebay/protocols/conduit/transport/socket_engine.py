@@ -5,13 +5,12 @@ from __future__ import annotations
 import asyncio
 import time
 from ipaddress import ip_address
-from itertools import groupby
 from math import inf
-from operator import itemgetter
 from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.conduits.barrier import Barrier
 from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
+from forebay.protocols.conduit.datagram_dispatcher import group_into_bursts
 from forebay.protocols.conduit.session.problems import ProblemKind
 from forebay.protocols.conduit.transport.membership import Membership
 from forebay.protocols.conduit.transport.network_watch import CHECK_INTERVAL, NetworkWatch
@@ -27,8 +26,6 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.datagram_dispatcher import AddressedDatagram
     from forebay.protocols.conduit.node import Node as Core
     from forebay.protocols.conduit.transport.settings import TransportSettings
-
-_ADDRESS, _DATAGRAM = itemgetter(0), itemgetter(1)
 
 
 class SocketEngine:
@@ -212,8 +209,7 @@ class SocketEngine:
         udp, membership = self._udp, self._membership
         # Until the node has joined, the kernel would send to the group through an interface of its own choice.
         unjoined = membership.group if membership and membership.error else None
-        for address, addressed in groupby(batch, _ADDRESS):
-            datagrams = list(map(_DATAGRAM, addressed))
+        for address, datagrams in group_into_bursts(batch):
             if isinstance(address, Locator):
                 self._streams.send_all(datagrams, address)
             elif udp is not None and address == unjoined:

@@ -17,8 +17,6 @@ if TYPE_CHECKING:
 
 READ_BATCH = 256
 """Maximum datagrams per read, so that other work on the event loop is not starved."""
-READ_BYTES = 64 << 10
-"""Size at which a read ends too. It holds fewer samples than subscribers' queues pass on in a turn of the loop."""
 MAX_DATAGRAM = 65535
 UDP_SEGMENT = 103
 """Linux's option to send several datagrams of one size with one system call. The kernel separates them again."""
@@ -50,19 +48,16 @@ class UdpSocket:
         return self._socket.getsockname()
 
     def read(self) -> list[tuple[bytes, Hashable]]:
-        """Return the available datagrams, each with its source address, up to `READ_BATCH` or `READ_BYTES`."""
+        """Return up to `READ_BATCH` available datagrams, each with its source address."""
         found: list[tuple[bytes, Hashable]] = []
         sock, addresses, now = self._socket, self.reply_addresses, time.monotonic()
-        size = 0
         try:
-            while len(found) < READ_BATCH and size < READ_BYTES:
-                if addresses is None:
-                    datagram, source = sock.recvfrom(MAX_DATAGRAM)
-                else:
-                    datagram, ancillary, _, source = sock.recvmsg(MAX_DATAGRAM, ANCILLARY_BYTES)
-                    addresses.record(source, ancillary, now)
+            while addresses is None and len(found) < READ_BATCH:
+                found.append(sock.recvfrom(MAX_DATAGRAM))
+            while addresses is not None and len(found) < READ_BATCH:
+                datagram, ancillary, _, source = sock.recvmsg(MAX_DATAGRAM, ANCILLARY_BYTES)
+                addresses.record(source, ancillary, now)
                 found.append((datagram, source))
-                size += len(datagram)
         except OSError:
             # No more data, or an ICMP error for an earlier send.
             pass

@@ -39,7 +39,7 @@ class TransmitHarness:
         return self.transmission.acknowledge(self.peers[peer], AckNack(1, sent, None), now)
 
     def housekeep(self, now):
-        return [peer for peer, _ in self.transmission.housekeep(now)]
+        return [each.peer for each in self.transmission.housekeep(now)]
 
 
 @pytest.fixture

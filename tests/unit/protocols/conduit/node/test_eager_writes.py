@@ -4,6 +4,7 @@ import pytest
 
 from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.conduits.settings import DEFAULT_WINDOW_BYTES, HEADER_BYTES, ConduitSettings
+from forebay.protocols.conduit.datagram_dispatcher import group_into_bursts
 from forebay.protocols.conduit.errors import WindowFullError
 from support.conduit.simulated_network import SimNet, numbered
 from support.conduit.wan import RID, pair
@@ -42,6 +43,18 @@ def test_blocking_write_larger_than_the_window_leaves_at_once_on_a_fast_path(sam
     assert sum(len(each.datagram) for each in device.node.outgoing()) > 58 * SIZE
     device.net.pump(device)
     device.net.run_until(lambda: hub.received[RID] == samples)
+
+
+@pytest.mark.parametrize("samples", [numbered(20, SIZE), numbered(1, 20 * SIZE)], ids=["small", "fragmented"])
+@pytest.mark.parametrize("reliable", [True, False])
+def test_only_reliable_samples_share_a_system_call(samples, reliable):
+    device, _ = warm_pair()
+    accepted(device, device.publish(RID, reliable=reliable), samples)
+    sent = device.node.outgoing()
+    bursts = [datagrams for _, datagrams in group_into_bursts(sent)]
+    assert [each for burst in bursts for each in burst] == [each.datagram for each in sent]
+    assert len(sent) > 15
+    assert len(bursts) == (1 if reliable else len(sent))
 
 
 def test_one_write_sends_a_bounded_burst():

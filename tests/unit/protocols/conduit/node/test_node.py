@@ -5,6 +5,7 @@ import pytest
 
 from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.conduits.settings import ConduitSettings
+from forebay.protocols.conduit.datagram_dispatcher import AddressedDatagram
 from forebay.protocols.conduit.errors import (
     SampleTooLargeError,
     SettingError,
@@ -384,7 +385,7 @@ def test_malformed_datagram_from_an_unknown_address_closes_no_session():
 def test_ping_is_answered_only_for_connected_peers():
     net = SimNet()
     source, _ = pair(net)
-    assert source.node.receive(b"\x0c\x85\x01", "sink", net.now) == [("sink", b"\x0d\x85\x01")]
+    assert source.node.receive(b"\x0c\x85\x01", "sink", net.now) == [AddressedDatagram("sink", b"\x0d\x85\x01")]
     assert source.node.receive(b"\x0c\x85\x01", "stranger", net.now) == []
     assert source.node.receive(b"\x0d\x05", "sink", net.now) == []
 
@@ -420,7 +421,7 @@ def test_offload_replies_defers_replies_to_housekeeping(offload):
     assert bool(sent) is not offload
     assert (source.node.wake_at <= net.now) is offload
     source.node.housekeep(net.now)
-    assert (("sink", b"\x0d\x05") in source.node.outgoing()) is offload
+    assert (AddressedDatagram("sink", b"\x0d\x05") in source.node.outgoing()) is offload
     samples = numbered(200)
     source.write(source.publish(RID), *samples)
     net.run_until(lambda: sink.received[RID] == samples)

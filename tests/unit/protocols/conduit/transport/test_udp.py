@@ -7,7 +7,7 @@ from contextlib import closing
 
 import pytest
 
-from forebay.protocols.conduit.transport.udp import READ_BATCH, READ_BYTES, UDP_SEGMENT, UdpSocket, open_unicast
+from forebay.protocols.conduit.transport.udp import READ_BATCH, UDP_SEGMENT, UdpSocket, open_unicast
 
 SIZES = [1200] * 56 + [700] + [10] * 66 + [0] * 2
 """More bytes, and then more datagrams, than one system call can take."""
@@ -41,7 +41,7 @@ def send_burst(**kernel):
         sock.bind(("127.0.0.1", 0))
         one = UdpSocket(sock)
         one.send_all(BURST, other.address)
-        assert (other.read() + other.read(), one.lost) == ([(datagram, one.address) for datagram in BURST], 0)
+        assert (other.read(), one.lost) == ([(datagram, one.address) for datagram in BURST], 0)
         return sock.calls
 
 
@@ -67,12 +67,6 @@ def test_read_returns_at_most_one_batch_of_datagrams(pair):
         one.send(b"", other.address)
     assert len(other.read()) == READ_BATCH
     assert len(other.read()) == 1
-
-
-def test_read_ends_at_its_limit_of_bytes(pair):
-    one, other = pair
-    one.send_all([bytes(READ_BYTES // 8)] * 9, other.address)
-    assert [len(other.read()) for _ in range(2)] == [8, 1]
 
 
 def test_datagram_rejected_by_the_kernel_is_counted_as_lost(pair):
