@@ -209,13 +209,7 @@ class Node:
 
     def write_capacity(self, publisher: int, now: float) -> WriteCapacity:
         """Return how much a publisher can write without waiting, if nothing else happens to the node before that."""
-        capacity = self._publisher_manager.write_capacity(publisher, now)
-        if not capacity.samples or not (settings := self.publisher(publisher).settings).always_waits:
-            return capacity
-        conduit, peers = self.declarations.route(settings), self.declarations.own.targets(settings.rid).peers
-        writers = [] if conduit is None else self.transmission.reaching(conduit, peers)
-        eager = min((each.conduit.eager_bytes(now) for each in writers), default=0)
-        return capacity._replace(nbytes=capacity.nbytes + eager)
+        return self._publisher_manager.write_capacity(publisher, now)
 
     def receipt(self, publisher: int) -> Receipt:
         """Return a receipt for everything that a publisher has written so far. Raises `UnknownPublisherError`."""

@@ -137,9 +137,10 @@ class PublisherManager:
         if not self.loopback.has_room(publisher):
             return WriteCapacity()
         conduits = [each.conduit for each in fan_out.writers]
+        eager_bytes = min(each.eager_bytes(now) for each in conduits) if publisher.settings.always_waits else 0
         return WriteCapacity(
             min(each.window.free_samples for each in conduits),
-            min(each.window.free_bytes for each in conduits),
+            min(each.window.free_bytes for each in conduits) + eager_bytes,
             min(each.fragmenter.limit for each in conduits) - HEADER_BYTES,
         )
 
