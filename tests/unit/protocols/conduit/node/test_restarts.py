@@ -3,6 +3,7 @@
 import pytest
 
 from forebay.protocols.conduit.authenticator import Authentication
+from forebay.protocols.conduit.datagram_dispatcher import AddressedDatagram
 from forebay.protocols.conduit.session.identity import SESSION
 from forebay.protocols.conduit.wire.encoder import encode
 from forebay.protocols.conduit.wire.extras import Extra, Extras, extras_property
@@ -175,7 +176,7 @@ def test_inconsistent_synch_is_answered_with_a_keepalive():
     source, sink = net.start("source"), net.start("sink")
     start_flow(net, source, sink)(b"x")
     net.run(0.1)
-    reminder = ("source", b"\x10" + bytes((len(sink.peer_id),)) + sink.peer_id)
+    reminder = AddressedDatagram("source", b"\x10" + bytes((len(sink.peer_id),)) + sink.peer_id)
     number = source.node.transmission.writer(0).conduit.window.next
     synch = Synch(0, True, False, (number + 50) % (1 << 14), 0)
     out = bytearray()
