@@ -7,6 +7,7 @@ from copy import copy
 from typing import Any
 
 import typer
+from typer.main import get_command_name
 
 from forebay.cli.backup import commands as backup
 from forebay.cli.channel.command import channel
@@ -60,23 +61,27 @@ class Application(typer.Typer):
         try:
             tune_garbage_collector()
             words = args[0] if args else kwargs.get("args")
-            return typer.Typer.__call__(self._narrowed(sys.argv[1:] if words is None else words), *args, **kwargs)
+            return typer.Typer.__call__(_narrowed(self, sys.argv[1:] if words is None else words), *args, **kwargs)
         except KeyboardInterrupt:
             sys.exit(INTERRUPTED)
         except Exception as error:  # noqa: BLE001 the top-level handler
             sys.exit(report_error(error))
 
-    def _narrowed(self, words: Sequence[str]) -> typer.Typer:
-        """Return a copy with only the command or group that `words` select, since Typer builds them all on each run."""
-        first = words[0] if words else ""
-        narrowed = copy(self)
-        narrowed.registered_groups = [each for each in self.registered_groups if each.name == first]
-        narrowed.registered_commands = [
-            each
-            for each in self.registered_commands
-            if (each.name or getattr(each.callback, "__name__", None)) == first
-        ]
-        return narrowed if narrowed.registered_groups or narrowed.registered_commands else self
+
+def _narrowed(application: typer.Typer, words: Sequence[str]) -> typer.Typer:
+    """Return a copy with only the command or group that `words` select, since Typer builds them all on each run."""
+    first = words[0] if words else ""
+    narrowed = copy(application)
+    narrowed.registered_groups = [copy(each) for each in application.registered_groups if each.name == first]
+    for each in narrowed.registered_groups:
+        if each.typer_instance:
+            each.typer_instance = _narrowed(each.typer_instance, words[1:])
+    narrowed.registered_commands = [
+        each
+        for each in application.registered_commands
+        if (each.name or get_command_name(getattr(each.callback, "__name__", ""))) == first
+    ]
+    return narrowed if narrowed.registered_groups or narrowed.registered_commands else application
 
 
 app = Application(

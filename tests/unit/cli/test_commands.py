@@ -5,8 +5,10 @@ import subprocess
 import sys
 from importlib.metadata import version
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
+import typer
 
 from forebay.cli.main import app
 
@@ -217,3 +219,14 @@ def test_url_in_place_of_its_file_is_refused_without_its_password(forebay):
     assert status == 1
     assert "use --url" in err
     assert "secret" not in err
+
+
+@pytest.mark.parametrize("words", ["store declare-queue", "conduit subscriptions list"])
+def test_only_the_selected_command_is_built_and_the_others_remain(forebay, monkeypatch, words):
+    build = Mock(wraps=typer.main.get_command_from_info)
+    monkeypatch.setattr(typer.main, "get_command_from_info", build)
+    assert forebay(*words.split(), "--absent")[0] == 2
+    assert build.call_count == 1
+    *group, name = words.split()
+    assert name in forebay(*group, name[:-1])[2]
+    assert build.call_count > 2
