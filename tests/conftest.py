@@ -6,10 +6,12 @@ import shutil
 import socket
 import tempfile
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from functools import partial
 from pathlib import Path
 
 import pytest
 
+from compat.released_code import extract_once
 from support.common.environment import SCALE
 from support.common.ports import free_port
 from support.common.prerequisites import missing
@@ -22,6 +24,13 @@ from support.peers.inn_sender import InnSender
 def scale() -> int:
     """Return the test size factor: 1 by default, 10 for the full sizes."""
     return SCALE
+
+
+@pytest.fixture(scope="session")
+def code_of(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Path]:
+    """Return a function that gives a release's source. The workers share it and its byte code, so only read it."""
+    own = tmp_path_factory.getbasetemp()
+    return partial(extract_once, parent=own.parent if hasattr(request.config, "workerinput") else own)
 
 
 @pytest.fixture

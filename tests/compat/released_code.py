@@ -1,5 +1,6 @@
 """The source of a release, for tests that run it."""
 
+import fcntl
 import subprocess
 from pathlib import Path
 
@@ -15,4 +16,14 @@ def extract(commit: str, directory: Path, *paths: str) -> Path:
         pytest.skip("the checkout has no git history")
     directory.mkdir(exist_ok=True)
     subprocess.run(["tar", "-x", "-C", directory], input=archive.stdout, check=True)
+    return directory
+
+
+def extract_once(commit: str, parent: Path) -> Path:
+    """Return the directory below `parent` with a commit's packages and test helpers. Processes may share `parent`."""
+    directory = parent / commit
+    with (parent / f"{commit}.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not directory.exists():
+            extract(commit, parent / f"{commit}.partial", "services", "spark", "tests/support").rename(directory)
     return directory

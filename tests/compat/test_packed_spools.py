@@ -7,7 +7,7 @@ from functools import partial
 
 import pytest
 
-from compat import backlogs, released_code
+from compat import backlogs
 from compat.backlogs import BacklogServices
 from compat.fixtures import unpack
 from compat.router_backlog import join_viewers
@@ -36,8 +36,8 @@ async def reports_refusal(service):
     return REFUSAL in service.log_text() or any(REFUSAL in each.message for each in await service.degradations())
 
 
-async def test_release_without_blocks_refuses_packed_spools(tmp_path, monkeypatch):
-    code = released_code.extract("7d82d7c8", tmp_path / "release", "services", "spark")
+async def test_release_without_blocks_refuses_packed_spools(code_of, monkeypatch):
+    code = code_of("7d82d7c8")
     monkeypatch.setenv("PYTHONPATH", f"{code / 'services'}:{code / 'spark'}")
     peer, inbox = RecordingPeer(), Inbox()
     async with new_valkey() as valkey:

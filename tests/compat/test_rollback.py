@@ -7,7 +7,6 @@ import sys
 
 import pytest
 
-from compat import released_code
 from compat.record_packing_hints import ENTRIES
 from forebay.client.conduitservice import ServiceError
 from forebay.runtime.errors import UnimplementedError
@@ -71,11 +70,11 @@ async def node(tmp_path, valkey):
 
 
 @pytest.fixture
-def start_release(tmp_path, monkeypatch):
+def start_release(code_of, monkeypatch):
     """Return a function that starts a service with a release's code, which later commands use too."""
 
     async def start(service, commit):
-        code = released_code.extract(commit, tmp_path / commit, "services", "spark")
+        code = code_of(commit)
         monkeypatch.setenv("PYTHONPATH", f"{code / 'services'}:{code / 'spark'}")
         with monkeypatch.context() as patch:
             patch.setattr(service, "_command", True)
@@ -143,14 +142,14 @@ async def test_the_job_does_not_pack_for_a_node_that_has_returned_to_release_0_7
         assert await consume(client, 300) == readings(300)
 
 
-async def test_release_0_7_ignores_the_hints_for_packing(tmp_path, valkey, monkeypatch):
+async def test_release_0_7_ignores_the_hints_for_packing(code_of, valkey, monkeypatch):
     for command in json.loads((CHECKOUT / "tests/data/packing-hints-v1.json").read_text())["commands"]:
         await valkey.command(*(each.encode("latin-1") for each in command))
     with SpillLocation("conduitnode", "new", valkey.url).connect() as compactor:
         assert compactor.adopted_uids() == ["old"]
         assert [each.incompressible for each in compactor.with_uid("old").metadata("noise").segments()] == [True]
 
-    code = released_code.extract(RELEASE_0_7, tmp_path / RELEASE_0_7, "services", "spark")
+    code = code_of(RELEASE_0_7)
     monkeypatch.setenv("PYTHONPATH", f"{code / 'services'}:{code / 'spark'}")
     await run(sys.executable, "-c", JOB, code, "old", valkey.url)
     output = await asyncio.to_thread(subprocess.check_output, [sys.executable, "-c", READER, code, valkey.url])

@@ -12,7 +12,6 @@ from grpc.aio import AioRpcError
 
 from compat import drift
 from compat.fixtures import releases_since
-from compat.released_code import extract
 from compat.volumes import DRIFT_RELEASE
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
@@ -106,8 +105,8 @@ async def restart(pods, server, traffic, code=None):
 
 
 @pytest.mark.parametrize("release", [LAST_RELEASE, *OLDER_RELEASES])
-async def test_rolling_upgrade_loses_no_message_dead_letter_or_delayed_message(tmp_path, release):
-    released = extract(release, tmp_path / "released", "services", "tests/support")
+async def test_rolling_upgrade_loses_no_message_dead_letter_or_delayed_message(tmp_path, code_of, release):
+    released = code_of(release)
     pods = StorePods(tmp_path, mirrors=1, server=UpgradedServer)
     for server in pods.pods.values():
         server.code = released
@@ -154,8 +153,8 @@ async def test_rolling_upgrade_loses_no_message_dead_letter_or_delayed_message(t
         await pods.close()
 
 
-async def test_rolling_upgrade_brings_back_nothing_that_was_removed_and_frees_the_mirror(tmp_path):
-    released = extract(DRIFT_RELEASE, tmp_path / "released", "services", "tests/support")
+async def test_rolling_upgrade_brings_back_nothing_that_was_removed_and_frees_the_mirror(tmp_path, code_of):
+    released = code_of(DRIFT_RELEASE)
     pods = StorePods(tmp_path, mirrors=1, server=UpgradedServer)
     for server in pods.pods.values():
         server.code = released

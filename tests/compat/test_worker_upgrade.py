@@ -2,7 +2,6 @@
 
 import pytest
 
-from compat.released_code import extract
 from compat.test_rolling_upgrade import UpgradedServer
 from forebay.client import Store
 from integration.client.test_interrupted_jobs import SETTINGS, LongJobs, cut_and_reconnect
@@ -17,8 +16,8 @@ pytestmark = pytest.mark.slow
 WITHOUT_RESERVATIONS = "22df7d3c"
 
 
-async def test_jobs_outlast_a_cut_and_the_upgrade_of_their_store(tmp_path):
-    released = extract(WITHOUT_RESERVATIONS, tmp_path / "released", "services", "tests/support")
+async def test_jobs_outlast_a_cut_and_the_upgrade_of_their_store(tmp_path, code_of):
+    released = code_of(WITHOUT_RESERVATIONS)
     pods, handler = StorePods(tmp_path, mirrors=1, server=UpgradedServer), LongJobs()
     old, new = pods.pods.values()
     old.code = released
