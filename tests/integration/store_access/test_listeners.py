@@ -129,6 +129,7 @@ async def test_renewed_certificate_of_the_store_is_used_without_a_restart(server
 async def test_silent_connections_give_way_to_clients_and_time_out(server, authority):
     use_secret(server, authority)
     server.spec["memory"] = {"limit": "128MiB"}
+    server._command = True  # The modules that a fork inherits would nearly reach that limit.
     await server.start()
     with ExitStack() as stack:
         ports = [server.amqp_port, server.listen("amqps")] * 75
