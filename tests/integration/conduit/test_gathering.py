@@ -7,7 +7,8 @@ from math import inf
 import pytest
 
 from forebay.client.conduit import ConduitNodeSettings, ConduitSettings, Congestion, Node, WindowFullError, gatherer
-from forebay.protocols.conduit.transport import tcp
+from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
+from forebay.protocols.conduit.transport import socket_engine, tcp
 from support.common.eventually import eventually
 from support.conduit.simulated_network import numbered
 
@@ -72,6 +73,18 @@ async def test_large_writes_give_other_tasks_a_turn_although_they_need_not_wait(
     for _ in range(5):
         await publisher.write([bytes(64_000)])
     assert turns
+
+
+async def test_burst_pauses_for_a_lagging_peer_but_not_forever(pair, monkeypatch):
+    writer, subscription = pair
+    publisher, samples, fake_lags = writer.publisher("/a"), numbered(70, 1000), []
+    monkeypatch.setattr(socket_engine, "MAX_PAUSE", 0.001)
+    monkeypatch.setattr(writer.participant.node, "lag", lambda number: fake_lags.append(number) or Obstacle(Waiters()))
+    for sample in samples:
+        await publisher.write([sample])
+        await writer.drained()
+    assert len(fake_lags) > 1
+    assert await read(subscription, 70) == samples
 
 
 async def test_order_holds_across_publishers_large_samples_reused_buffers_and_closing(pair):

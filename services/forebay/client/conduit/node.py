@@ -414,6 +414,10 @@ class Node:
         self._check_open()
         self._runtime.close_session(reason, peer_id=peer_id, address=address)
 
+    async def pause(self, number: int) -> None:
+        """Pause between a publisher's writes. Internal: use `Publisher.write`."""
+        await self._runtime.engine.pause(number)
+
     def write(self, number: int, samples: Sequence[bytes]) -> Write:
         """Write samples for a publisher. Internal: use `Publisher.write`."""
         self._check_open()

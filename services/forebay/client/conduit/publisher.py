@@ -49,6 +49,9 @@ class Writer(Protocol):
     async def written(self, write: Write) -> None:
         """Wait until no sample of a write is pending."""
 
+    async def pause(self, number: int) -> None:
+        """Give other tasks a turn, and a nearby peer the time to catch up with a publisher."""
+
     async def discovered(self, congestion: Congestion, deadline: float) -> None:
         """Wait until the node knows the subscriptions of its peers, if it has only just opened."""
 
@@ -140,7 +143,7 @@ class Publisher:
         if write.pending:
             await self._writer.written(write)
         elif in_burst or write.dropped or write.spilled or self._is_yield_due(samples):
-            await asyncio.sleep(0)
+            await self._writer.pause(self.number)
         self.unmatched += write.unmatched
         if write.expired:
             raise ExpiredError(write.written, write.expired)

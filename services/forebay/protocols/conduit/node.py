@@ -211,6 +211,10 @@ class Node:
         """Return how much a publisher can write without waiting, if nothing else happens to the node before that."""
         return self._publisher_manager.write_capacity(publisher, now)
 
+    def lag(self, publisher: int) -> Obstacle | None:
+        """Return what a publisher that always waits should pause for, so that it does not overrun a nearby peer."""
+        return self._publisher_manager.lag(publisher)
+
     def receipt(self, publisher: int) -> Receipt:
         """Return a receipt for everything that a publisher has written so far. Raises `UnknownPublisherError`."""
         return self._publisher_manager.receipt(publisher)

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 
     from forebay.protocols.conduit.conduits.publisher import PublisherSettings
     from forebay.protocols.conduit.conduits.transmit_manager import TransmitManager
+    from forebay.protocols.conduit.conduits.waiters import Obstacle
     from forebay.protocols.conduit.conduits.writer import ConduitWriter
     from forebay.protocols.conduit.declarations.declaration_registry import DeclarationRegistry
     from forebay.protocols.conduit.listener import Listener
@@ -143,6 +144,12 @@ class PublisherManager:
             min(each.window.free_bytes for each in conduits) + eager_bytes,
             min(each.fragmenter.limit for each in conduits) - HEADER_BYTES,
         )
+
+    def lag(self, number: int) -> Obstacle | None:
+        """See `Node.lag`."""
+        publisher = self._publishers.get(number)
+        fan_out = self._routes[publisher].fan_out if publisher and publisher.settings.always_waits else None
+        return next(filter(None, (each.conduit.lag() for each in fan_out.writers)), None) if fan_out else None
 
     def write_uri(self, uri: str, samples: Sequence[bytes], now: float, conduit: int, *, reliable: bool) -> Write:
         """See `Node.write_uri`."""

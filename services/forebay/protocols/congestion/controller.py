@@ -217,7 +217,7 @@ class CongestionController:
         self._pace()
 
     def _pace(self) -> None:
-        if self._is_local:
+        if self.is_local:
             self._rate, self._release_at = inf, -inf
         elif self._timed and self.is_slow and not self._slow_start:
             # The smoothed round trip follows by an eighth per sample, which takes many seconds here.
@@ -227,7 +227,8 @@ class CongestionController:
             self._rate = gain * self.window / self.rtt.smoothed
 
     @property
-    def _is_local(self) -> bool:
+    def is_local(self) -> bool:
+        """Whether delays come from scheduling rather than from the network."""
         return self._base_rtt < LOCAL_RTT and self.rtt.smoothed < LOCAL_MAX_DELAY
 
     @property
@@ -274,7 +275,7 @@ class CongestionController:
         self._pace()
 
     def _min_window(self, rtt: float) -> int:
-        if self._is_local:
+        if self.is_local:
             return LOCAL_MIN_DATAGRAMS * self._datagram
         minimum = MIN_DATAGRAMS * self._datagram
         # Random loss lowers the bandwidth too, but adds no delay.

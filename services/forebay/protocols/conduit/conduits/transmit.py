@@ -22,7 +22,7 @@ from forebay.protocols.conduit.conduits.receipts import Origin, OriginLog
 from forebay.protocols.conduit.conduits.sequence_space import SequenceSpace
 from forebay.protocols.conduit.conduits.settings import GROWN_WINDOW_SAMPLES, SAFE_DATAGRAM_BYTES, ConduitSettings
 from forebay.protocols.conduit.conduits.transmit_window import TransmitWindow
-from forebay.protocols.conduit.conduits.waiters import Waiters
+from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
 from forebay.protocols.conduit.wire.encoder import conduit_marker, encode_synch
 from forebay.protocols.conduit.wire.messages import AckNack, SelectiveAck, Synch
 
@@ -41,6 +41,8 @@ T = TypeVar("T")
 ENCODE_BATCH = 256
 MAX_EAGER_BYTES = 48 << 10
 """Bytes that eager writes may send before the next `take`. Larger bursts save little more."""
+MAX_LOCAL_LEAD = 1024
+"""Samples in flight beyond which a local peer lags. A ConduitNode passes on 4,096 for each read of its socket."""
 SYNCH = -1
 """Key of a SYNCH among the recently requested sequence numbers."""
 
@@ -210,6 +212,14 @@ class TransmitConduit:
     def stalled(self) -> bool:
         """Whether writing or sending has to wait for an acknowledgement."""
         return self.window.drains() or (self.window.waiting > 0 and self._path.send_at == inf)
+
+    def lag(self) -> Obstacle | None:
+        """Return what to wait for while a peer on a local path is behind with reading."""
+        window = self.window
+        position = window.sent - MAX_LOCAL_LEAD
+        if position <= window.base or self.suspended or self._paused or not self._path.is_local:
+            return None
+        return Obstacle(self.waiters, position)
 
     def eager_bytes(self, now: float) -> int:
         """Return how much more than the window's free bytes an eager write can add now."""

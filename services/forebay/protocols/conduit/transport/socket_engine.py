@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import time
+from contextlib import suppress
+from functools import partial
 from ipaddress import ip_address
 from math import inf
 from typing import TYPE_CHECKING
@@ -26,6 +28,9 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.datagram_dispatcher import AddressedDatagram
     from forebay.protocols.conduit.node import Node as Core
     from forebay.protocols.conduit.transport.settings import TransportSettings
+
+MAX_PAUSE = 0.05
+"""Seconds for which a publisher waits for a lagging peer. After that, the windows alone limit it."""
 
 
 class SocketEngine:
@@ -135,6 +140,18 @@ class SocketEngine:
         self.advance()
         await self._until_clear(receipt.obstacle)
         self.core.report_losses()
+
+    async def pause(self, publisher: int) -> None:
+        """Give other tasks a turn, and wait briefly while a nearby peer lags behind a publisher.
+
+        A ConduitNode whose socket is never empty reads faster than it passes samples on, and ends its subscribers.
+        """
+        if self.core.lag(publisher) is None:
+            await asyncio.sleep(0)
+            return
+        with suppress(TimeoutError):
+            async with asyncio.timeout(MAX_PAUSE):
+                await self._until_clear(partial(self.core.lag, publisher))
 
     async def _until_clear(self, find_obstacle: Callable[[], Obstacle | None]) -> None:
         await until_clear(lambda: find_obstacle() if self._is_open else None, self._closing)
