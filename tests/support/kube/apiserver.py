@@ -21,9 +21,11 @@ from support.common.direct import urlopen
 from support.common.environment import CHECKOUT
 from support.common.ports import free_port
 from support.common.processes import Running
-from support.kube.access import Access, binaries, program, run_kubectl
+from support.kube import etcd
+from support.kube.access import Access, KubectlError, binaries, program, run_kubectl
 
 CRDS = CHECKOUT / "charts" / "forebay" / "files" / "crds"
+CRD_KEYS = "/registry/apiextensions.k8s.io/customresourcedefinitions"
 SERVERS = ("etcd", "kube-apiserver", "kube-controller-manager")
 READY_SECONDS = 240.0
 PRIORITY = 8
@@ -98,14 +100,24 @@ class ApiServer:
         lines = self.audit_log.read_text().split("\n")[:-1]
         return [json.loads(line) for line in lines if f'"username":"{user}"' in line]
 
-    def start(self, *, controllers: bool = True) -> None:
-        """Start the processes, wait until the server is ready and install the chart's CRDs."""
+    def start(self, *, controllers: bool = True, stored_crds: list[etcd.Entry] | None = None) -> None:
+        """Start the processes, wait until the server is ready and install the chart's CRDs.
+
+        With the `stored_crds` of another server, this one need not validate them again, which takes ten seconds.
+        """
         self._start_etcd()
-        self.start_server()
-        self.install_resources()
+        if stored_crds:
+            self._start_server_with(stored_crds)
+        else:
+            self.start_server()
+            self.install_resources()
         # The garbage collector would take 30 seconds to notice CRDs that are installed after its start.
         if controllers:
             self.start_controllers()
+
+    def stored_crds(self) -> list[etcd.Entry]:
+        """Return the CRDs as etcd has them."""
+        return etcd.read_entries(self.etcd_urls[0], CRD_KEYS)
 
     def stop(self) -> None:
         """Kill all processes; their state is disposable."""
@@ -221,6 +233,19 @@ class ApiServer:
         self.admin.post(f"/api/v1/namespaces/{name}/serviceaccounts", {"metadata": {"name": "default"}})
         return name
 
+    def _start_server_with(self, crds: list[etcd.Entry]) -> None:
+        wait(lambda: etcd.is_healthy(self.etcd_urls[0]), self.processes["etcd"])
+        etcd.write_entries(self.etcd_urls[0], crds)
+        self.start_server()
+        wait(self._lists_all_kinds, self.server)
+
+    def _lists_all_kinds(self) -> bool:
+        try:
+            listed = self.admin.kubectl("api-resources", "--api-group=forebay.dev", "-o", "name")
+        except KubectlError:
+            return False
+        return set(listed.split()) == {path.stem for path in CRDS.glob("*.yaml")}
+
     def _start_etcd(self) -> None:
         clients, peers = self.etcd_urls
         self._run(
@@ -244,9 +269,11 @@ class ApiServer:
         return self.processes["server"]
 
     def _run(self, name: str, command: list[object]) -> None:
-        self.processes[name] = Running(
-            command, self.directory / f"{name}.log", {"GOGC": "300"}
-        )  # trades memory for CPU
+        environment = {"GOGC": "300"}  # trades memory for CPU
+        if name != "server":
+            # These mostly wait. With more threads, Go wakes a second one to look for work after every event.
+            environment["GOMAXPROCS"] = "1"
+        self.processes[name] = Running(command, self.directory / f"{name}.log", environment)
 
     def _serves(self) -> bool:
         context = ssl.create_default_context(cafile=self.directory / "ca.crt")
