@@ -36,6 +36,9 @@ start() { # name command...: run a daemon on the node
   echo $! > "$DIR/$name.pid"; disown
 }
 
+# For a daemon that mostly waits. With more threads, Go wakes a second one to look for work after every event.
+start_on_one_thread() { GOMAXPROCS=1 start "$@"; }
+
 running() { # name. The namespace is compared, because a stale file may name another process.
   [ -f "$DIR/$1.pid" ] && [ "/proc/$(cat "$DIR/$1.pid")/ns/net" -ef "/run/netns/$NETNS" ]
 }

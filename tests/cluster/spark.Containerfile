@@ -10,8 +10,9 @@ COPY spark-entrypoint.sh /opt/entrypoint.sh
 ENV SPARK_HOME=/opt/spark JAVA_HOME=/opt/java PATH=/usr/sbin:/usr/bin:/sbin:/bin \
     PIP_CERT=/etc/ssl/certs/ca-certificates.crt
 # The tests' jobs are too short for Java's optimizing compiler and parallel collector to pay off.
-# They spend most of their time loading classes, which is faster without verification.
-ENV JAVA_TOOL_OPTIONS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote"
+# They spend most of their time loading classes, which is faster without verification, and without a full
+# collection each time that the space for classes grows.
+ENV JAVA_TOOL_OPTIONS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote -XX:MetaspaceSize=256m"
 RUN groupadd --system --gid 185 spark && useradd --system --uid 185 --gid spark --create-home spark \
  && install -d -o 185 -g 185 -m 775 /opt/spark/work-dir \
  && ln -s /usr/lib/jvm/java-17-openjdk-* /opt/java

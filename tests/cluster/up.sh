@@ -65,19 +65,19 @@ kubeconfig proxy /CN=system:kube-proxy
 export KUBECONFIG=$DIR/admin.conf
 
 # --- control plane
-start etcd "$BIN/etcd" --data-dir "$DIR/etcd" --unsafe-no-fsync --listen-client-urls http://127.0.0.1:2379 --advertise-client-urls http://127.0.0.1:2379 \
+start_on_one_thread etcd "$BIN/etcd" --data-dir "$DIR/etcd" --unsafe-no-fsync --listen-client-urls http://127.0.0.1:2379 --advertise-client-urls http://127.0.0.1:2379 \
   --listen-peer-urls http://127.0.0.1:2380 --initial-advertise-peer-urls http://127.0.0.1:2380 --initial-cluster default=http://127.0.0.1:2380
-# WatchList needs a newer etcd.
+# WatchList and the size estimates need a newer etcd. No test uses the periodic counts and checks of all objects.
 start apiserver "$BIN/kube-apiserver" --etcd-servers=http://127.0.0.1:2379 --bind-address=0.0.0.0 --advertise-address="$NODE_IP" --secure-port=6443 \
   --tls-cert-file=pki/apiserver.crt --tls-private-key-file=pki/apiserver.key --client-ca-file=pki/ca.crt \
   --service-account-issuer=https://kubernetes.default.svc --service-account-key-file=pki/sa.pub --service-account-signing-key-file=pki/sa.key \
   --service-cluster-ip-range="$SERVICE_CIDR" --authorization-mode=Node,RBAC --allow-privileged \
-  --feature-gates=WatchList=false \
+  --feature-gates=WatchList=false,SizeBasedListCostEstimate=false,DetectCacheInconsistency=false --etcd-count-metric-poll-period=0 \
   --kubelet-client-certificate=pki/admin.crt --kubelet-client-key=pki/admin.key --kubelet-preferred-address-types=InternalIP
 wait_for 120 kubectl get --raw /readyz
-start controller-manager "$BIN/kube-controller-manager" --kubeconfig=controller-manager.conf --service-account-private-key-file=pki/sa.key \
+start_on_one_thread controller-manager "$BIN/kube-controller-manager" --kubeconfig=controller-manager.conf --service-account-private-key-file=pki/sa.key \
   --root-ca-file=pki/ca.crt --use-service-account-credentials --leader-elect=false
-start scheduler "$BIN/kube-scheduler" --kubeconfig=scheduler.conf --leader-elect=false
+start_on_one_thread scheduler "$BIN/kube-scheduler" --kubeconfig=scheduler.conf --leader-elect=false
 
 # --- node
 cat > cni/10-pods.conflist <<C
@@ -128,9 +128,9 @@ maxPods: 200
 podLogsDir: $DIR/log/pods
 C
 echo "nameserver 127.0.0.1" > resolv.conf
-start kubelet "$BIN/kubelet" --config kubelet.yaml --kubeconfig kubelet.conf --hostname-override node1 --node-ip "$NODE_IP" \
+start_on_one_thread kubelet "$BIN/kubelet" --config kubelet.yaml --kubeconfig kubelet.conf --hostname-override node1 --node-ip "$NODE_IP" \
   --root-dir "$DIR/kubelet" --cert-dir "$DIR/kubelet/pki" --housekeeping-interval=5m
-start proxy "$BIN/kube-proxy" --kubeconfig=proxy.conf --hostname-override=node1 --cluster-cidr="$POD_CIDR" --proxy-mode=nftables --conntrack-max-per-core=0
+start_on_one_thread proxy "$BIN/kube-proxy" --kubeconfig=proxy.conf --hostname-override=node1 --cluster-cidr="$POD_CIDR" --proxy-mode=nftables --conntrack-max-per-core=0
 "$HERE/system-images.sh" >&2
 kubectl apply -f "$HERE/system.yaml" >/dev/null
 for n in $(seq 1 "${CLUSTER_VOLUMES:-200}"); do

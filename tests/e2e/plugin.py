@@ -15,6 +15,7 @@ async def plugin(namespace: ClusterNamespace, *words: object, status: int = 0) -
         "PATH": os.environ["PATH"],
         "KUBECONFIG": str(namespace.cluster.kubeconfig),
         "HOME": str(namespace.directory),
+        "GOGC": "400",  # not off, since a port-forward can carry a whole backup
     }
     result = await run_command(
         ["kubectl-forebay", *words, "-n", namespace.namespace, "-o", "json"], environment, within=400

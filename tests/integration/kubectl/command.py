@@ -31,6 +31,7 @@ class Plugin:
             "KUBECONFIG": str(kubeconfig),
             "KUBECTL": str(standin),
             "REAL_KUBECTL": str(program("kubectl")),
+            "GOGC": "off",  # as in `run_kubectl`
         }
 
     async def start(self, *arguments):

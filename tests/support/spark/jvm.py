@@ -6,8 +6,14 @@ from pathlib import Path
 
 from forebay_spark.runtime.session import JVM_OPTIONS
 
-JAVA_OPTIONS = f"{JVM_OPTIONS} -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote"
-"""A short-lived JVM spends much of its time loading classes."""
+JAVA_OPTIONS = (
+    f"{JVM_OPTIONS} -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote"
+    " -XX:MetaspaceSize=256m -XX:ReservedCodeCacheSize=240m"
+)
+"""A short-lived JVM spends much of its time loading classes, and collects all garbage each time that their space grows.
+
+Without the optimizing compiler, the cache for compiled code would have 48 MB instead of the usual 240 MB.
+"""
 SPARK_PROPERTIES = {
     "spark.driver.defaultJavaOptions": JAVA_OPTIONS,
     "spark.executor.defaultJavaOptions": JAVA_OPTIONS,
