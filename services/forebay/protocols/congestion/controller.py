@@ -217,7 +217,7 @@ class CongestionController:
         self._pace()
 
     def _pace(self) -> None:
-        if self.is_local:
+        if self._is_local:
             self._rate, self._release_at = inf, -inf
         elif self._timed and self.is_slow and not self._slow_start:
             # The smoothed round trip follows by an eighth per sample, which takes many seconds here.
@@ -227,8 +227,7 @@ class CongestionController:
             self._rate = gain * self.window / self.rtt.smoothed
 
     @property
-    def is_local(self) -> bool:
-        """Whether delays come from scheduling rather than from the network."""
+    def _is_local(self) -> bool:
         return self._base_rtt < LOCAL_RTT and self.rtt.smoothed < LOCAL_MAX_DELAY
 
     @property
@@ -275,7 +274,7 @@ class CongestionController:
         self._pace()
 
     def _min_window(self, rtt: float) -> int:
-        if self.is_local:
+        if self._is_local:
             return LOCAL_MIN_DATAGRAMS * self._datagram
         minimum = MIN_DATAGRAMS * self._datagram
         # Random loss lowers the bandwidth too, but adds no delay.

@@ -41,8 +41,10 @@ T = TypeVar("T")
 ENCODE_BATCH = 256
 MAX_EAGER_BYTES = 48 << 10
 """Bytes that eager writes may send before the next `take`. Larger bursts save little more."""
-MAX_LOCAL_LEAD = 1024
-"""Samples in flight beyond which a local peer lags. A ConduitNode passes on 4,096 for each read of its socket."""
+MAX_LEAD = 1024
+"""Samples in flight beyond which a nearby peer lags. A ConduitNode passes on 4,096 for each read of its socket."""
+NEARBY_RTT = 0.010
+"""Round trip below which a peer is nearby. A longer path needs more samples in flight."""
 SYNCH = -1
 """Key of a SYNCH among the recently requested sequence numbers."""
 
@@ -214,10 +216,10 @@ class TransmitConduit:
         return self.window.drains() or (self.window.waiting > 0 and self._path.send_at == inf)
 
     def lag(self) -> Obstacle | None:
-        """Return what to wait for while a peer on a local path is behind with reading."""
+        """Return what to wait for while a nearby peer is behind with reading."""
         window = self.window
-        position = window.sent - MAX_LOCAL_LEAD
-        if position <= window.base or self.suspended or self._paused or not self._path.is_local:
+        position = window.sent - MAX_LEAD
+        if position <= window.base or self.suspended or self._paused or self._path.rtt.minimum >= NEARBY_RTT:
             return None
         return Obstacle(self.waiters, position)
 

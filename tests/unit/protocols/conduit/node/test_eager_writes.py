@@ -4,7 +4,7 @@ import pytest
 
 from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.conduits.settings import DEFAULT_WINDOW_BYTES, HEADER_BYTES, ConduitSettings
-from forebay.protocols.conduit.conduits.transmit import MAX_LOCAL_LEAD
+from forebay.protocols.conduit.conduits.transmit import MAX_LEAD
 from forebay.protocols.conduit.datagram_dispatcher import group_into_bursts
 from forebay.protocols.conduit.errors import WindowFullError
 from support.conduit.simulated_network import Impairments, SimNet, numbered
@@ -86,17 +86,17 @@ def test_blocking_publisher_leaves_others_one_window(policy, before):
     assert accepted(device, other, numbered(60, SIZE)) in {WINDOW_SAMPLES - 1, WINDOW_SAMPLES}
 
 
-@pytest.mark.parametrize(("delay", "is_local"), [(0.0001, True), (0.002, False)])
-def test_blocking_publisher_is_told_to_pause_while_a_local_peer_lags(delay, is_local):
+@pytest.mark.parametrize(("delay", "is_nearby"), [(0.0001, True), (0.002, True), (0.006, False)])
+def test_blocking_publisher_is_told_to_pause_while_a_nearby_peer_lags(delay, is_nearby):
     net = SimNet(1, Impairments(delay=(delay, delay)))
     device, _ = pair(net)
     blocking, dropping = device.publish(RID), device.publish(RID, congestion=Congestion.DROP)
     device.write(blocking, *numbered(300, SIZE))
     net.run(1.0)
-    device.write(blocking, *numbered(MAX_LOCAL_LEAD, 8))
+    device.write(blocking, *numbered(MAX_LEAD, 8))
     assert device.node.lag(blocking) is None
     assert accepted(device, dropping, numbered(500, 8)) == 500
-    assert (device.node.lag(blocking) is not None, device.node.lag(dropping)) == (is_local, None)
+    assert (device.node.lag(blocking) is not None, device.node.lag(dropping)) == (is_nearby, None)
     net.pump(device)
     net.run(1.0)
     assert device.node.lag(blocking) is None
