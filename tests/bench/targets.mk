@@ -13,9 +13,10 @@ bench: venv ## Install the rivals and measure the figures of docs/performance.md
 	$(BENCH) bench.grpc_bench --rows jetstream-1 jetstream-50
 	$(BENCH) bench.store_bench --seconds 2 --rows mqtt-1 mqtt-subscriber mqtt-memory connections
 	$(BENCH) bench.outfeed_bench --rows relay varied relay-20 relay-large peers-20 grpc grpc-large backlog
-	$(BENCH) bench.announcer_bench --seconds 2 --rivals opentracker --rows announcer http-close udp-swarms grpc
+	$(BENCH) bench.announcer_bench --seconds 2 --rivals opentracker --rows announcer http-close udp-swarms
+	$(BENCH) bench.announcer_bench --seconds 1 --rounds 7 --rivals opentracker --rows grpc
 	$(BENCH) bench.router_bench --rows request grpc-request calls-request router grpc calls
-	$(BENCH) bench.conduit_bench --rows defaults round-trip fleet
+	$(BENCH) bench.conduit_bench --rows defaults large round-trip fleet
 	$(BENCH) bench.conduit_grpc_bench
 	$(BENCH) bench.spark_bench --sizes 150000
 	$(BENCH) bench.archive_rate_bench
