@@ -78,9 +78,9 @@ class BatchMerger:
         await _until_done(earlier)
         return outcome
 
-    async def written(self) -> None:
-        """Wait until the samples of all earlier calls are written, or have failed."""
-        await _until_done(self._writing)
+    async def written(self, seconds: float | None = None) -> None:
+        """Wait until the samples of all earlier calls are written or have failed, but at most for `seconds`."""
+        await _until_done(self._writing, seconds)
 
     async def _write(self, batch: _MergedBatch, earlier: asyncio.Task[None] | None) -> None:
         await _until_done(earlier)
@@ -107,7 +107,7 @@ def part_of(result: PublishResult, start: int, count: int) -> PublishResult:
     return PublishResult(sent + spilled, spilled, dropped, expired, refused, reason, problem, result.again)
 
 
-async def _until_done(task: asyncio.Task[None] | None) -> None:
+async def _until_done(task: asyncio.Task[None] | None, seconds: float | None = None) -> None:
     """Wait for a task. Cancelling the caller does not cancel it."""
     if task and not task.done():
-        await asyncio.wait([task])
+        await asyncio.wait([task], timeout=seconds)

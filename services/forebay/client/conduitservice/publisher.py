@@ -34,6 +34,8 @@ from forebay.util.library_log import LibraryLogger
 from forebay.util.misuse import check_payloads
 
 PUBLISH = f"/{pb.DESCRIPTOR.services_by_name['ConduitService'].full_name}/Publish"
+CLOSE_TIMEOUT = 1.0
+"""Seconds for which closing waits until merged batches are written. The service may be unreachable."""
 
 log = LibraryLogger(__name__)
 
@@ -231,7 +233,11 @@ class Publisher:
 
     async def close(self) -> None:
         """Undeclare the publisher. Batches in flight may be lost, and their futures raise `ClosedError`."""
-        self.fail(ClosedError("the publisher was closed"))
+        try:
+            if self._merger:
+                await self._merger.written(CLOSE_TIMEOUT)
+        finally:
+            self.fail(ClosedError("the publisher was closed"))
         await self._stop()
         await self._forget(self)
 

@@ -112,10 +112,20 @@ async def test_drained_waits_for_samples_that_are_not_written_yet(session):
     await answering
 
 
-async def test_close_fails_the_written_and_the_unwritten_calls(session):
+async def test_close_writes_the_calls_that_have_returned(session, monkeypatch):
+    monkeypatch.setattr("forebay.client.conduitservice.publisher.CLOSE_TIMEOUT", None)
+    await session.open(merge=True)
+    await session.send("ab")
+    await session.publisher.close()
+    assert session.written == [[b"a", b"b"]]
+
+
+async def test_close_without_a_connection_fails_the_written_and_the_unwritten_calls(session, monkeypatch):
+    monkeypatch.setattr("forebay.client.conduitservice.publisher.CLOSE_TIMEOUT", 0.0)
     await session.open(merge=True)
     outcomes = await session.send("a")
     await settle()
+    session.publisher.lost()
     outcomes += await session.send("b")
     await session.publisher.close()
     for outcome in outcomes:
