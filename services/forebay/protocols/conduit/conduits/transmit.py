@@ -42,7 +42,7 @@ ENCODE_BATCH = 256
 MAX_EAGER_BYTES = 48 << 10
 """Bytes that eager writes may send before the next `take`. Larger bursts save little more."""
 MAX_LEAD = 1024
-"""Samples in flight beyond which a nearby peer lags. A ConduitNode passes on 4,096 for each read of its socket."""
+"""Samples in flight beyond which a nearby peer lags. A node of 0.7.0 passes on 4,096 for each socket read."""
 NEARBY_RTT = 0.010
 """Round trip below which a peer is nearby. A longer path needs more samples in flight."""
 SYNCH = -1

@@ -139,7 +139,7 @@ def test_hold_of_a_subscriber_withholds_the_acknowledgement_of_a_batch():
 
 @pytest.mark.parametrize("is_guarded", [False, True])
 @pytest.mark.parametrize(("slow", "replies"), [(Slow.HOLD, 2), (Slow.END, 10), (Slow.DROP, 10)])
-def test_datagrams_are_merged_unless_their_subscriber_may_overflow(slow, replies, is_guarded):
+def test_datagrams_form_a_run_unless_their_subscriber_may_overflow(slow, replies, is_guarded):
     receiver, queue = Receiver({}), SubscriberQueue(100_000, slow)
     receiver.hub.node.subscribe(RID + 2, GuardedQueue(queue, lambda: True) if is_guarded else queue, receiver.net.now)
     samples = [receiver.sample(at, b"", RID + 2, asks=True) for at in range(10)]
@@ -147,7 +147,7 @@ def test_datagrams_are_merged_unless_their_subscriber_may_overflow(slow, replies
 
 
 @pytest.mark.parametrize(("handler", "replies"), [(lambda _: None, 3), (SubscriberQueue(100, Slow.END), 10)])
-def test_fragments_are_merged_unless_their_subscriber_may_overflow(handler, replies):
+def test_fragments_form_a_run_unless_their_subscriber_may_overflow(handler, replies):
     receiver = Receiver({})
     receiver.hub.node.subscribe(RID + 2, handler, receiver.net.now)
     fragments = [Fragment(receiver.first, 10, receiver.sample(at, b"x", RID + 2, asks=True)) for at in range(10)]
