@@ -131,7 +131,9 @@ class AlarmBoard:
         if revision:
             _put(self._off, key, pb.Alarm(name=key[0], origin=key[1], revision=revision))
         if alarm := self._on.pop(key, None):
-            alarm.on, alarm.revision, alarm.router = False, revision, ""
+            alarm.on = False
+            alarm.revision = revision
+            alarm.router = ""
             alarm.time.FromMilliseconds(self._now_ms())
             log.info("alarm cleared", name=alarm.name, origin=alarm.origin)
             self._notify(alarm)

@@ -128,7 +128,9 @@ def read_refresh(query: bytes) -> tuple[bytes, bytes, bytes, bool, int | None] |
         return None
     info_hash, peer_id, port, left, key, numwant = match.groups(b"")
     try:
-        info_hash, peer_id, port = _decoded_hash(info_hash), percent_decode(peer_id), int(port).to_bytes(2)
+        info_hash = _decoded_hash(info_hash)
+        peer_id = percent_decode(peer_id)
+        port = int(port).to_bytes(2)
     except (ValueError, OverflowError):
         return None
     if len(peer_id) != 20:

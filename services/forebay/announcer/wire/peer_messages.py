@@ -14,8 +14,11 @@ if TYPE_CHECKING:
 
     from forebay.announcer.swarms.swarm_stats import PeerInfo
 
-_PEERS, _IP, _PORT, _PEER_ID = b"\x42", b"\x0a", b"\x10", b"\x1a"
-"""The tags of `AnnounceAnswer.peers` and of the fields of `Peer`."""
+# The tags of `AnnounceAnswer.peers` and of the fields of `Peer`.
+_PEERS = b"\x42"
+_IP = b"\x0a"
+_PORT = b"\x10"
+_PEER_ID = b"\x1a"
 _FIXED_BYTES = 8
 """Size of a peer without its address and id. With them, it stays below 128, so each length takes one byte."""
 _LENGTH = [bytes([number]) for number in range(128)]

@@ -179,7 +179,7 @@ def test_another_domain_cannot_declare_a_running_thread_crashed(is_late, index):
     assert process.crashes == watcher.crashes == []
 
 
-def test_crash_is_reported_although_another_domain_tells_of_it_first():
+def test_crash_is_reported_although_another_domain_sends_its_notice_first():
     mesh = Mesh("xxy", *TRIANGLE)
     watcher, victim = FakeProcess(mesh.nodes[1], "watcher"), FakeProcess(mesh.nodes[0], "victim")
     mesh.settle()

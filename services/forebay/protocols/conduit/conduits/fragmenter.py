@@ -172,7 +172,9 @@ class _FragmentSeries:
         return taken
 
     def _encoded(self, chunks: Sequence[bytes]) -> list[bytes]:
-        message, numbers, first = self._message, self._numbers, self._base + self._position
+        message = self._message
+        numbers = self._numbers
+        first = self._base + self._position
         marker = fragment_marker(self._base & numbers.mask, self.count)
         # Unreliable fragments that leave faster would overrun their receiver sooner.
         if isinstance(message, Data) and message.reliable and message.prid is None and not message.s:

@@ -466,7 +466,8 @@ class TransmitConduit:
         return window.free_bytes > free
 
     def _take_early(self) -> list[OutgoingDatagram]:
-        early, self._early, self._early_bytes = self._early, [], 0
+        early, self._early = self._early, []
+        self._early_bytes = 0
         return early
 
     def _start_budget(self, now: float) -> None:

@@ -58,7 +58,7 @@ def test_only_reliable_samples_share_a_system_call(samples, reliable):
     assert len(bursts) == (1 if reliable else len(sent))
 
 
-def test_one_write_sends_a_bounded_burst():
+def test_bytes_sent_by_one_eager_write_are_limited():
     device, _ = warm_pair()
     assert accepted(device, device.publish(RID), numbered(300, SIZE)) < 100
 
@@ -87,7 +87,7 @@ def test_blocking_publisher_leaves_others_one_window(policy, before):
 
 
 @pytest.mark.parametrize(("delay", "is_nearby"), [(0.0001, True), (0.002, True), (0.006, False)])
-def test_blocking_publisher_is_told_to_pause_while_a_nearby_peer_lags(delay, is_nearby):
+def test_blocking_publisher_pauses_while_a_nearby_peer_lags(delay, is_nearby):
     net = SimNet(1, Impairments(delay=(delay, delay)))
     device, _ = pair(net)
     blocking, dropping = device.publish(RID), device.publish(RID, congestion=Congestion.DROP)
