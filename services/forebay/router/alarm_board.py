@@ -12,6 +12,7 @@ from contextlib import contextmanager
 import structlog
 
 from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.router.wall_time import wall_ms
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import NotFoundError, Resource
 
@@ -82,10 +83,7 @@ class AlarmBoard:
     def _next_revision(self, key: Key) -> int:
         """Return the time in milliseconds, which orders changes on both sides of a cut, or more if a clock is ahead."""
         known = self._latest(key)
-        return max(self._now_ms(), known.revision + 1 if known else 1)
-
-    def _now_ms(self) -> int:
-        return int(self._clock.wall() * 1000)
+        return max(wall_ms(self._clock), known.revision + 1 if known else 1)
 
     def _raise(self, alarm: pb.Alarm) -> None:
         key = (alarm.name, alarm.origin)
@@ -105,7 +103,7 @@ class AlarmBoard:
         if known:
             alarm.time.CopyFrom(known.time)
         else:
-            alarm.time.FromMilliseconds(self._now_ms())
+            alarm.time.FromMilliseconds(wall_ms(self._clock))
 
     def clear(self, name: str, origin: str) -> pb.Alarm:
         """Clear an alarm and return it. Raises `NotFoundError` if it is not active."""
@@ -134,7 +132,7 @@ class AlarmBoard:
             alarm.on = False
             alarm.revision = revision
             alarm.router = ""
-            alarm.time.FromMilliseconds(self._now_ms())
+            alarm.time.FromMilliseconds(wall_ms(self._clock))
             log.info("alarm cleared", name=alarm.name, origin=alarm.origin)
             self._notify(alarm)
 

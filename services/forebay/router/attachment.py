@@ -29,6 +29,7 @@ from forebay.router.outlet import MAX_UNREAD_RECEIPTS
 from forebay.router.registry import ThreadRecord
 from forebay.router.role_filter import RoleFilter
 from forebay.router.switch import Switch
+from forebay.router.wall_time import wall_ms
 
 T = TypeVar("T", pb.Receipt, pb.Signal)
 
@@ -55,7 +56,7 @@ class Attachment:
         self.outlet.crashes_since = switch.clock.monotonic()
         self.threads: dict[str, int] = {}
         """Incarnations by thread name."""
-        self.since_ms = int(switch.clock.wall() * 1000)
+        self.since_ms = wall_ms(switch.clock)
         self.last_heard = switch.clock.monotonic()
         """Monotonic time of the last request, or by which an announced one should have arrived."""
         self.terms = switch.settings.heartbeat_terms
@@ -176,7 +177,7 @@ class Attachment:
         state, problem = self._validate(birth.name, birth.incarnation)
         if state == pb.REGISTRATION_STATE_REGISTERED:
             self.threads[birth.name] = birth.incarnation
-            since_ms = int(self._switch.clock.wall() * 1000)
+            since_ms = wall_ms(self._switch.clock)
             if earlier := self._switch.registry.entries.get(birth.name):
                 since_ms = max(since_ms, earlier.since_ms + 1)  # the later one wins, and clocks may differ
             self._switch.add_thread(

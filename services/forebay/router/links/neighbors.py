@@ -32,6 +32,7 @@ from forebay.router.links.window import LinkProtocolError, ReceiveWindow, RetryS
 from forebay.router.registry import ThreadRecord
 from forebay.router.switch import Switch
 from forebay.router.unknown_recipient_buffer import RESTART_FACTOR
+from forebay.router.wall_time import wall_ms
 from forebay.runtime.errors import AlreadyExistsError, FieldViolation, InvalidArgumentError, PermissionDeniedError
 
 if TYPE_CHECKING:
@@ -224,8 +225,8 @@ class Neighbor:
         self.last_heard = now
         if sent_ms := request.sent_ms:
             self.window.limit.incoming_delay.update(sent_ms / 1000, now)
-        if wall_ms := request.wall_ms:
-            self.clock_lead_ms = wall_ms - self._neighbors.wall_ms()
+        if request.wall_ms:
+            self.clock_lead_ms = request.wall_ms - self._neighbors.wall_ms()
         was_ready = self.window.ready
         for contents in self.window.acknowledge(request.received, now):
             self.outlet.delivered(contents.freight.parcels)
@@ -397,7 +398,7 @@ class NeighborTable:
 
     def wall_ms(self) -> int:
         """Return the milliseconds since the epoch."""
-        return int(self._switch.clock.wall() * 1000)
+        return wall_ms(self._switch.clock)
 
     def hello(self, link: int, cost: int) -> pb.LinkHello:
         """Return this router's hello."""
