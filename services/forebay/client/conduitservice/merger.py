@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
+from itertools import chain
 
 from forebay.client.conduitservice.results import PublishResult
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
@@ -19,18 +20,21 @@ class _MergedBatch:
     """The samples of consecutive calls."""
 
     def __init__(self) -> None:
-        self.samples: list[bytes] = []
+        self.calls: dict[asyncio.Future[PublishResult], Sequence[bytes]] = {}
+        """The samples of each call, by its outcome."""
+        self.due = asyncio.Event()
+        """Set when nothing delays the write any more."""
+        self._count = 0
         self._nbytes = 0
-        self._calls: list[tuple[int, asyncio.Future[PublishResult]]] = []
 
     def fits(self, count: int, nbytes: int) -> bool:
-        return len(self.samples) + count <= MAX_SAMPLES and self._nbytes + nbytes <= MAX_BYTES
+        return self._count + count <= MAX_SAMPLES and self._nbytes + nbytes <= MAX_BYTES
 
     def add(self, samples: Sequence[bytes], nbytes: int) -> asyncio.Future[PublishResult]:
         outcome: asyncio.Future[PublishResult] = asyncio.get_running_loop().create_future()
-        self.samples += samples
+        self.calls[outcome] = samples
+        self._count += len(samples)
         self._nbytes += nbytes
-        self._calls.append((len(samples), outcome))
         return outcome
 
     def settle(self, whole: asyncio.Future[PublishResult]) -> None:
@@ -38,13 +42,13 @@ class _MergedBatch:
             self.fail(error)
             return
         result, start = whole.result(), 0
-        for count, outcome in self._calls:
+        for outcome, samples in self.calls.items():
             if not outcome.done():
-                outcome.set_result(part_of(result, start, count))
-            start += count
+                outcome.set_result(part_of(result, start, len(samples)))
+            start += len(samples)
 
     def fail(self, error: BaseException) -> None:
-        for _, outcome in self._calls:
+        for outcome in self.calls:
             if not outcome.done():
                 outcome.set_exception(error)
                 # Mark the exception as retrieved, in case nobody awaits the future.
@@ -54,44 +58,72 @@ class _MergedBatch:
 class BatchMerger:
     """A batch takes further calls until it is full, or the one before it has been written."""
 
-    def __init__(self, send: Send) -> None:
-        """`send` writes a batch, and returns a future for its outcome."""
+    def __init__(self, send: Send, ready: asyncio.Event) -> None:
+        """`send` writes a batch, and returns a future for its outcome. `ready` is clear during a reconnect."""
         self._send = send
+        self._ready = ready
         self._open: _MergedBatch | None = None
-        self._writing: asyncio.Task[None] | None = None
-        """Writes the latest batch, after all earlier ones."""
+        self._writing: dict[_MergedBatch, asyncio.Task[None]] = {}
+        self._order_lock = asyncio.Lock()
 
     async def send(self, samples: Sequence[bytes]) -> asyncio.Future[PublishResult]:
-        """Add the samples of a call, and return a future for their outcome."""
+        """Add the samples of a call, and return a future for their outcome. A cancelled call sends nothing."""
         samples = list(samples)
         if any(type(each) is not bytes for each in samples):
             # An invalid sample must fail only its own call.
             samples = pb.PublishRequest(samples=samples).samples[:]
         nbytes = sum(map(len, samples))
         is_small = nbytes <= MAX_CALL_BYTES
-        if is_small and self._open and self._open.fits(len(samples), nbytes):
-            return self._open.add(samples, nbytes)
-        batch, earlier = _MergedBatch(), self._writing
+        batch = self._open
+        if batch is None or not is_small or not batch.fits(len(samples), nbytes):
+            batch = self._start_batch()
+            self._open = batch if is_small else None
         outcome = batch.add(samples, nbytes)
-        self._open = batch if is_small else None
-        self._writing = asyncio.create_task(self._write(batch, earlier))
-        await _until_done(earlier)
+        try:
+            await batch.due.wait()
+        except asyncio.CancelledError:
+            self._withdraw(batch, outcome)
+            raise
         return outcome
 
     async def written(self, seconds: float | None = None) -> None:
         """Wait until the samples of all earlier calls are written or have failed, but at most for `seconds`."""
-        await _until_done(self._writing, seconds)
+        if self._writing:
+            await asyncio.wait(self._writing.values(), timeout=seconds)
 
-    async def _write(self, batch: _MergedBatch, earlier: asyncio.Task[None] | None) -> None:
-        await _until_done(earlier)
+    def _start_batch(self) -> _MergedBatch:
+        batch = _MergedBatch()
+        if self._ready.is_set() and not self._writing:
+            batch.due.set()
+        self._writing[batch] = asyncio.create_task(self._write(batch))
+        return batch
+
+    def _withdraw(self, batch: _MergedBatch, outcome: asyncio.Future[PublishResult]) -> None:
+        del batch.calls[outcome]
+        if not batch.calls:
+            self._seal(batch)
+            self._writing.pop(batch).cancel()
+
+    def _seal(self, batch: _MergedBatch) -> None:
         if self._open is batch:
             self._open = None
-        try:
-            outcome = await self._send(batch.samples)
-        except Exception as error:  # noqa: BLE001 (the callers get it)
-            batch.fail(error)
-        else:
-            outcome.add_done_callback(batch.settle)
+
+    async def _write(self, batch: _MergedBatch) -> None:
+        async with self._order_lock:
+            if not batch.due.is_set():
+                await self._ready.wait()
+                batch.due.set()
+                await asyncio.sleep(0)  # the callers that have waited can now fill the batch
+            self._seal(batch)
+            samples = list(chain.from_iterable(batch.calls.values()))
+            try:
+                outcome = await self._send(samples)
+            except Exception as error:  # noqa: BLE001 (the callers get it)
+                batch.fail(error)
+            else:
+                outcome.add_done_callback(batch.settle)
+            finally:
+                del self._writing[batch]
 
 
 def part_of(result: PublishResult, start: int, count: int) -> PublishResult:
@@ -105,9 +137,3 @@ def part_of(result: PublishResult, start: int, count: int) -> PublishResult:
     sent, spilled, dropped, expired, refused = shares
     reason, problem = (result.reason, result.problem) if refused else ("", "")
     return PublishResult(sent + spilled, spilled, dropped, expired, refused, reason, problem, result.again)
-
-
-async def _until_done(task: asyncio.Task[None] | None, seconds: float | None = None) -> None:
-    """Wait for a task. Cancelling the caller does not cancel it."""
-    if task and not task.done():
-        await asyncio.wait([task], timeout=seconds)

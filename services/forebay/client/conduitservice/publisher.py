@@ -99,7 +99,7 @@ class Publisher:
         self._write_lock = asyncio.Lock()
         self._pending: deque[_PendingBatch] = deque()
         self._opening: _PendingBatch | None = None
-        self._merger = BatchMerger(self._send) if merge else None
+        self._merger = BatchMerger(self._send, self._ready) if merge else None
         self._resending = Resending()
         self._error: Exception | None = None
         self._running: asyncio.Task[None] | None = None

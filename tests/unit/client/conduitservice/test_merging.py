@@ -28,6 +28,10 @@ class Session:
         await settle()
         await self.respond(count=OPENING_REQUESTS)
 
+    async def reconnect(self):
+        await self.publisher.declare(self._service, self.publisher.client)
+        await settle()
+
     async def respond(self, **result):
         self._service.streams[-1].responses.put_nowait(pb.PublishResponse(results=[pb.BatchResult(**result)]))
         await settle()
@@ -94,6 +98,30 @@ async def test_call_beyond_a_full_batch_waits_until_that_is_written(session):
     assert len(session.written[0]) == MAX_SAMPLES
 
 
+async def test_long_burst_fills_every_batch(session):
+    await session.open(merge=True)
+    await session.send("a" * 3 * MAX_SAMPLES)
+    await settle()
+    assert [len(batch) for batch in session.written] == [MAX_SAMPLES] * 3
+
+
+@pytest.mark.parametrize("merge", [False, True])
+@pytest.mark.parametrize("size", [1, MAX_CALL_BYTES + 1])
+async def test_call_that_is_cancelled_during_a_reconnect_publishes_nothing(session, merge, size):
+    await session.open(merge=merge)
+    publisher = session.publisher
+    publisher.lost()
+    first = asyncio.create_task(publisher.send([b"a"]))
+    cancelled = asyncio.create_task(publisher.publish([bytes(size)]))
+    last = asyncio.create_task(publisher.send([b"b"]))
+    await settle()
+    cancelled.cancel()
+    await session.reconnect()
+    await asyncio.gather(first, last)
+    assert [each for batch in session.written for each in batch] == [b"a", b"b"]
+    assert all(session.written)
+
+
 async def test_invalid_batch_fails_only_its_own_call(session):
     await session.open(merge=True)
     await session.send("a")
@@ -125,8 +153,8 @@ async def test_close_without_a_connection_fails_the_written_and_the_unwritten_ca
     await session.open(merge=True)
     outcomes = await session.send("a")
     await settle()
-    session.publisher.lost()
     outcomes += await session.send("b")
+    session.publisher.lost()
     await session.publisher.close()
     for outcome in outcomes:
         with pytest.raises(ClosedError):
