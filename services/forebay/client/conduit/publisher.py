@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from forebay.client.conduit.errors import ExpiredError, SpillFullError
 from forebay.protocols.conduit.audience import POLL_INTERVAL, UNRELIABLE
-from forebay.protocols.conduit.conduits.publisher import Congestion
+from forebay.protocols.conduit.conduits.publisher import Congestion, waits_forever
 from forebay.protocols.conduit.errors import SettingError
 from forebay.util.aliases import renamed
 from forebay.util.library_log import LibraryLogger
@@ -155,7 +155,7 @@ class Publisher:
 
     def _is_yield_due(self, samples: Sequence[bytes]) -> bool:
         """Count the size of a write, and return whether other tasks must now get a turn."""
-        if self._congestion is Congestion.BLOCK and self._deadline == inf:
+        if waits_forever(self._congestion, self._deadline):
             self._unyielded_bytes += sum(map(len, samples))
         if self._writes % WRITES_PER_YIELD and self._unyielded_bytes < BYTES_PER_YIELD:
             return False

@@ -34,6 +34,11 @@ class Congestion(Enum):
     """Raise `WindowFullError` immediately."""
 
 
+def waits_forever(congestion: Congestion, deadline: float) -> bool:
+    """Return whether a write with this policy and deadline never gives up on a full window."""
+    return congestion is Congestion.BLOCK and deadline == inf
+
+
 @dataclass(frozen=True)
 class PublisherSettings:
     """Settings of one publisher."""
@@ -55,7 +60,7 @@ class PublisherSettings:
     @property
     def always_waits(self) -> bool:
         """Whether samples wait for window space, however long that takes."""
-        return self.reliable and self.congestion is Congestion.BLOCK and self.deadline == inf
+        return self.reliable and waits_forever(self.congestion, self.deadline)
 
 
 class Publisher:
