@@ -33,6 +33,8 @@ class AlarmBoard:
         """`router` is the name of this router."""
         self._clock = clock
         self._router = router
+        self.clock_lead_ms: Callable[[], int] = lambda: 0
+        """Returns how far the domain's most advanced clock is ahead of this router's."""
         self._on: OrderedDict[Key, pb.Alarm] = OrderedDict()
         self._off: OrderedDict[Key, pb.Alarm] = OrderedDict()
         self._watchers: set[Watcher] = set()
@@ -68,22 +70,27 @@ class AlarmBoard:
     def merge(self, alarm: pb.Alarm) -> pb.Alarm | None:
         """Apply a peer's change. If a later one is known, return that instead, because the peer has missed it."""
         key = (alarm.name, alarm.origin)
+        if alarm.router and not alarm.on:
+            # Release 0.7.0 clears an alarm with its `revision` and `router` unchanged, so the end needs a revision.
+            self.change(alarm)
+            return None
         if not self.is_news(alarm):
             known = self._latest(key)
             return known if known and _rank(alarm) < _rank(known) else None
         if alarm.on:
             self._raise(_copy(alarm))
         else:
-            self._clear(key, _revision(alarm))
+            self._clear(key, alarm.revision)
         return None
 
     def _latest(self, key: Key) -> pb.Alarm | None:
         return self._on.get(key) or self._off.get(key)
 
     def _next_revision(self, key: Key) -> int:
-        """Return the time in milliseconds, which orders changes on both sides of a cut, or more if a clock is ahead."""
+        """Return at least the domain's time in milliseconds, which orders changes that a peer has not heard of."""
+        now_ms = wall_ms(self._clock) + self.clock_lead_ms()
         known = self._latest(key)
-        return max(wall_ms(self._clock), known.revision + 1 if known else 1)
+        return max(now_ms, known.revision + 1 if known else 1)
 
     def _raise(self, alarm: pb.Alarm) -> None:
         key = (alarm.name, alarm.origin)
@@ -160,16 +167,9 @@ def _copy(alarm: pb.Alarm) -> pb.Alarm:
     return copy
 
 
-def _revision(alarm: pb.Alarm) -> int:
-    """Return the revision of a change. Release 0.7.0 clears an alarm with its `revision` and `router` unchanged."""
-    if alarm.router and not alarm.on:
-        return max(alarm.revision, alarm.time.ToMilliseconds())
-    return alarm.revision
-
-
 def _rank(alarm: pb.Alarm) -> tuple[int, bool, str]:
     """Order changes alike at all routers."""
-    return _revision(alarm), not alarm.on, alarm.comment if alarm.on else ""
+    return alarm.revision, not alarm.on, alarm.comment if alarm.on else ""
 
 
 def _put(alarms: OrderedDict[Key, pb.Alarm], key: Key, alarm: pb.Alarm) -> None:

@@ -377,6 +377,7 @@ class NeighborTable:
         """The peer whose alarms are being applied."""
         self._last_heartbeat = switch.clock.monotonic()
         switch.alarms.watch(self._alarm_changed)
+        switch.alarms.clock_lead_ms = self._clock_lead_ms
 
     def __iter__(self) -> Iterator[Neighbor]:
         return iter(list(self._known.values()))
@@ -609,6 +610,11 @@ class NeighborTable:
                     neighbor.send_alarm(later)
         finally:
             self._alarm_source = None
+
+    def _clock_lead_ms(self) -> int:
+        """Return how far the domain's most advanced clock is ahead of this router's."""
+        leads = [neighbor.clock_lead_ms for neighbor in self._known.values()]
+        return max([0, *leads])
 
     def _is_over(self, alarm: pb.Alarm) -> bool:
         """Return whether this router knows that the cause of an alarm has ended, although it has just learned of it."""

@@ -383,7 +383,32 @@ def test_alarm_that_is_repeated_after_its_end_beyond_a_cut_stays():
     assert mesh.alarms == [[("water", "p@x")]] * 2
 
 
-def test_earlier_release_can_clear_an_alarm_that_was_repeated():
+def test_repeated_alarm_can_be_cleared_at_a_router_whose_clock_is_behind():
+    mesh = Mesh("xx", PAIR)
+    mesh.nodes[1].clock.offset -= 5.0
+    process = FakeProcess(mesh.nodes[0], "p")
+    for _ in range(2):
+        process.set_alarm("water", True)
+        mesh.wait(1.0)
+    mesh.nodes[1].switch.alarms.clear("water", "p@x")
+    mesh.settle()
+    assert mesh.alarms == [[], []]
+
+
+def test_alarm_can_be_raised_after_a_failover_to_a_router_whose_clock_is_behind():
+    mesh = Mesh("xx", PAIR)
+    mesh.nodes[1].clock.offset -= 5.0
+    process = FakeProcess(mesh.nodes[0], "p")
+    process.set_alarm("water", False)
+    mesh.wait(1.0)
+    process.attach(mesh.nodes[1])
+    process.set_alarm("water", True)
+    mesh.settle()
+    assert mesh.alarms == [[("water", "p@x")]] * 2
+
+
+@pytest.mark.parametrize("skew", [-5.0, 0.0])
+def test_earlier_release_can_clear_an_alarm_that_was_repeated(skew):
     mesh = Mesh("x")
     [node] = mesh.nodes
     process = FakeProcess(node, "p")
@@ -394,6 +419,6 @@ def test_earlier_release_can_clear_an_alarm_that_was_repeated():
     mesh.wait(1.0)
     process.set_alarm("water", True)
     mesh.wait(1.0)
-    cleared.time.FromMilliseconds(int(node.clock.wall() * 1000))
+    cleared.time.FromMilliseconds(int((node.clock.wall() + skew) * 1000))
     assert node.switch.alarms.merge(cleared) is None
     assert mesh.alarms == [[]]
