@@ -1,4 +1,4 @@
-"""Runs an aiohttp application. By default, aiohttp logs a traceback for every request that it cannot parse.
+"""Runs an aiohttp application. By default, aiohttp logs a traceback for a request that it cannot parse.
 
 See https://github.com/aio-libs/aiohttp/issues/3287.
 """
