@@ -13,6 +13,8 @@ from google.protobuf.descriptor_pb2 import FileDescriptorProto, FileDescriptorSe
 from google.protobuf.descriptor_pool import DescriptorPool
 from google.protobuf.message import DecodeError
 
+from forebay.util.spark_options import INLINE_PREFIX  # noqa: F401 (forebay-spark 0.5.0 imports it from here)
+
 MAX_DESCRIPTOR_SET_BYTES = 16 << 20
 MAX_TYPE_BYTES = 512 << 10
 """Limit of the files that one message needs, without their comments. A table's log holds them."""
