@@ -113,7 +113,7 @@ class BatchMerger:
             if not batch.due.is_set():
                 await self._ready.wait()
                 batch.due.set()
-                await asyncio.sleep(0)  # the callers that have waited can now fill the batch
+            await asyncio.sleep(0)  # lets the callers fill the batch, also if this task has started eagerly
             self._seal(batch)
             samples = list(chain.from_iterable(batch.calls.values()))
             try:

@@ -133,9 +133,12 @@ class Publisher:
             ClosedError: The publisher is closed.
         """
         check_payloads("samples", samples)
-        if self._merger and not self._error:
-            return await self._merger.send(samples)
-        return await self._send(samples)
+        if self._merger is None or self._error:
+            return await self._send(samples)
+        outcome = await self._merger.send(samples)
+        if self._error:
+            raise self._error
+        return outcome
 
     async def _send(self, samples: Sequence[bytes]) -> asyncio.Future[PublishResult]:
         async with self._order_lock:

@@ -122,6 +122,27 @@ async def test_call_that_is_cancelled_during_a_reconnect_publishes_nothing(sessi
     assert all(session.written)
 
 
+@pytest.mark.parametrize("merge", [False, True])
+async def test_call_that_waits_for_a_reconnect_raises_when_the_publisher_closes(session, merge):
+    await session.open(merge=merge)
+    session.publisher.lost()
+    sending = asyncio.create_task(session.publisher.send([b"a"]))
+    await settle()
+    await session.publisher.close()
+    with pytest.raises(ClosedError):
+        await sending
+
+
+@pytest.mark.slow  # CI runs the quick tier with Python 3.11, and skips nothing
+@pytest.mark.skipif(not hasattr(asyncio, "eager_task_factory"), reason="needs Python 3.12")
+async def test_calls_are_merged_when_tasks_start_eagerly(session):
+    await session.open(merge=True)
+    asyncio.get_running_loop().set_task_factory(asyncio.eager_task_factory)
+    await session.send("ab")
+    await settle()
+    assert session.written == [[b"a", b"b"]]
+
+
 async def test_invalid_batch_fails_only_its_own_call(session):
     await session.open(merge=True)
     await session.send("a")
