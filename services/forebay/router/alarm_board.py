@@ -71,8 +71,8 @@ class AlarmBoard:
         """Apply a peer's change. If a later one is known, return that instead, because the peer has missed it."""
         key = (alarm.name, alarm.origin)
         if alarm.router and not alarm.on:
-            # Release 0.7.0 clears an alarm with its `revision` and `router` unchanged, so the end needs a revision.
-            self.change(alarm)
+            # Release 0.7.0 clears an alarm with its `revision` and `router` unchanged. Those belong to the raise.
+            self._clear(key, 0)
             return None
         if not self.is_news(alarm):
             known = self._latest(key)

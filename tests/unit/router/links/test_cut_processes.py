@@ -1,6 +1,7 @@
 """What happens to processes during a cut is known on the other side afterwards."""
 
 from itertools import permutations
+from unittest.mock import Mock
 
 import pytest
 
@@ -422,3 +423,17 @@ def test_earlier_release_can_clear_an_alarm_that_was_repeated(skew):
     cleared.time.FromMilliseconds(int((node.clock.wall() + skew) * 1000))
     assert node.switch.alarms.merge(cleared) is None
     assert mesh.alarms == [[]]
+
+
+def test_alarm_that_an_earlier_release_clears_and_raises_again_stays():
+    mesh = Mesh("xx", PAIR)
+    FakeProcess(mesh.nodes[0], "p").set_alarm("water", True)
+    mesh.settle()
+    cleared = pb.Alarm()
+    cleared.CopyFrom(mesh.nodes[0].switch.alarms.raised()[0])
+    cleared.on = False
+    raised = pb.Alarm(name="water", origin="p@x", on=True)
+    for node in mesh.nodes:
+        node.neighbors.learn_alarms(Mock(name="fake replica of 0.7.0"), [cleared, raised])
+    mesh.settle()
+    assert mesh.alarms == [[("water", "p@x")]] * 2
