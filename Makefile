@@ -5,7 +5,9 @@ VENV  := .venv
 BIN   := $(VENV)/bin
 SCALE ?= 1
 # Parallel test processes: more than there are cores, since many tests wait for other programs.
-WORKERS ?= 4
+# The quick tests seldom wait, and each process takes many seconds to import them, so a small machine runs one fewer.
+ALL_WORKERS = $(or $(WORKERS),4)
+QUICK_WORKERS = $(or $(WORKERS),$(if $(filter 1 2,$(shell getconf _NPROCESSORS_ONLN)),3,4))
 # Seconds that a test may take.
 PYTEST_TIMEOUT ?= $(shell expr 300 '*' $(SCALE))
 export SCALE PYTEST_TIMEOUT
@@ -86,9 +88,10 @@ tour: venv-commands ## Build the images, and run docs/tour.md on the current clu
 tour-clean: venv-commands ## Remove what `make tour` created in that cluster
 	@$(TOUR) --clean $(ARGS)
 
-ALL_TESTS = $(BIN)/pytest --numprocesses $(WORKERS) $(if $(AREA),--area='$(AREA)') $(ARGS)
+SELECTION = $(if $(AREA),--area='$(AREA)') $(ARGS)
+ALL_TESTS = $(BIN)/pytest --numprocesses $(ALL_WORKERS) $(SELECTION)
 E2E_TESTS = FOREBAY_IMAGE=$(IMAGE) FOREBAY_SPARK_IMAGE=$(SPARK_IMAGE) $(BIN)/pytest --durations=15 tests/e2e $(ARGS)
-QUICK_TESTS = FEW_EXAMPLES=1 $(ALL_TESTS) -m 'not slow and not external'
+QUICK_TESTS = FEW_EXAMPLES=1 $(BIN)/pytest --numprocesses $(QUICK_WORKERS) $(SELECTION) -m 'not slow and not external'
 
 .PHONY: test
 test: venv ## Run the quick tests, which need no other program and no root; AREA=router runs all tests of one area instead
@@ -164,7 +167,7 @@ workloads-%: venv
 
 .PHONY: test-explore
 test-explore: venv ## Run the property tests with new random examples, ten times as many
-	EXPLORE=1 PYTEST_TIMEOUT=3000 $(BIN)/pytest --numprocesses $(WORKERS) -m 'hypothesis and not external' \
+	EXPLORE=1 PYTEST_TIMEOUT=3000 $(BIN)/pytest --numprocesses $(ALL_WORKERS) -m 'hypothesis and not external' \
 		-o faulthandler_timeout=0
 
 .PHONY: test-threads
