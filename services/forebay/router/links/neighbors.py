@@ -613,7 +613,7 @@ class NeighborTable:
 
     def _clock_lead_ms(self) -> int:
         """Return how far the domain's most advanced clock is ahead of this router's."""
-        leads = [neighbor.clock_lead_ms for neighbor in self._known.values()]
+        leads = [neighbor.clock_lead_ms for neighbor in self._known.values() if neighbor.inside]
         return max([0, *leads])
 
     def _is_over(self, alarm: pb.Alarm) -> bool:

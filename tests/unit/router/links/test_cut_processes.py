@@ -437,3 +437,13 @@ def test_alarm_that_an_earlier_release_clears_and_raises_again_stays():
         node.neighbors.learn_alarms(Mock(name="fake replica of 0.7.0"), [cleared, raised])
     mesh.settle()
     assert mesh.alarms == [[("water", "p@x")]] * 2
+
+
+def test_clock_of_another_domain_does_not_affect_alarms():
+    mesh = Mesh("xy", PAIR)
+    node = mesh.nodes[0]
+    [neighbor] = node.neighbors
+    neighbor.clock_lead_ms = 2**64 - 1
+    node.switch.alarms.raise_("water", "p@x", pb.SEVERITY_WARNING, "")
+    [alarm] = node.switch.alarms.raised()
+    assert alarm.revision == alarm.time.ToMilliseconds()
