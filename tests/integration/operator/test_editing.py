@@ -168,7 +168,13 @@ async def test_service_ignores_a_configuration_with_an_older_revision(deployed, 
         before = await client.status()
         answer = await client.apply(ConfigDocument(before.revision - 1))
         assert answer.ignored
-        assert await client.status() == before
+        after = await client.status()
+    # The rest of a status has measurements, such as the memory of Redis, that change at any time.
+    assert after.revision == before.revision
+    assert after.resources == before.resources
+    assert after.results_token == before.results_token
+    assert after.parts == before.parts
+    assert after.ready
 
 
 async def test_only_the_operator_may_apply_a_configuration(deployed):
