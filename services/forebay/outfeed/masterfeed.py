@@ -24,7 +24,7 @@ from forebay.outfeed.incoming.path_header import with_identity
 from forebay.outfeed.incoming.routing import Routing
 from forebay.outfeed.token import Token, make_tokens, message_key
 from forebay.runtime.byte_budget import ByteBudget
-from forebay.runtime.clock import Clock
+from forebay.runtime.clock import Clock, wall_ms
 from forebay.runtime.monitoring.throttled_log import DETAILED, ThrottledLog
 
 if TYPE_CHECKING:
@@ -372,7 +372,7 @@ class Masterfeed:
         return verdicts
 
     def _now(self) -> int:
-        return int(self._clock.wall() * 1000)
+        return wall_ms(self._clock)
 
 
 _ACCEPTED = IntakeResult(Verdict.ACCEPTED)

@@ -15,7 +15,7 @@ from forebay.outfeed.masterfeed import Masterfeed
 from forebay.outfeed.peering.flow import PeerContext
 from forebay.outfeed.peering.peer import Peer
 from forebay.outfeed.peering.peer_options import PeerOptions
-from forebay.runtime.clock import Clock
+from forebay.runtime.clock import Clock, wall_ms
 from forebay.runtime.errors import FieldViolation, NotFoundError, Resource
 from forebay.runtime.tasks import Supervisor
 from forebay.spill import Change, Spill, SpillError, StateEvent
@@ -46,7 +46,7 @@ class PeerManager:
             masterfeed.fan_out,
             storage.bodies,
             storage.outcomes,
-            lambda: int(clock.wall() * 1000),
+            lambda: wall_ms(clock),
             storage.store.damage,
         )
         self._peers: dict[str, Peer] = {}

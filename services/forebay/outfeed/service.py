@@ -40,7 +40,7 @@ from forebay.outfeed.servicer import OutfeedServicer
 from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import add_OutfeedServiceServicer_to_server
 from forebay.runtime.base_service import NOT_CONFIGURED, NamespacedName, Violations
-from forebay.runtime.clock import Clock
+from forebay.runtime.clock import Clock, wall_ms
 from forebay.runtime.config.changes import Plan
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult
@@ -238,7 +238,7 @@ class OutfeedService(SpillingService[Outfeed, Selection]):
             if self._applied and self._applied.spec.storage.when_full is DiskFullPolicy.DROP_OLDEST:
                 await components.peers.make_room()
             if polls % MAINTENANCE_POLLS == 0:
-                await components.storage.maintain(fan_out_head, int(self._clock.wall() * 1000))
+                await components.storage.maintain(fan_out_head, wall_ms(self._clock))
             if polls % SAMPLE_POLLS == 1:
                 for peer in components.peers:
                     components.storage.outcomes.sample(peer.options.name, backlog_sample(peer))

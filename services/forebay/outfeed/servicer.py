@@ -17,7 +17,7 @@ from forebay.outfeed.peering.peer import Peer
 from forebay.outfeed.peering.peer_status import peer_refusals, peer_status
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceServicer
-from forebay.runtime.clock import Clock
+from forebay.runtime.clock import Clock, wall_ms
 from forebay.runtime.errors import (
     FailedPreconditionError,
     FieldViolation,
@@ -107,7 +107,7 @@ class OutfeedServicer(OutfeedServiceServicer):
             send_heartbeats(context, pb.WatchPeersResponse)
         while True:
             response = pb.WatchPeersResponse(peers=self._statuses(names))
-            response.time.FromMilliseconds(int(self._clock.wall() * 1000))
+            response.time.FromMilliseconds(wall_ms(self._clock))
             yield response
             if await self._stops_within(interval):
                 raise UnavailableError("the service is shutting down: retry the watch", retry_after=RETRY_SECONDS)

@@ -12,8 +12,7 @@ from contextlib import contextmanager
 import structlog
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.router.wall_time import wall_ms
-from forebay.runtime.clock import Clock
+from forebay.runtime.clock import Clock, wall_ms
 from forebay.runtime.errors import NotFoundError, Resource
 
 MAX_ALARMS = 10_000

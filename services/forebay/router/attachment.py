@@ -29,7 +29,7 @@ from forebay.router.outlet import MAX_UNREAD_RECEIPTS
 from forebay.router.registry import ThreadRecord
 from forebay.router.role_filter import RoleFilter
 from forebay.router.switch import Switch
-from forebay.router.wall_time import wall_ms
+from forebay.runtime.clock import wall_ms
 
 T = TypeVar("T", pb.Receipt, pb.Signal)
 

@@ -32,3 +32,8 @@ class SystemClock:
 
     async def sleep(self, seconds: float) -> None:  # noqa: D102
         await asyncio.sleep(seconds)
+
+
+def wall_ms(clock: Clock) -> int:
+    """Return the Unix time in milliseconds."""
+    return int(clock.wall() * 1000)

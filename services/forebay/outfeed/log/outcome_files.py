@@ -10,7 +10,7 @@ from itertools import count
 
 from forebay.msgstore.disk import Disk, File, settle
 from forebay.outfeed.log.disk_files import read_file, truncate_file
-from forebay.runtime.clock import Clock
+from forebay.runtime.clock import Clock, wall_ms
 
 DIRECTORY = "outcomes"
 PART = ".part"
@@ -94,7 +94,7 @@ class OutcomeFiles:
         self._publish(name)
 
     def _create(self) -> File:
-        now = int(self._clock.wall() * 1000)
+        now = wall_ms(self._clock)
         stems = (f"{DIRECTORY}/{now + later:013d}" for later in count())
         stem = next(s for s in stems if not self._disk.exists(s + PART) and not self._disk.exists(s + COMPLETE))
         return self._disk.create(stem + PART)

@@ -19,7 +19,7 @@ import structlog
 from forebay.msgstore.disk import Disk
 from forebay.outfeed.log.outcome_files import OutcomeFiles, OutcomeLogSettings
 from forebay.outfeed.token import Token
-from forebay.runtime.clock import Clock
+from forebay.runtime.clock import Clock, wall_ms
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -112,7 +112,7 @@ class OutcomeLog:
         self._thread.join()
 
     def _now(self) -> int:
-        return int(self._clock.wall() * 1000)
+        return wall_ms(self._clock)
 
     def _run(self) -> None:
         self._try(self._files.recover)

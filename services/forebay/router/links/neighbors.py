@@ -32,7 +32,7 @@ from forebay.router.links.window import LinkProtocolError, ReceiveWindow, RetryS
 from forebay.router.registry import ThreadRecord
 from forebay.router.switch import Switch
 from forebay.router.unknown_recipient_buffer import RESTART_FACTOR
-from forebay.router.wall_time import wall_ms
+from forebay.runtime.clock import wall_ms
 from forebay.runtime.errors import AlreadyExistsError, FieldViolation, InvalidArgumentError, PermissionDeniedError
 
 if TYPE_CHECKING:
