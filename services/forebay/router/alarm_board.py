@@ -72,8 +72,6 @@ class AlarmBoard:
         if alarm.router and not alarm.on:
             # Release 0.7.0 clears an alarm with its `revision` and `router` unchanged. Those belong to the raise.
             self._clear(key, 0)
-            if self.is_news(alarm):
-                self._remember_end(key, alarm.revision)
             return None
         if not self.is_news(alarm):
             known = self._latest(key)
@@ -133,12 +131,9 @@ class AlarmBoard:
         """Clear an alarm whose origin is out of reach. A peer at which it is still active can raise it again."""
         self._clear((name, origin), 0)
 
-    def _remember_end(self, key: Key, revision: int) -> None:
+    def _clear(self, key: Key, revision: int) -> None:
         if revision:
             _put(self._off, key, pb.Alarm(name=key[0], origin=key[1], revision=revision))
-
-    def _clear(self, key: Key, revision: int) -> None:
-        self._remember_end(key, revision)
         if alarm := self._on.pop(key, None):
             alarm.on = False
             alarm.revision = revision

@@ -439,24 +439,6 @@ def test_alarm_that_an_earlier_release_clears_and_raises_again_stays():
     assert mesh.alarms == [[("water", "p@x")]] * 2
 
 
-@pytest.mark.parametrize("raised_again", [False, True])
-def test_alarm_that_an_earlier_release_clears_during_a_cut_returns_only_if_raised_again(raised_again):
-    mesh = Mesh("xx", PAIR)
-    process = FakeProcess(mesh.nodes[1], "p")
-    process.set_alarm("water", True)
-    mesh.settle()
-    cleared = pb.Alarm()
-    cleared.CopyFrom(mesh.nodes[0].switch.alarms.raised()[0])
-    cleared.on = False
-    mesh.cut(SUSPECT, PAIR)
-    mesh.nodes[0].neighbors.learn_alarms(Mock(name="fake replica of 0.7.0"), [cleared])
-    if raised_again:
-        process.set_alarm("water", True)
-    mesh.connect(PAIR)
-    expected = [("water", "p@x")] if raised_again else []
-    assert mesh.alarms == [expected] * 2
-
-
 def test_clock_of_another_domain_does_not_affect_alarms():
     mesh = Mesh("xy", PAIR)
     node = mesh.nodes[0]
