@@ -9,19 +9,19 @@ import pytest
 
 from support.common.environment import CI
 from support.suite.continuation import already_ran
-from support.suite.selection import is_extended
+from support.suite.selection import is_extended, is_long
 
 MAX_LISTED = 50
 
 
 class FullCollection:
-    """Lists the tests before any is deselected, except the extended ones."""
+    """Lists the tests before any is deselected, except the long and the extended ones."""
 
     def __init__(self) -> None:
         self.names: set[str] = set()
 
     def pytest_itemcollected(self, item: pytest.Item) -> None:
-        if not is_extended(item):
+        if not is_long(item) and not is_extended(item):
             self.names.add(item.nodeid)
 
     def pytest_collection_finish(self, session: pytest.Session) -> None:

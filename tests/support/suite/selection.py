@@ -12,25 +12,31 @@ from support.common.environment import TESTS
 
 QUICK_TIER = "not slow and not external"
 """The marker expression of `make test`."""
+LONG = "long"
+"""CI runs a test with this marker only in its part `long`. The marker takes a reason, and implies `slow`."""
 EXTENDED = "extended"
 """A test with this marker runs only if the marker expression names it."""
 INTEGRATION = "tests/integration/"
 """A test below this path gets the marker `slow`, unless it has the marker `quick`."""
 EXTERNAL_FIXTURES = {"apiserver", "inn_sender", "make_inn", "need_helm", "s3_server", "small_disk", "tiny_disk"}
 """A test that uses one of these gets the marker `external`."""
-SLOW_MODULE = re.compile(r"^pytestmark = (\[.*)?pytest\.mark\.(slow|external|inn)(,.*\]|\])?$", re.MULTILINE)
+SLOW_MODULE = re.compile(r"^pytestmark = (\[.*)?pytest\.mark\.(slow|external|inn|long\(.*\))(,.*\]|\])?$", re.MULTILINE)
 AREA_PARTS = {
     "store": ("msgstore", "storequeue", "broker", "amqp", "mqtt"),
     "outfeed": ("feed_log", "peerfeed", "innfeed"),
     "conduit": ("conduitnode",),
     "operator": ("chart", "crds"),
-    "spark": ("archive",),
+    "spark": ("archive", "compaction"),
 }
 """Further words that assign a test to an area."""
 
 
 def is_quick_tier(config: pytest.Config) -> bool:
     return config.option.markexpr == QUICK_TIER
+
+
+def is_long(item: pytest.Item) -> bool:
+    return item.get_closest_marker(LONG) is not None
 
 
 def is_extended(item: pytest.Item) -> bool:
@@ -82,12 +88,18 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     return None if may_have_quick_tests(name, collection_path.read_text()) else True
 
 
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    for marker in item.iter_markers(LONG):
+        if not any([*marker.args, marker.kwargs.get("reason")]):
+            pytest.fail('the marker has no reason: write e.g. `pytest.mark.long("a further seed")`', pytrace=False)
+
+
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     for item in items:
         if EXTERNAL_FIXTURES.intersection(item.fixturenames) or item.get_closest_marker("inn"):
             item.add_marker(pytest.mark.external)
-        if item.nodeid.startswith(INTEGRATION) and not item.get_closest_marker("quick"):
+        if is_long(item) or (item.nodeid.startswith(INTEGRATION) and not item.get_closest_marker("quick")):
             item.add_marker(pytest.mark.slow)
     if area := config.option.area:
         deselect(config, items, lambda item: not mentions(item.nodeid, area))

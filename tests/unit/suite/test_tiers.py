@@ -4,7 +4,7 @@ import re
 
 from support.common.environment import TESTS
 
-TIER = re.compile(r"pytest\.mark\.(quick|slow|external|inn)\b")
+TIER = re.compile(r"pytest\.mark\.(quick|slow|long|external|inn)\b")
 
 
 def test_every_integration_file_states_its_tier():
