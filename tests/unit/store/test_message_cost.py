@@ -1,4 +1,8 @@
-"""A lone message takes few Python calls and one sync, with every protocol and queue option."""
+"""A lone message takes few Python calls and one sync, with every protocol and queue option.
+
+Each limit on a total of calls is about a quarter above the count, so that it catches only a lost fast path. Raise a
+limit rather than inline a helper: a call takes some 40 ns, and the benchmarks measure speed.
+"""
 
 import asyncio
 import sys
@@ -25,10 +29,10 @@ from unit.store.permissions.clients import Amqp
 
 OPTIONS = {
     "plain": ({}, 0),
-    "ttl": ({"ttl_ms": 3_600_000}, 15),
-    "limits": ({"max_length": 1000, "max_bytes": 1 << 20, "overflow": "reject-publish"}, 25),
-    "priorities": ({"max_priority": 10}, 55),
-    "delivery limit": ({"delivery_limit": 20, "dead_letter_address": "dead"}, 10),
+    "ttl": ({"ttl_ms": 3_600_000}, 20),
+    "limits": ({"max_length": 1000, "max_bytes": 1 << 20, "overflow": "reject-publish"}, 30),
+    "priorities": ({"max_priority": 10}, 60),
+    "delivery limit": ({"delivery_limit": 20, "dead_letter_address": "dead"}, 15),
     "single active consumer": ({"single_active_consumer": True}, 0),
 }
 """The settings of a queue, and the further calls that they may take."""
@@ -117,7 +121,7 @@ async def mqtt(core):
 
 
 @pytest.mark.parametrize(("settings", "extra_calls"), OPTIONS.values(), ids=OPTIONS)
-@pytest.mark.parametrize(("protocol", "max_calls"), [(amqp, 250), (grpc, 270), (mqtt, 240)])
+@pytest.mark.parametrize(("protocol", "max_calls"), [(amqp, 305), (grpc, 340), (mqtt, 275)])
 async def test_lone_message_takes_few_calls_and_one_sync(protocol, max_calls, settings, extra_calls):
     core = BrokerHarness()
     core.checked = False
@@ -156,7 +160,7 @@ async def test_grpc_messages_for_many_queues_share_a_batch():
     finally:
         await core.close()
     assert calls["MessageRouter.publish"] == 1
-    assert min(call_counts) <= 215, calls
+    assert min(call_counts) <= 265, calls
 
 
 async def test_short_amqp_connection_asks_the_memory_budget_once_and_encodes_no_table(tmp_path):

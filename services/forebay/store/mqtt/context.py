@@ -6,7 +6,7 @@ from typing import Literal
 
 from forebay.api.v1alpha1 import BacklogOverflow, MqttSettings
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.clock import Clock
+from forebay.runtime.clock import Clock, wall_ms
 from forebay.store.broker.mqtt_log import with_log
 from forebay.store.broker.table import Table
 from forebay.store.budgets.memory_budget import MemoryBudget
@@ -68,7 +68,7 @@ class Context:
     @property
     def now_ms(self) -> int:
         """The current time in Unix milliseconds."""
-        return int(self.clock.wall() * 1000)
+        return wall_ms(self.clock)
 
     @property
     def grace_seconds(self) -> float:

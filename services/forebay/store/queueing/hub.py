@@ -23,7 +23,7 @@ from forebay.msgstore import MessageStoreError
 from forebay.msgstore.damage_log import message_place
 from forebay.msgstore.queue_index.records import EMBED_BELOW
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.clock import Clock
+from forebay.runtime.clock import Clock, wall_ms
 from forebay.runtime.errors import (
     FailedPreconditionError,
     FieldViolation,
@@ -259,7 +259,7 @@ class QueueHub:
 
     @property
     def _now_ms(self) -> int:
-        return int(self._clock.wall() * 1000)
+        return wall_ms(self._clock)
 
     async def resend(self, queue: QueueProcess, source: str, count: int) -> pb.ResendResponse:
         """Resend leading letters that were set aside: those of the queue `source` or, if that is empty, all."""

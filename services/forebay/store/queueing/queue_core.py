@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 
-from forebay.runtime.clock import Clock
+from forebay.runtime.clock import Clock, wall_ms
 from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.backing.protocol import BackingQueue
 from forebay.store.backing.registry import BUILT_IN
@@ -74,7 +74,7 @@ class QueueCore:
     @property
     def now_ms(self) -> int:
         """The current time in Unix milliseconds."""
-        return int(self.clock.wall() * 1000)
+        return wall_ms(self.clock)
 
     @property
     def messages(self) -> int:

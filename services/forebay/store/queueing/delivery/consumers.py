@@ -347,7 +347,7 @@ class ConsumerSet:
         """Mark a consumer as waiting for its next batch."""
         if consumer in self._all and consumer not in self._waiting and not consumer.batch:
             self._sending[consumer.priority].pop(consumer, None)
-            self._waiting[consumer] = next(self._order) + (LOAD_WEIGHT * consumer.load if self.former_shares else 0)
+            self._waiting[consumer] = self._next_place(consumer)
         self.refresh(consumer)
 
     def share_keys(self, shares_keys: bool) -> None:
@@ -379,10 +379,13 @@ class ConsumerSet:
         first = next(iter(self._all), None)
         return not (self._single or len(self._priorities) > 1 or (first and first.exclusive))
 
+    def _next_place(self, consumer: Consumer) -> int:
+        return next(self._order) + (LOAD_WEIGHT * consumer.load if self.former_shares else 0)
+
     def _line_up_again(self, consumer: Consumer) -> None:
         """Give a waiting consumer the place that matches its load."""
         self.served(consumer)
-        self._waiting[consumer] = next(self._order) + (LOAD_WEIGHT * consumer.load if self.former_shares else 0)
+        self._waiting[consumer] = self._next_place(consumer)
         self._drop_outdated()
 
     def refresh(self, consumer: Consumer) -> None:
@@ -423,7 +426,7 @@ class ConsumerSet:
 
     def rotate(self, consumer: Consumer) -> None:
         """Let the consumer that `next` has returned wait again, behind the others."""
-        self._waiting[consumer] = order = next(self._order) + (LOAD_WEIGHT * consumer.load if self.former_shares else 0)
+        self._waiting[consumer] = order = self._next_place(consumer)
         if consumer.capacity:
             self._able[consumer] = order
             heapq.heapreplace(self._heap, (-consumer.priority, order, consumer))

@@ -20,7 +20,7 @@ from bisect import bisect_left, bisect_right, insort
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice, takewhile
 
-from forebay.runtime.clock import Clock
+from forebay.runtime.clock import Clock, wall_ms
 from forebay.store.backing.protocol import BackingQueue
 from forebay.store.backing.proxy import QueueProxy
 from forebay.store.backing.queue_reader import LOAD_BYTES, LOAD_MESSAGES, split_by_size
@@ -350,7 +350,7 @@ class KeyOrderedQueue(QueueProxy):
 
     @property
     def _now_ms(self) -> int:
-        return int(self._clock.wall() * 1000)
+        return wall_ms(self._clock)
 
     @property
     def cold(self) -> bool:

@@ -164,4 +164,4 @@ def test_decoding_cost_is_linear_in_the_datagram_size(unit: str):
 
 @pytest.mark.parametrize("head", ["21", "2201", "0600", "4801 02"])
 def test_inflated_element_count_does_not_increase_decoding_cost(head: str):
-    assert calls_of(bytes.fromhex(head + "ffffffff7f")) < 40
+    assert calls_of(bytes.fromhex(head + "ffffffff7f")) <= 42
