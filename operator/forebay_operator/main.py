@@ -18,6 +18,7 @@ from forebay.runtime.network.dual_stack import EVERYWHERE
 from forebay.runtime.python_gc import tune_garbage_collector
 from forebay.util.command_line import CONTEXT_SETTINGS, VersionOption, hide_python_types, import_structlog_without_rich
 from forebay.util.extras import install_hint
+from forebay.util.field_descriptions import omit_descriptions
 from forebay_operator.errors import OperatorError, SettingsFileError
 
 HELP = """Run the Kubernetes operator, which turns Forebay's custom resources into running services.
@@ -49,6 +50,7 @@ def run(
 ) -> None:
     """Run the operator until SIGTERM or Ctrl-C."""
     tune_garbage_collector()
+    omit_descriptions()
     sys.setswitchinterval(SWITCH_SECONDS)
     import_structlog_without_rich()
     try:

@@ -7,6 +7,7 @@ from pydantic.alias_generators import to_camel
 from pydantic_core import PydanticCustomError
 
 from forebay.api.rules import Rule, Transition, error_context, find_problems
+from forebay.util.field_descriptions import wants_descriptions
 
 T = TypeVar("T")
 MAX_LIST_LENGTH = 1000
@@ -28,7 +29,7 @@ class Model(BaseModel):
         alias_generator=to_camel,
         validate_by_name=True,
         validate_by_alias=True,
-        use_attribute_docstrings=True,
+        use_attribute_docstrings=wants_descriptions(),
         hide_input_in_errors=True,
         defer_build=True,  # A service uses few of the models, and the others would take several megabytes.
     )

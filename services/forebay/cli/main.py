@@ -24,6 +24,7 @@ from forebay.cli.top.command import top
 from forebay.cli.version import version
 from forebay.runtime.python_gc import tune_garbage_collector
 from forebay.util.command_line import CONTEXT_SETTINGS, VersionOption, hide_python_types, import_structlog_without_rich
+from forebay.util.field_descriptions import omit_descriptions
 
 HELP = """A message distribution system for Kubernetes with five gRPC services, configured by CRDs.
 
@@ -61,7 +62,10 @@ class Application(typer.Typer):
         try:
             tune_garbage_collector()
             words = args[0] if args else kwargs.get("args")
-            return typer.Typer.__call__(_narrowed(self, sys.argv[1:] if words is None else words), *args, **kwargs)
+            if words is None:
+                words = sys.argv[1:]
+                omit_descriptions()  # A program that passes arguments may use the models afterward.
+            return typer.Typer.__call__(_narrowed(self, words), *args, **kwargs)
         except KeyboardInterrupt:
             sys.exit(INTERRUPTED)
         except Exception as error:  # noqa: BLE001 the top-level handler

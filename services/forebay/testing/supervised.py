@@ -3,7 +3,6 @@
 import os
 import threading
 
-from forebay.api.model import Model
 from forebay.cli.main import app
 
 
@@ -14,6 +13,4 @@ def _exit_at_end_of_input() -> None:
 
 if __name__ == "__main__":
     threading.Thread(target=_exit_at_end_of_input, daemon=True).start()
-    # For a faster start. Only the generator of the CRDs needs descriptions.
-    Model.model_config["use_attribute_docstrings"] = False
     app()
