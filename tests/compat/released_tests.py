@@ -2,7 +2,7 @@
 
 import re
 
-COMMITS = {"0.4.0": "913130e8", "0.5.0": "fe767f64", "0.6.0": "7d82d7c8", "0.7.0": "22df7d3c"}
+COMMITS = {"0.4.0": "913130e8", "0.5.0": "fe767f64", "0.6.0": "7d82d7c8", "0.7.0": "22df7d3c", "0.8.0": "69ca4d82"}
 
 PUBLIC = {
     "clients": [
@@ -41,8 +41,9 @@ QUICK = {
     "0.5.0": ["client/test_outcomes.py", "client/test_requests.py", *_QUICK],
     "0.6.0": ["client/test_outcomes.py", "client/test_secret.py"],
     "0.7.0": ["client/test_call_limits.py"],
+    "0.8.0": ["client/test_key_order.py", "client/test_outcomes.py", "client/test_sync_worker.py", *_QUICK],
 }
-"""The part of `PUBLIC` that CI runs. From 0.6.0 on, it omits the files that have the same tests as before."""
+"""The part of `PUBLIC` that CI runs. The last release needs `_QUICK`, since the others run only in the part `long`."""
 
 CORRECTED = {
     "0.4.0": {
@@ -74,6 +75,7 @@ CORRECTED = {
             "client/test_interrupted_jobs.py::test_job_outlasts_a_failover",
         ],
     },
+    "0.8.0": {},
 }
 """Wrong results of each release, with the tests that expect them."""
 
@@ -101,6 +103,11 @@ INTERNAL = {
         ],
     },
     "0.7.0": {
+        "It reads an older client from the git history, which the extracted release lacks.": [
+            "client/test_reverse_proxies.py::test_client_of_0_5_0_ignores_heartbeats_and_is_kept_open_by_them",
+        ],
+    },
+    "0.8.0": {
         "It reads an older client from the git history, which the extracted release lacks.": [
             "client/test_reverse_proxies.py::test_client_of_0_5_0_ignores_heartbeats_and_is_kept_open_by_them",
         ],

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from compat.fixtures import releases_since
 from e2e.archives import RUN_SECONDS, evict_run, reader_pod, table_rows, until_archiving
 from e2e.cluster import Body, Cluster, until
 from e2e.conftest import TEST_TIMEOUT_SECONDS
@@ -30,7 +31,7 @@ from e2e.store_client import StoreClient, client_in
 from forebay.pb.store.v1.store_pb2 import DeleteQueueRequest
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from support.kube.apiserver import install_crds
-from support.kube.helm_chart import FIFTH_RELEASE, FOURTH_RELEASE, LAST_RELEASE, SIXTH_RELEASE, chart_of
+from support.kube.helm_chart import FOURTH_RELEASE, LAST_RELEASE, chart_of
 from support.kube.operator_namespace import resource
 from support.store.calls import queues
 
@@ -40,7 +41,7 @@ SERVICE = f"{NAME}-store.{BROKER}.svc"
 TABLE = "/lake/audit"
 ADDRESSES = ["orders", "jobs", "readings"]
 """Those to which the gRPC, AMQP and MQTT clients publish."""
-OLDER_RELEASES = FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE
+OLDER_RELEASES = releases_since(FOURTH_RELEASE)[:-1]
 """`make test-upgrades` also builds the Spark images of these."""
 RECENT = 5
 """The number of copies of jobs that a policy leaves in the queue `recent`. It moves the others to `older`."""
