@@ -13,6 +13,8 @@ from e2e.release import Release
 from support.common.eventually import eventually
 from support.kube.operator_namespace import announcer_manifest, forwarder
 
+pytestmark = pytest.mark.long("further cases of a service that the tour calls")
+
 NAMESPACE = "forebay-e2e-announcer"
 NAMESPACES = [NAMESPACE]
 CLIENT = Path(__file__).parents[1] / "support" / "announcer" / "announce_client.py"

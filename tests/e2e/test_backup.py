@@ -17,6 +17,8 @@ from support.kube.operator_namespace import outfeed_with_spill, resource
 from support.outfeed.corpus import synthetic
 from support.store.calls import numbered, publish, take
 
+pytestmark = pytest.mark.long("repeats on a cluster what integration tests cover")
+
 SOURCE = "forebay-e2e-backup"
 RESTORED = "forebay-e2e-restored"
 NAMESPACES = [SOURCE, RESTORED]

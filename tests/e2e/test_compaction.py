@@ -13,6 +13,8 @@ from e2e.release import Release
 from support.kube.operator_namespace import outfeed_with_spill, peerfeed, resource
 from support.spark.spark_operator import SparkOperator
 
+pytestmark = pytest.mark.long("further jobs beside that of the tour")
+
 NAMESPACE = "forebay-e2e-compaction"
 NAMESPACES = [NAMESPACE]
 ARTICLES = 400

@@ -15,6 +15,8 @@ from e2e.router_pods import PodProgram, running
 from support.conduit.calls import TIMEOUT, AttachedClient, attached
 from support.kube.operator_namespace import conduitnode_manifest
 
+pytestmark = pytest.mark.long("further cases of a service that the tour calls")
+
 NAMESPACE = "forebay-e2e-conduit"
 FAR_NAMESPACE = "forebay-e2e-conduit-far"
 NAMESPACES = [NAMESPACE, FAR_NAMESPACE]

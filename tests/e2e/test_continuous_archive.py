@@ -17,6 +17,8 @@ from support.peers import seaweedfs
 from support.spark.spark_operator import SparkOperator
 from support.store.calls import numbered, publish, queues
 
+pytestmark = pytest.mark.long("a further job beside that of the tour")
+
 NAMESPACE = "forebay-e2e-archive"
 NAMESPACES = [NAMESPACE]
 NAME = "archive-orders"

@@ -14,6 +14,8 @@ from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
 from support.kube.operator_namespace import router_manifest, routerlink, secret
 
+pytestmark = pytest.mark.long("further cases of a service that the tour calls")
+
 NAMESPACE = "forebay-e2e-router"
 FAR_NAMESPACE = "forebay-e2e-router-far"
 NAMESPACES = [NAMESPACE, FAR_NAMESPACE]

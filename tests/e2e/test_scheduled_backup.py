@@ -19,6 +19,8 @@ from support.kube.operator_namespace import resource
 from support.peers import seaweedfs
 from support.store.calls import publish, take
 
+pytestmark = pytest.mark.long("repeats on a cluster what integration tests cover")
+
 NAMESPACE = "forebay-e2e-recovery"
 NAMESPACES = [NAMESPACE]
 READY_SECONDS = 400

@@ -135,6 +135,7 @@ async def test_client_without_tls_cannot_connect(mirrored: ClusterNamespace, pri
                 await queues(channel)
 
 
+@pytest.mark.long("a further rollout beside that of the upgrade")
 async def test_a_rolling_restart_under_load_keeps_two_copies_and_ends_with_the_primary(
     mirrored: ClusterNamespace, primary: str
 ):
@@ -158,6 +159,7 @@ def test_failover_guide_loses_and_repeats_no_message(mirrored: ClusterNamespace,
     until(lambda: mirrored.pod_ready(primary))
 
 
+@pytest.mark.long("a further failover")
 async def test_grpc_client_and_celery_lose_nothing_confirmed_when_the_primary_is_killed(mirrored: ClusterNamespace):
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "celery"}, "stringData": {"password": "stalk"}}
     user = resource(
@@ -187,6 +189,7 @@ async def test_grpc_client_and_celery_lose_nothing_confirmed_when_the_primary_is
     assert set(celery.numbers("confirmed")) <= set(celery.numbers("settled")), celery.log[-20:]
 
 
+@pytest.mark.long("a further failover")
 async def test_partitioned_primary_loses_no_messages_and_blocks_evictions(mirrored: ClusterNamespace, primary: str):
     """Its client is in the same pod. Its health port stays reachable, so that only /readyz can make it unready."""
     others = [pod for pod in PODS if pod != primary]
@@ -203,6 +206,7 @@ async def test_partitioned_primary_loses_no_messages_and_blocks_evictions(mirror
     await check_nothing_lost(mirrored, client)
 
 
+@pytest.mark.long("a further failover")
 async def test_messages_survive_loss_of_the_lease_and_the_first_pods_volume(mirrored: ClusterNamespace, primary: str):
     await put(mirrored, primary)
     # No pod may run meanwhile: a primary would create the Lease again.
@@ -219,6 +223,7 @@ async def test_messages_survive_loss_of_the_lease_and_the_first_pods_volume(mirr
     assert await drained(mirrored) == numbered(MESSAGE_COUNT)
 
 
+@pytest.mark.long("repeats on a cluster what integration tests cover")
 async def test_mirrors_are_added_and_removed_and_a_deleted_store_starts_again(mirrored: ClusterNamespace):
     """One test, since each step starts from the pods of the previous one."""
     mirrored.apply(*manifests("grown", "jobs"))

@@ -15,6 +15,8 @@ from support.common.certificate_authority import mount
 from support.common.environment import CHECKOUT
 from support.kube.operator_namespace import resource
 
+pytestmark = pytest.mark.long("repeats on a cluster what integration tests cover")
+
 OWNER = "forebay-e2e-owner"
 TEAM = "forebay-e2e-team"
 NAMESPACES = [OWNER, TEAM]

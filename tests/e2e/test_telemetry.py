@@ -28,6 +28,8 @@ from support.kube.access import KubectlError
 from support.kube.operator_namespace import resource
 from support.store.calls import queues
 
+pytestmark = pytest.mark.long("repeats on a cluster what integration tests cover")
+
 NAMESPACE = "forebay-e2e-telemetry"
 NAMESPACES = [NAMESPACE]
 GATEWAY = "gateway-conduitnode-0"

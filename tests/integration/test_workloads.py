@@ -9,6 +9,7 @@ import pytest
 from support.common.environment import CHECKOUT
 from support.common.prerequisites import missing
 from support.common.processes import die_with_parent
+from support.suite.cases import long_except
 from support.workload.system import bulk, plan
 from support.workload.system.archive import ArchiveWithoutJvm
 from support.workload.system.ordering import OrderingKeys
@@ -16,6 +17,8 @@ from support.workload.system.resends import Resends
 
 SYSTEM_SEEDS = (1, 7, 12, 15, 28)
 """Together they have every feature and action that needs no JVM. The rollout includes a handover."""
+FAILED_SEEDS = (15, 95)
+"""Seeds that have failed before, which every run of CI repeats."""
 
 
 def run_workload(module, *arguments):
@@ -35,7 +38,7 @@ def test_a_service_with_default_settings_works_through_bursts_and_faults(service
 
 
 @pytest.mark.timeout(1200)
-@pytest.mark.parametrize("seed", SYSTEM_SEEDS)
+@pytest.mark.parametrize("seed", long_except(FAILED_SEEDS, sorted({*SYSTEM_SEEDS, *FAILED_SEEDS}), "a further seed"))
 def test_an_installation_accounts_for_every_message_while_it_is_administered(seed):
     run_workload("support.workload.system", seed, 1)
 

@@ -79,6 +79,7 @@ def test_worker_example_passes_its_tests_and_the_newest_grpcio_starves_no_call(i
     assert installed.packages()["grpcio"].startswith(f"{SUPPORTED_RELEASES[-1]}.")
 
 
+@pytest.mark.long("further versions of the dependencies")
 async def test_all_five_services_work_with_the_minimum_dependencies(tmp_path, wheel):
     shell = Shell(tmp_path)
     shell('uv venv --python "$PYTHON" venv')

@@ -75,12 +75,14 @@ def test_client_package_works_with_its_minimum_and_newest_dependencies(shell, cl
     shell(f"{PYTEST} -p support.store.temporary {tests}")
 
 
+@pytest.mark.long("a further installation")
 def test_reinstalling_repairs_an_environment_that_had_both_distributions(shell, wheel, client_wheel):
     shell(f"uv pip install --no-deps {wheel} && uv pip install {client_wheel} && uv pip uninstall forebay")
     shell(f"uv pip install --reinstall-package forebay-client {client_wheel}")
     shell("python -c 'from forebay.client import Store, run_worker'")
 
 
+@pytest.mark.long("a further installation")
 def test_command_names_an_older_client_package_only_if_that_has_replaced_its_files(installed, wheel, tmp_path):
     older = extract(SIXTH_RELEASE, tmp_path / "older", "services") / "services"
     reinstall = f"uv pip install --no-deps --reinstall {wheel}"

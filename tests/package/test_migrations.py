@@ -13,7 +13,7 @@ from support.peers import managed_rabbitmq, mosquitto_state
 from support.peers.mosquitto import password_line
 from support.peers.rabbitmq import CONDA_FORGE
 
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = [pytest.mark.long("repeats with an installation what integration tests cover"), pytest.mark.timeout(1800)]
 
 
 @pytest.fixture

@@ -26,6 +26,7 @@ def test_the_executors_distribution_has_the_same_version_and_license():
     assert (CHECKOUT / "spark" / "LICENSE").read_text() == (CHECKOUT / "LICENSE").read_text()
 
 
+@pytest.mark.long("a further version of Spark")
 def test_an_existing_pyspark_is_kept_and_works_with_light_executors(installed, tmp_path, wheel, client_wheel):
     shell = installed
     # Alone, because uv may download and build it again to learn its dependencies.

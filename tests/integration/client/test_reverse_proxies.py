@@ -202,6 +202,7 @@ class StoreWithShortHeartbeats(StoreServer):
         return partial(with_short_heartbeats, super().factory())
 
 
+@pytest.mark.long("an idle period in real time")
 async def test_heartbeats_pass_through_a_mirror(tmp_path, monkeypatch):
     monkeypatch.setattr(heartbeats, "HEARTBEAT_SECONDS", SHORT_HEARTBEAT_SECONDS)
     pods = StorePods(tmp_path, server=StoreWithShortHeartbeats)
@@ -247,6 +248,7 @@ asyncio.run(main(*sys.argv[1:]))
 """
 
 
+@pytest.mark.long("a release before the last")
 async def test_client_of_0_5_0_ignores_heartbeats_and_is_kept_open_by_them(services, tmp_path):
     proxy = await services.proxy("haproxy", await services.store(), timeouts=TIMEOUT)
     command = sys.executable, "-c", RELEASED_PROGRAM, *proxy, (await services.conduit()).address
@@ -370,6 +372,7 @@ async def test_long_job_finishes_although_short_ones_exhaust_the_size_limit_of_a
     assert await consumer.flush()
 
 
+@pytest.mark.long("an idle period in real time")
 async def test_job_that_a_proxy_always_interrupts_ends_at_the_retry_timeout(services):
     server = await services.store(short_heartbeats=False)
     direct = await services.enter(server.client())

@@ -15,6 +15,7 @@ from support.common.manual import DOCS, assert_shown_output, blocks, shell_scrip
 from support.common.prerequisites import missing
 from support.common.tour import VARYING, assert_memory_was_freed
 from support.spark.jvm import JAVA_OPTIONS
+from support.suite.cases import long_except
 
 PAGES = sorted(
     os.path.relpath(path.with_suffix(""), DOCS)
@@ -46,7 +47,7 @@ def test_manifests_of_the_production_checklist_are_valid(tmp_path):
 
 
 @pytest.mark.external
-@pytest.mark.parametrize("page", PAGES)
+@pytest.mark.parametrize("page", long_except(["getting-started", "store/workers"], PAGES, "a further tutorial"))
 def test_tutorial_commands_of_each_docs_page_succeed(page, tmp_path):
     assert RESULTS.get(page, "") in run_isolated(shell_script(page, "Tutorial"), tmp_path)
 

@@ -139,6 +139,7 @@ async def test_swarms_survive_pod_replacement(tracking):
     assert await asyncio.to_thread(scrape, await announce_url(tracking, "http"), HASH) == known
 
 
+@pytest.mark.long("three rollouts in real time")
 async def test_disabling_a_protocol_removes_its_service_port(tracking):
     await tracking.edit("Announcer", "upstream", listeners={"udp": {"enabled": False}})
 
@@ -158,6 +159,7 @@ async def test_disabling_a_protocol_removes_its_service_port(tracking):
     await tracking.until_ready()
 
 
+@pytest.mark.long("the deletion of a further kind of service")
 async def test_deleting_an_announcer_removes_its_objects_and_purges_its_spill_data(tracking):
     await tracking.edit("Spill", "main", detachedRetention="0s")
     body = await tracking.client.get("Announcer", tracking.namespace, "swarm")

@@ -14,7 +14,7 @@ from support.kube.apiserver import ApiServer
 from support.kube.client import MERGE, TOO_MANY_REQUESTS, Body, KubeClient, path
 from support.kube.operator_namespace import OperatorNamespace, outfeed_with_spill, peerfeed
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long("outages in real time")
 
 HANDLED_SECONDS = 90
 """The target time to handle an edit after an outage; the deadline is twice that."""

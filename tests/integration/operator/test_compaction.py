@@ -252,6 +252,7 @@ async def test_deleting_a_compaction_deletes_its_runs(deployed: OperatorNamespac
     await eventually(gone, within=DELETE_TIMEOUT_SECONDS, every=0.2)
 
 
+@pytest.mark.long("a further deletion that waits for the garbage collector")
 @pytest.mark.usefixtures("spark")
 async def test_runs_of_a_deleted_compaction_are_removed_without_the_operator(deployed: OperatorNamespace):
     await deployed.apply(resource("Compaction", "nightly", **ONCE))
@@ -268,6 +269,7 @@ async def test_runs_of_a_deleted_compaction_are_removed_without_the_operator(dep
     await eventually(gone, within=DELETE_TIMEOUT_SECONDS, every=0.2)
 
 
+@pytest.mark.long("waits for the periodic resync")
 @pytest.mark.usefixtures("no_spark")
 async def test_spark_crd_installed_later_is_detected_and_watched(apiserver: ApiServer, deployed: OperatorNamespace):
     await deployed.apply(resource("Compaction", "nightly", **ONCE))
@@ -282,6 +284,7 @@ async def test_spark_crd_installed_later_is_detected_and_watched(apiserver: ApiS
     await until(deployed, "Ready", "True", "RunsOnce")
 
 
+@pytest.mark.long("waits for the back-off of a Job")
 async def test_failing_job_is_retried_and_then_reported_as_degraded(make_cluster: MakeCluster):
     cluster = await make_cluster()
     await apply_target(cluster)

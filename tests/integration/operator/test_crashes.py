@@ -13,6 +13,7 @@ pytestmark = pytest.mark.slow
 PEERS = 40
 
 
+@pytest.mark.long("repeated restarts in real time")
 @pytest.mark.timeout(900)
 async def test_resources_become_ready_despite_repeated_operator_kills(cluster: OperatorNamespace, scale: int):
     rng = random.Random(7)
@@ -33,6 +34,7 @@ async def known(cluster: OperatorNamespace) -> set[str]:
         return {peer.name for peer in await client.peers()}
 
 
+@pytest.mark.long("repeated restarts in real time")
 async def test_operator_restart_never_removes_a_peer_from_the_service(cluster: OperatorNamespace, scale: int):
     """A new operator's first view may be incomplete; it must never send a service a partial configuration."""
     names = {f"peer-{number}" for number in range(PEERS * scale)}

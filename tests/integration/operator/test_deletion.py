@@ -11,6 +11,7 @@ DELETE_TIMEOUT_SECONDS = 120
 """The goal is 60."""
 
 
+@pytest.mark.long("the tour also deletes its namespace without the operator")
 async def test_namespace_deletion_completes_without_the_operator(cluster: OperatorNamespace):
     await cluster.apply(*outfeed_with_spill(), peerfeed("one"))
     await cluster.until_ready()

@@ -10,7 +10,7 @@ from support.common.eventually import eventually
 from support.kube.client import Body
 from support.kube.operator_namespace import API, QUICKSTART, OperatorNamespace, read_manifests
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long("an idle period in real time")
 
 QUIET_SECONDS = 60
 CHECKED_KINDS = (

@@ -18,7 +18,7 @@ from support.kube.client import KubeClient
 from support.kube.compaction_objects import compaction, run, spark_run, spark_settings
 from support.kube.operator_namespace import resource
 
-pytestmark = pytest.mark.external
+pytestmark = [pytest.mark.long("a further version of Kubernetes"), pytest.mark.external]
 
 
 @pytest.fixture(scope="module")

@@ -231,6 +231,7 @@ async def test_remaining_router_pods_keep_routing_after_scale_down(linked):
         assert (await asker.request("echo", "ask", b"two", within=30)).body == b"two"
 
 
+@pytest.mark.long("the deletion of a further kind of service")
 async def test_deleting_a_router_removes_its_objects_and_purges_its_spill_data(linked):
     await linked.edit("Spill", "main", detachedRetention="0s")
     body = await linked.client.get("Router", linked.namespace, "east")

@@ -23,6 +23,7 @@ async def test_watch_resumes_after_a_crd_is_deleted_and_reinstalled(cluster: Ope
     assert cluster.operator.alive
 
 
+@pytest.mark.long("an outage in real time")
 async def test_operator_waits_for_missing_crds_at_startup(cluster: OperatorNamespace, apiserver: ApiServer):
     cluster.operator.kill()
     await in_thread(apiserver.admin.kubectl, "delete", "crd", "spills.forebay.dev")
@@ -46,6 +47,7 @@ async def test_health_endpoint_reports_api_server_and_watch_state(cluster: Opera
     assert "forebay_operator_reconciles_total" in await cluster.operator.page("/metrics")
 
 
+@pytest.mark.long("an outage in real time")
 async def test_a_deleted_namespace_is_reported_once_and_reconciled_again_when_it_returns(make_cluster, apiserver):
     admin, other = apiserver.admin, apiserver.namespace("other")
     cluster = await make_cluster()

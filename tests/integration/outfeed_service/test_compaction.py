@@ -25,6 +25,7 @@ from support.outfeed.corpus import synthetic
 from support.outfeed.server import IDENTITY
 from support.spill.compacting import CrashingClient, KilledError, article_selector, compact, stage
 from support.spill.packing import compaction_task, run_compaction
+from support.suite.cases import long_except
 
 pytestmark = pytest.mark.slow
 
@@ -194,7 +195,7 @@ async def test_deferred_articles_that_survive_compaction_are_offered_again(servi
     await service.emptied()
 
 
-@pytest.mark.parametrize("late", [0.0, 0.4, 0.8])
+@pytest.mark.parametrize("late", long_except([0.4], [0.0, 0.4, 0.8], "a further moment for the kill"))
 async def test_kill_after_a_compaction_loses_only_the_dropped_articles(service, peer, redis, compactor, late):
     articles = await spill(service, redis, list(synthetic(2000, 500)))
     assert compact(compactor, owner(service), article_selector(token_filter(articles[:50])), BYTES).done

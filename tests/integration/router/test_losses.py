@@ -8,6 +8,7 @@ from forebay.client.router import Dropped, Flag, OutboxSettings, ProcessSettings
 from forebay.pb.router.v1 import router_pb2 as pb
 from support.common.eventually import eventually
 from support.router.threads import Inbox
+from support.suite.cases import long_except
 
 pytestmark = pytest.mark.slow
 
@@ -39,7 +40,7 @@ async def test_lost_receipts_cause_retransmission_without_duplicate_delivery(rou
     assert router.switch.messages > 10
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", long_except([0], range(3), "a further seed"))
 async def test_over_a_lossy_router_each_message_arrives_once_and_in_order(router, attach, seed):
     random = Random(seed)
     parcels, receipts = router.switch.parcels, router.switch.receipts

@@ -9,6 +9,7 @@ from forebay.client.router import Crashed, Dropped, DroppedError, FlowSettings, 
 from support.common.eventually import eventually
 from support.router.domains import router_network
 from support.router.threads import Inbox, thread_process
+from support.suite.cases import long_except
 
 pytestmark = pytest.mark.slow
 
@@ -49,12 +50,13 @@ TOPOLOGIES = {
         0.07,
     ),
 }
+MAIN_TOPOLOGIES = ("three routers of one domain", "three domains in a ring", "two domains over UDP")
 
 
-@pytest.fixture(params=TOPOLOGIES.values(), ids=TOPOLOGIES)
+@pytest.fixture(params=long_except(MAIN_TOPOLOGIES, TOPOLOGIES, "a further topology"))
 async def topology(request):
     """Run the routers of a topology, with one chosen for alice and one for bob."""
-    domains, links, alice_router, bob_router, *udp_loss = request.param
+    domains, links, alice_router, bob_router, *udp_loss = TOPOLOGIES[request.param]
     async with router_network(domains, links, *udp_loss) as network:
         for router in network.routers.values():
             await network.reaches(router.settings.router, *(set(domains) - {router.settings.domain}))

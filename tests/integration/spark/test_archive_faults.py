@@ -107,6 +107,7 @@ def test_batch_and_deletion_that_an_optimize_overwrites_are_repeated(store, buck
     assert committed_bodies(lake) == [b"b", b"c", b"d", b"e"]
 
 
+@pytest.mark.long("further faults, with JVMs of their own")
 @pytest.mark.timeout(900)
 def test_two_live_writers_archive_each_message_once_through_an_outage_and_a_kill(store, s3_server, bucket, start):
     def publish_and_wait(job, left):
@@ -134,6 +135,7 @@ def test_two_live_writers_archive_each_message_once_through_an_outage_and_a_kill
     assert committed_bodies(bucket) == published
 
 
+@pytest.mark.long("further faults, with JVMs of their own")
 @pytest.mark.timeout(1500)
 async def test_each_message_is_archived_once_despite_killed_executor_primary_and_driver(pods, bucket, start, tmp_path):
     async def has_at_most(count):

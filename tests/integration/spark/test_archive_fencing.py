@@ -14,6 +14,7 @@ from forebay_spark.storage import ConflictError
 from forebay_spark.storage.local import LocalStorage
 from support.spark.archives import Killed, committed_bodies, run_archive
 from support.spark.queues import numbered
+from support.suite.cases import long_except
 
 pytestmark = pytest.mark.slow
 
@@ -48,7 +49,7 @@ class DelayingStorage:
 
 
 @pytest.mark.parametrize("kind", ["parquet", "delta"])
-@pytest.mark.parametrize("arrival", ["before", "after"])
+@pytest.mark.parametrize("arrival", long_except(["after"], ["before", "after"], "a further order of the writes"))
 def test_each_message_is_archived_once_whichever_write_arrives_late(store, tmp_path, kind, arrival):
     """The write arrives before or after the next run, which divides the messages differently."""
     queue = store.new_queue()

@@ -87,6 +87,7 @@ def check_refusal(root, remedy, *secrets):
         assert not [secret for secret in secrets if secret in str(raised.value)]
 
 
+@pytest.mark.long("a table's whole life in further clouds")
 def test_table_is_archived_filled_streamed_erased_vacuumed_and_replayed(spark, store, root, monkeypatch):
     table = QueueTable(store, root)
     queue = f"größe a:{table.queue}"  # its directory also has "=" and "%"
@@ -156,6 +157,7 @@ def test_file_of_several_parts_appears_when_it_is_closed(root):
     assert storage.read(root / "large") == data
 
 
+@pytest.mark.long("an outage in real time")
 @pytest.mark.parametrize("status", [429, 503])
 def test_busy_server_is_named_and_awaited(cloud, root, intercept, monkeypatch, status):
     def refuse_at_first(request):
@@ -170,6 +172,7 @@ def test_busy_server_is_named_and_awaited(cloud, root, intercept, monkeypatch, s
     assert open_storage(None, root).files(root) == []
 
 
+@pytest.mark.long("an outage in real time")
 def test_checkpoint_may_take_longer_than_other_requests(cloud, root, intercept, monkeypatch):
     def slow_checkpoint(request):
         if request.method == "PUT" and request.path.endswith("parquet"):

@@ -51,6 +51,7 @@ def test_jvm_startup_failure_is_reported_in_one_line(tmp_path) -> None:
     assert "Java gateway process exited" in result.stderr.splitlines()[-1]
 
 
+@pytest.mark.long("a further JVM; the tour also runs this job")
 def test_compact_command_deduplicates_a_backlog_and_prints_stats(client, valkey, tmp_path) -> None:
     twice = [(b"%d-%d" % (EPOCH, number), token("a", seq=1, arrival=EPOCH)) for number in range(2)]
     fill(client, "peer", {Kind.BACKLOG: [twice]})

@@ -20,7 +20,7 @@ from support.spark.archives import table_rows
 from support.spark.cluster import kill_tree
 from support.spark.jvm import SPARK_PROPERTIES
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long("a further job under spark-submit, which the tour also uses")
 
 SUBMIT = Path(pyspark.__file__).parent / "bin" / "spark-submit"
 READ_AND_RUN = """

@@ -17,6 +17,7 @@ from support.peers.cloud_fixtures import use_cloud
 from support.peers.s3_proxy import send, serving
 from support.spark.table_streams import TableQuery
 from support.spark.tables import QueueTable
+from support.suite.cases import long_except
 
 pytestmark = pytest.mark.slow
 
@@ -50,7 +51,7 @@ class FakeTime:
         self.now += seconds
 
 
-@pytest.fixture(params=["s3", "azure", "google"])
+@pytest.fixture(params=long_except(["s3"], ["s3", "azure", "google"], "a further cloud"))
 def lake(request, store, monkeypatch):
     """A table with one row, the meter of its server, and the time of its readers."""
     if request.param == "s3":

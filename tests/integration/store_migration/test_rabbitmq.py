@@ -304,6 +304,7 @@ async def test_large_messages_after_small_ones_arrive_once_and_in_order(site):
         assert bodies(channel, "uploads") == sent
 
 
+@pytest.mark.long("a further interruption")
 @pytest.mark.parametrize("arguments", [{}, QUORUM], ids=["classic", "quorum"])
 async def test_a_killed_run_resumes_in_order_and_names_each_duplicate(site, arguments):
     site.fill("orders", numbered(500), arguments)
@@ -324,6 +325,7 @@ async def test_a_killed_run_resumes_in_order_and_names_each_duplicate(site, argu
     assert pick(counts, "possible_duplicates", "left", "in_store") == (repeated, 0, len(messages))
 
 
+@pytest.mark.long("a further interruption")
 async def test_a_message_at_its_delivery_limit_outlasts_a_kill_a_full_queue_and_a_refusal(site):
     large = b"large..." * 1000
     site.fill("killed", numbered(3), QUORUM | {"x-delivery-limit": 1})
@@ -360,6 +362,7 @@ async def test_a_message_at_its_delivery_limit_outlasts_a_kill_a_full_queue_and_
     assert not (site.directory / "unconfirmed-messages").exists()
 
 
+@pytest.mark.long("a further interruption")
 async def test_a_run_outlasts_a_kill_of_the_store_and_of_rabbitmq(site):
     async def paused():
         await eventually(lambda: not process.running or psutil.Process(pid).status() == psutil.STATUS_STOPPED)
@@ -451,6 +454,7 @@ async def test_a_return_presents_client_certificates_to_both_brokers(site, tls):
     assert counts["orders"]["moved"] == 1
 
 
+@pytest.mark.long("a further third-party application")
 async def test_a_celery_application_moves_under_traffic_through_a_kill_and_every_task_runs(site, tmp_path):
     def recorded(*names: str) -> set[int]:
         files = [tmp_path / name for name in names]
@@ -508,6 +512,7 @@ async def test_a_celery_application_moves_under_traffic_through_a_kill_and_every
     assert site.report()["jobs"]["moved"] > 20
 
 
+@pytest.mark.long("a further application")
 async def test_an_application_with_delayed_jobs_calls_and_broadcasts_moves_over_and_back(site):
     """Follows the steps of the manual. Each instance of the application has temporary queues of its own."""
 
@@ -630,6 +635,7 @@ async def test_messages_return_to_only_their_queue_with_their_keys_properties_an
         assert [message[2]["user_id"] for message in drain(channel, "mixed")] == ["clerk"]
 
 
+@pytest.mark.long("a further interruption")
 @pytest.mark.parametrize(
     "patch", [signal_before_acknowledgement(2, "SIGKILL"), LOSE_CONFIRMS], ids=["kill", "confirms"]
 )
@@ -650,6 +656,7 @@ async def test_an_interrupted_return_loses_nothing_and_names_each_duplicate(site
     assert await site.stored("orders") == 0
 
 
+@pytest.mark.long("a further interruption")
 @pytest.mark.parametrize("is_back", [False, True], ids=["over", "back"])
 async def test_a_rerun_adds_the_bindings_that_a_kill_has_left_out(site, is_back):
     await site.import_definitions()

@@ -103,6 +103,7 @@ async def test_killing_primaries_under_load_neither_loses_nor_duplicates_message
     await assert_no_loss_or_duplicates(load)
 
 
+@pytest.mark.long("an outage in real time")
 async def test_frozen_primary_is_deposed_without_losing_confirmed_messages(short_leased):
     """Messages in flight at the freeze are confirmed only if the new primary has them."""
     pods = short_leased
@@ -122,6 +123,7 @@ async def test_frozen_primary_is_deposed_without_losing_confirmed_messages(short
     await assert_no_loss_or_duplicates(load)
 
 
+@pytest.mark.long("an outage in real time")
 async def test_frozen_mirror_leaves_the_in_sync_set_and_catches_up_after_resuming(pods):
     load = Load(pods)
     work = asyncio.ensure_future(load.run())

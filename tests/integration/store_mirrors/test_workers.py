@@ -8,6 +8,7 @@ from support.store.workload.workers import FAULTS, WorkersPlan, run_workers
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 
+@pytest.mark.long("a further plan, with outages in real time")
 async def test_each_of_1000_keyed_jobs_runs_once_and_in_order_through_cuts_rollouts_and_a_killed_primary():
     await run_workers(WorkersPlan(1, FAULTS), LongReservationServer)
 

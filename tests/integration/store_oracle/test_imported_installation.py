@@ -39,6 +39,7 @@ async def import_store(tmp_path):
     await server.close()
 
 
+@pytest.mark.long("further comparisons with RabbitMQ, with a restart")
 @pytest.mark.external
 @pytest.mark.timeout(900)
 async def test_application_sees_the_same_before_and_after_a_restart(tmp_path, import_store):

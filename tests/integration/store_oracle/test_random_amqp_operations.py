@@ -24,6 +24,7 @@ def reported(seed, comparison):
         raise
 
 
+@pytest.mark.long("further comparisons with RabbitMQ, with a restart")
 @pytest.mark.external
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("first", range(SEED, SEED + SEEDS * examples(1), SEEDS))

@@ -8,7 +8,7 @@ import pytest
 from support.common.environment import TESTS
 from support.programs import deep_queue
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long("a further size of queue, beside test_resident_memory.py")
 
 COUNT = 500_000
 """The count at the default scale; full scale uses ten times as many."""
