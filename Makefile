@@ -90,7 +90,7 @@ tour-clean: venv-commands ## Remove what `make tour` created in that cluster
 
 SELECTION = $(if $(AREA),--area='$(AREA)') $(ARGS)
 ALL_TESTS = $(BIN)/pytest --numprocesses $(ALL_WORKERS) $(SELECTION)
-E2E_TESTS = FOREBAY_IMAGE=$(IMAGE) FOREBAY_SPARK_IMAGE=$(SPARK_IMAGE) $(BIN)/pytest --durations=15 tests/e2e $(ARGS)
+E2E_TESTS = FOREBAY_IMAGE=$(IMAGE) FOREBAY_SPARK_IMAGE=$(SPARK_IMAGE) $(BIN)/pytest --durations=15 tests/e2e $(SELECTION)
 QUICK_TESTS = FEW_EXAMPLES=1 $(BIN)/pytest --numprocesses $(QUICK_WORKERS) $(SELECTION) -m 'not slow and not external'
 
 .PHONY: test
@@ -113,10 +113,14 @@ test-all: venv ## Run the slow tests and those against external programs too (SC
 test-slow: venv ## Run only the tests that `make test` leaves out
 	$(ALL_TESTS) -m 'slow or external'
 
+.PHONY: test-long
+test-long: venv ## Run only the tests of `make test-all` that are marked `long`; AREA selects one area
+	$(ALL_TESTS) -m long
+
 EXTENDED := test-explore test-threads test-schedules test-workloads fuzz conformance test-delta-spark soak test-released test-peers test-upgrades test-lockdown
 
 .PHONY: test-extended
-test-extended: ## Run everything that a release requires besides .ci/run; takes hours (root)
+test-extended: ## Run everything that a release requires besides .ci/run and its part long; takes hours (root)
 	$(MAKE) --jobs=1 --keep-going $(EXTENDED)
 
 RELEASED_PROGRAMS := tests/compat/test_released_programs.py
@@ -176,7 +180,7 @@ test-threads: venv ## Run the quick tests with a delay before each call in a thr
 
 .PHONY: test-package
 test-package: venv ## Install the distributions from wheels and git URLs outside the checkout, without the lock file, and run them
-	$(BIN)/pytest tests/package
+	$(BIN)/pytest tests/package $(SELECTION)
 
 .PHONY: test-delta-spark
 test-delta-spark: venv ## Read and change an archive's table with delta-spark; needs Java 17 or 21, and Maven Central

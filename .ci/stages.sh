@@ -31,11 +31,20 @@ background() {
   background_jobs+=($!)
 }
 
+# Waits for all background jobs. A failure is left to the summary.
 wait_for_background() {
-  local job status=0
-  for job in "${background_jobs[@]}"; do wait "$job" || status=1; done
+  local job
+  for job in "${background_jobs[@]}"; do
+    wait "$job" || echo "A background job has failed" >> "$scratch/failures"
+  done
   background_jobs=()
-  return $status
+}
+
+# Waits for all background jobs, but ends the run as soon as a stage has failed.
+wait_until_failure() {
+  while [[ -n $(jobs -rp) && ! -s $scratch/failures ]]; do sleep 1; done
+  [[ -s $scratch/failures ]] || wait_for_background
+  [[ ! -s $scratch/failures ]] || exit 1
 }
 
 TICKS=$(getconf CLK_TCK)

@@ -44,11 +44,11 @@ class ShortenedTests:
 
 
 class FinishedTests:
-    """Writes the IDs of the tests that ran in full."""
+    """Writes the IDs of the tests that ran in full, in this run or an earlier one."""
 
-    def __init__(self, file: Path) -> None:
+    def __init__(self, file: Path, earlier: set[str]) -> None:
         self._file = file
-        self._names: list[str] = []
+        self._names = sorted(earlier)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         if report.when == "call" and not report.skipped and not report.is_shortened:
@@ -67,7 +67,7 @@ def pytest_configure(config: pytest.Config) -> None:
     if config.option.save_ran:
         config.pluginmanager.register(ShortenedTests())
         if not hasattr(config, "workerinput"):
-            config.pluginmanager.register(FinishedTests(Path(config.option.save_ran)))
+            config.pluginmanager.register(FinishedTests(Path(config.option.save_ran), already_ran(config)))
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:

@@ -9,10 +9,11 @@ from pathlib import Path
 import psutil
 import pytest
 
-from support.suite.selection import is_quick_tier
+from support.common.environment import CHECKOUT
+from support.suite.selection import is_long_part, is_quick_tier
 
 DURATIONS = Path(__file__).with_name("durations.json")
-"""Elapsed seconds, for scheduling: of each directory in the quick tier, and of each file in a complete run."""
+"""Elapsed seconds, for scheduling: of each directory in the quick tier, and of each file's slow and long tests."""
 
 
 @dataclass
@@ -32,6 +33,11 @@ def directory_of(file: str) -> str:
 
 def read_durations() -> dict[str, dict[str, float]]:
     return json.loads(DURATIONS.read_text())
+
+
+def recorded_tier(config: pytest.Config) -> str:
+    """Return the key of the files' durations for a run other than the quick tier."""
+    return "long" if is_long_part(config) else "all"
 
 
 def process_tree_cpu() -> float:
@@ -99,7 +105,10 @@ class FileTimesReport:
         if is_quick_tier(session.config):
             durations["quick"] = self._directories()
         else:
-            durations["all"] = {name: round(file.elapsed) for name, file in self.files.items()}
+            # CI runs a tier in several stages, each of which records its own files.
+            tier = recorded_tier(session.config)
+            seconds = durations[tier] | {name: round(file.elapsed) for name, file in self.files.items()}
+            durations[tier] = {name: each for name, each in seconds.items() if (CHECKOUT / name).exists()}
         DURATIONS.write_text(json.dumps(durations, indent=2, sort_keys=True) + "\n")
 
     def _directories(self) -> dict[str, float]:

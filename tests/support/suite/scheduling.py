@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from xdist.scheduler import EachScheduling, LoadScopeScheduling
 
-from support.suite.file_times import directory_of, file_of, read_durations
+from support.suite.file_times import directory_of, file_of, read_durations, recorded_tier
 from support.suite.selection import is_quick_tier
 
 GROUPS = {
@@ -96,7 +96,8 @@ class ByGroup(LoadScopeScheduling):
 
     def _assign_work_unit(self, node) -> None:
         if not self._seconds:
-            self._seconds = group_seconds(set(map(file_of, self.collection)), read_durations()["all"])
+            recorded = read_durations()[recorded_tier(self.config)]
+            self._seconds = group_seconds(set(map(file_of, self.collection)), recorded)
         longest = max(self.workqueue, key=self._seconds.__getitem__)
         self.workqueue.move_to_end(longest, last=False)
         # xdist scans a worker's units after every test, so drop the finished ones.

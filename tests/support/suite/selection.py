@@ -35,6 +35,10 @@ def is_quick_tier(config: pytest.Config) -> bool:
     return config.option.markexpr == QUICK_TIER
 
 
+def is_long_part(config: pytest.Config) -> bool:
+    return config.option.markexpr == LONG
+
+
 def is_long(item: pytest.Item) -> bool:
     return item.get_closest_marker(LONG) is not None
 

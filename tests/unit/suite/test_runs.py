@@ -24,7 +24,8 @@ PARALLEL = "--numprocesses=2"
 @pytest.fixture
 def run(tmp_path):
     def run(files, *options, ci="", **variables):
-        (tmp_path / "pytest.ini").write_text(f"[pytest]\npythonpath = '{TESTS}'\nmarkers = slow\n quick\n extended\n")
+        markers = "slow\n quick\n long\n extended"
+        (tmp_path / "pytest.ini").write_text(f"[pytest]\npythonpath = '{TESTS}'\nmarkers = {markers}\n")
         for name, text in files.items():
             (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
             (tmp_path / name).write_text(f"import os, pytest\n{text}")
@@ -88,21 +89,24 @@ def test_repeated_test_fails_the_run(run):
     assert listed("REPEATED", result) == ["test_twice.py::test"]
 
 
-def test_continued_run_has_the_other_tests_and_repeats_only_shortened_property_tests(run):
+def test_continued_run_has_the_other_tests_and_repeats_only_shortened_property_tests(run, tmp_path):
     tests = """
 from hypothesis import given, strategies
 def test_property(): given(strategies.none())(lambda _: None)()
 def test_quick(): pass
 @pytest.mark.slow
 def test_slow(): pass
+@pytest.mark.long("a further seed")
+def test_long(): pass
 @pytest.mark.extended
 def test_extended(): pass
 """
     run({"test_a.py": tests}, "--numprocesses=1", "-m", QUICK_TIER, "--save-ran=ran", FEW_EXAMPLES="1")
-    result = run({}, "--numprocesses=1", "--already-ran=ran")
+    result = run({}, "--numprocesses=1", "-m", "not long", "--already-ran=ran", "--save-ran=ran")
     assert result.returncode == 0
     assert listed("PASSED", result) == ["test_a.py::test_property", "test_a.py::test_slow"]
     assert "with the earlier run, 3 of all 3" in result.stdout
+    assert re.findall(r"::test_(\w+)", (tmp_path / "ran").read_text()) == ["quick", "property", "slow"]
 
 
 def test_continued_run_fails_if_a_test_is_in_neither_run(run, tmp_path):
@@ -115,6 +119,13 @@ def test_continued_run_fails_if_a_test_is_in_neither_run(run, tmp_path):
 def test_extended_test_runs_on_request(run):
     result = run({"test_a.py": f"@pytest.mark.extended\n{PASSES}"}, "-m", "extended")
     assert listed("PASSED", result) == ["test_a.py::test"]
+
+
+def test_long_test_fails_without_a_reason(run):
+    files = {"test_a.py": f"@pytest.mark.long('a seed')\n{PASSES}", "test_b.py": f"@pytest.mark.long\n{PASSES}"}
+    result = run(files, "-m", "long")
+    assert listed("PASSED", result) == ["test_a.py::test"]
+    assert "the marker has no reason" in result.stdout
 
 
 def test_area_selects_by_path_or_name(run):

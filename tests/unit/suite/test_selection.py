@@ -27,7 +27,8 @@ def words_in(file, pattern):
 
 
 def test_pull_requests_run_every_part_of_ci():
-    assert jobs_of("check")["ci"]["strategy"]["matrix"]["part"] == words_in(".ci/run", r"^parts=\$\{\*:-(.*)\}")
+    default_parts = words_in(".ci/run", r"^parts=\$\{\*:-(.*)\}")
+    assert jobs_of("check")["ci"]["strategy"]["matrix"]["part"] == [*default_parts, "long"]
 
 
 def test_release_requires_ci_and_every_extended_target():
