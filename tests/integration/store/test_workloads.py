@@ -13,9 +13,12 @@ from support.common.processes import die_with_parent
 from support.store.workload.audit import Audit
 from support.store.workload.plan import make_plan
 from support.store.workload.run import PROBE
+from support.suite.cases import long_except
 
 SEEDS = (13, 19, 22, 25, 28)
 """A second tenant, a full volume with retries, slow syncs with large messages, a mirror, and a kill with fan-out."""
+FAILED_SEEDS = (13, 34, 50)
+"""Seeds that have failed before, which every run of CI repeats."""
 
 
 def test_workload_plan_is_deterministic_for_a_seed():
@@ -24,7 +27,7 @@ def test_workload_plan_is_deterministic_for_a_seed():
 
 
 @pytest.mark.external
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("seed", long_except(FAILED_SEEDS, sorted({*SEEDS, *FAILED_SEEDS}), "a further seed"))
 def test_a_store_stays_within_its_limits_and_recovers(seed):
     if os.geteuid():
         missing("mounting a tmpfs needs root")
