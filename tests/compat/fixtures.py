@@ -3,7 +3,7 @@
 import json
 import tarfile
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from io import BytesIO
 from pathlib import Path
 
@@ -25,13 +25,16 @@ def releases_since(first: str) -> list[str]:
     return commits[commits.index(first) :]
 
 
-def by_tier(cases: Iterable[str | tuple[str, ...]]) -> list:
-    """Return test parameters that are, or begin with, a release. Only the first and last releases are quick."""
+def by_tier(cases: Iterable[str | tuple[str, ...]], slow: Collection[str] = ()) -> list:
+    """Return test parameters that are, or begin with, a release. Only the first and last releases are quick.
+
+    `slow` names the variants that are slow for those too.
+    """
     _, *between, _ = RELEASES
 
     def marks(case):
-        release = case if isinstance(case, str) else case[0]
-        return [pytest.mark.slow] if release in between else []
+        parts = {case} if isinstance(case, str) else set(case)
+        return [pytest.mark.slow] if parts & {*between, *slow} else []
 
     return [pytest.param(case, marks=marks(case)) for case in cases]
 

@@ -6,7 +6,16 @@ from pathlib import Path
 
 import pytest
 
+from compat.fixtures import RELEASES
 from support.common.environment import CHECKOUT
+
+older_release = pytest.mark.long("runs a release before the last")
+
+
+def marks_for(commit: str) -> list[pytest.MarkDecorator]:
+    """Return the marks of a case that runs the programs, the chart or the code of a release."""
+    *_, last = RELEASES
+    return [] if commit == last else [older_release]
 
 
 def extract(commit: str, directory: Path, *paths: str) -> Path:

@@ -27,7 +27,8 @@ FIXTURES = [
 
 
 @pytest.fixture(
-    params=[*by_tier(FIXTURES), pytest.param(None, id="first-blocks", marks=pytest.mark.slow)], ids="-".join
+    params=[*by_tier(FIXTURES, slow={"backlogs"}), pytest.param(None, id="first-blocks", marks=pytest.mark.slow)],
+    ids="-".join,
 )
 async def services(request):
     async with new_valkey() as valkey:

@@ -18,7 +18,7 @@ from support.kube.access import program
 
 FIFTH, SIXTH = "fe767f64", "7d82d7c8"
 OBSERVERS = {kind: cache(observe) for kind, observe in observers(CHECKOUT).items()}
-MARKS = {"upgrade-rights": [pytest.mark.slow, pytest.mark.external]}
+MARKS = {"defaults": [pytest.mark.slow], "upgrade-rights": [pytest.mark.slow, pytest.mark.external]}
 
 
 def matching(names, patterns):

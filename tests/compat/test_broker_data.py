@@ -47,7 +47,7 @@ async def forebay(*words, environment=None):
 @pytest_asyncio.fixture(
     scope="module",
     loop_scope="module",
-    params=by_tier(standalone_volumes(broker.BROKER_RELEASES, "backup")),
+    params=by_tier(standalone_volumes(broker.BROKER_RELEASES, "backup"), slow={"mirror", "backup"}),
     ids="-".join,
 )
 async def server(request, tmp_path_factory):
@@ -154,6 +154,7 @@ async def test_bindings_and_dead_letter_targets_route_new_messages(upgraded):
         assert await wait_for_messages(channel, "rejected", 1) == [b"new"]
 
 
+@pytest.mark.slow
 async def test_primary_and_mirror_replicate_again_and_fail_over(release, tmp_path):
     def publish():
         with amqp_channel(pods.primary) as channel:
@@ -178,30 +179,36 @@ async def test_primary_and_mirror_replicate_again_and_fail_over(release, tmp_pat
         await pods.close()
 
 
-@pytest.mark.slow
-@pytest.mark.external
-async def test_scheduled_backup_is_found_in_its_bucket_and_gets_a_successor(upgraded, tmp_path, tmp_path_factory):
+@pytest.fixture(scope="module")
+def s3(tmp_path_factory):
     if reason := seaweedfs.lacking():
         missing(reason)
-    s3 = seaweedfs.S3Server(tmp_path_factory.mktemp("s3"))
-    location = "s3://readiness/main"
-    [archive] = (upgraded.directory / "bucket").glob("*.tar")
+    server = seaweedfs.S3Server(tmp_path_factory.mktemp("s3"))
     try:
-        s3.start()
-        for file in archive.parent.iterdir():
-            with s3.files.open_output_stream(f"readiness/main/{file.name}") as stream:
-                stream.write(file.read_bytes())
-        await forebay("backup", "download", location, tmp_path / "latest.tar", environment=s3.environment)
-        await forebay("backup", "upload", location, "--address", upgraded.address, environment=s3.environment)
-        listed = await forebay("backup", "list", location, "--output=json", environment=s3.environment)
+        server.start()
+        yield server
     finally:
-        s3.kill()
+        server.kill()
+
+
+@pytest.mark.slow
+@pytest.mark.external
+async def test_scheduled_backup_is_found_in_its_bucket_and_gets_a_successor(release, upgraded, s3, tmp_path):
+    location = f"s3://readiness/{release}"
+    [archive] = (upgraded.directory / "bucket").glob("*.tar")
+    for file in archive.parent.iterdir():
+        with s3.files.open_output_stream(f"readiness/{release}/{file.name}") as stream:
+            stream.write(file.read_bytes())
+    await forebay("backup", "download", location, tmp_path / "latest.tar", environment=s3.environment)
+    await forebay("backup", "upload", location, "--address", upgraded.address, environment=s3.environment)
+    listed = await forebay("backup", "list", location, "--output=json", environment=s3.environment)
     assert (tmp_path / "latest.tar").read_bytes() == archive.read_bytes()
     names = [each["backup"] for each in listed.json()]
     assert len(names) == 2
     assert archive.stem in names
 
 
+@pytest.mark.slow
 async def test_archive_job_continues_its_delta_table_with_the_remembered_schema(upgraded):
     table = upgraded.directory / "table"
     rows = [(number, number, date(2026, 3, number + 1), body) for number, body in enumerate(SALES)]

@@ -6,10 +6,11 @@ import sys
 
 import pytest
 
-from compat.released_code import extract
+from compat.released_code import older_release
 from forebay.client.conduit import ConduitNodeSettings, Node
 from support.common.eventually import eventually
 from support.common.lossy_proxy import LossyProxy
+from support.kube.helm_chart import FIRST_RELEASE, LAST_RELEASE
 
 pytestmark = pytest.mark.slow
 
@@ -29,9 +30,9 @@ asyncio.run(main())
 """
 
 
-@pytest.fixture
-def released(tmp_path):
-    return str(extract("84a5cdb", tmp_path, "services") / "services")
+@pytest.fixture(params=[pytest.param(FIRST_RELEASE, marks=older_release), LAST_RELEASE])
+def released(request, code_of):
+    return str(code_of(request.param) / "services")
 
 
 async def test_released_node_echoes_all_samples_over_a_lossy_link_in_two_sessions(released):

@@ -10,6 +10,7 @@ import pytest
 from compat import backlogs
 from compat.backlogs import BacklogServices
 from compat.fixtures import unpack
+from compat.released_code import older_release
 from compat.router_backlog import join_viewers
 from compat.test_backlogs import PACKED
 from support.common.eventually import eventually
@@ -36,6 +37,7 @@ async def reports_refusal(service):
     return REFUSAL in service.log_text() or any(REFUSAL in each.message for each in await service.degradations())
 
 
+@older_release
 async def test_release_without_blocks_refuses_packed_spools(code_of, monkeypatch):
     code = code_of("7d82d7c8")
     monkeypatch.setenv("PYTHONPATH", f"{code / 'services'}:{code / 'spark'}")

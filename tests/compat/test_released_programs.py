@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from compat.released_code import extract
+from compat.released_code import extract, marks_for
 from compat.released_tests import COMMITS, PUBLIC, QUICK, excluded, with_moved_imports, with_present_wording
 from support.common.commands import run_command
 from support.common.environment import CHECKOUT
@@ -17,6 +17,11 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(3600)]
 INTEGRATION = "tests/integration"
 ADDITIONS = "archive", "argocd", "compaction", "keda"
 """Examples that have no service of their own."""
+
+# Not on the fixture, because an extended test must not also be long.
+older_versions_are_long = pytest.mark.parametrize(
+    "version", [pytest.param(version, marks=marks_for(commit)) for version, commit in COMMITS.items()], indirect=True
+)
 
 
 @pytest.fixture(scope="module", params=COMMITS)
@@ -48,12 +53,14 @@ def run_tests(version, tree, paths):
     run(tree, sys.executable, "-m", "pytest", "--tb=short", "-o", "faulthandler_timeout=0", *selected, *deselected)
 
 
+@older_versions_are_long
 def test_each_exclusion_names_exactly_one_test(version, tree):
     for test in excluded(version):
         file, name = test.partition("[")[0].split("::")
         assert (tree / INTEGRATION / file).read_text().count(f"def {name}") == 1, test
 
 
+@older_versions_are_long
 async def test_example_manifests_are_valid(tree):
     directories = {file.parent for file in tree.glob("examples/*/*.yaml") if file.parent.name not in ADDITIONS}
     assert directories
@@ -62,6 +69,7 @@ async def test_example_manifests_are_valid(tree):
         assert result.status == 0, result.err
 
 
+@older_versions_are_long
 def test_quick_selection_of_released_tests_passes(version, tree):
     run_tests(version, tree, QUICK[version])
 

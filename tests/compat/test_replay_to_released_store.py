@@ -2,7 +2,7 @@
 
 import pytest
 
-from compat.released_code import extract
+from compat.released_code import extract, older_release
 from compat.test_rolling_upgrade import UpgradedServer
 from forebay.cli.store.replay import Replay
 from forebay.client.store.target import PublishTarget
@@ -14,6 +14,7 @@ from support.store.pods import StorePods
 pytestmark = pytest.mark.slow
 
 
+@older_release
 async def test_replay_is_refused_unless_it_reaches_only_the_queue_where_the_letter_died(tmp_path):
     async def depths():
         return [(await store.queue(name)).status.ready for name in ("dead", "mail", "billing")]

@@ -8,6 +8,7 @@ import sys
 import pytest
 
 from compat.record_packing_hints import ENTRIES
+from compat.released_code import older_release
 from forebay.client.conduitservice import ServiceError
 from forebay.runtime.errors import UnimplementedError
 from forebay_spark.compaction.spill_location import SpillLocation
@@ -18,6 +19,7 @@ from support.common.environment import CHECKOUT, FOREBAY
 from support.common.eventually import eventually
 from support.conduit.readings import consume, pack_node, readings
 from support.conduit.server import ConduitProcess
+from support.kube.helm_chart import LAST_RELEASE
 from support.outfeed.corpus import synthetic
 from support.outfeed.server import OutfeedServer
 from support.peers.recording_peer import RecordingPeer
@@ -93,7 +95,30 @@ async def publish(client, samples):
         await (await attachment.publisher(URI)).deliver(samples, durable=True)
 
 
+async def test_packed_subscription_outlasts_a_rollback_to_the_last_release_and_an_upgrade(node, valkey, start_release):
+    async with node.client() as client:
+        await wait_for_recovery(client)
+        for name in ("first", "second"):
+            await client.create_subscription(name, URI, max_stored_bytes=1 << 20)
+        await publish(client, readings(300))
+        assert not (await pack_node(node, valkey.url)).skipped
+    await node.stop()
+
+    await start_release(node, LAST_RELEASE)
+    async with node.client() as client:
+        await wait_for_recovery(client)
+        await publish(client, readings(5, 300))
+        assert await consume(client, 305, "first") == readings(305)
+    await node.stop()
+
+    await node.start()
+    async with node.client() as client:
+        await wait_for_recovery(client)
+        assert await consume(client, 305, "second") == readings(305)
+
+
 @pytest.mark.parametrize("is_killed", [False, True])
+@older_release
 async def test_release_0_7_refuses_only_packed_or_limited_subscriptions(node, valkey, start_release, is_killed):
     async with node.client() as client:
         await wait_for_recovery(client)
@@ -129,6 +154,7 @@ async def test_release_0_7_refuses_only_packed_or_limited_subscriptions(node, va
         assert await consume(client, 305, "packed") == readings(305)
 
 
+@older_release
 async def test_the_job_does_not_pack_for_a_node_that_has_returned_to_release_0_7(node, valkey, start_release):
     async with node.client() as client:
         await wait_for_recovery(client)
@@ -142,13 +168,22 @@ async def test_the_job_does_not_pack_for_a_node_that_has_returned_to_release_0_7
         assert await consume(client, 300) == readings(300)
 
 
-async def test_release_0_7_ignores_the_hints_for_packing(code_of, valkey, monkeypatch):
+@pytest.fixture
+async def packing_hints(valkey):
     for command in json.loads((CHECKOUT / "tests/data/packing-hints-v1.json").read_text())["commands"]:
         await valkey.command(*(each.encode("latin-1") for each in command))
+
+
+@pytest.mark.usefixtures("packing_hints")
+async def test_recorded_hints_for_packing_are_read(valkey):
     with SpillLocation("conduitnode", "new", valkey.url).connect() as compactor:
         assert compactor.adopted_uids() == ["old"]
         assert [each.incompressible for each in compactor.with_uid("old").metadata("noise").segments()] == [True]
 
+
+@older_release
+@pytest.mark.usefixtures("packing_hints")
+async def test_release_0_7_ignores_the_hints_for_packing(code_of, valkey, monkeypatch):
     code = code_of(RELEASE_0_7)
     monkeypatch.setenv("PYTHONPATH", f"{code / 'services'}:{code / 'spark'}")
     await run(sys.executable, "-c", JOB, code, "old", valkey.url)
@@ -156,6 +191,7 @@ async def test_release_0_7_ignores_the_hints_for_packing(code_of, valkey, monkey
     assert " ".join(each.hex() for each in ENTRIES) in output.decode().splitlines()
 
 
+@older_release
 async def test_release_0_6_delivers_an_outfeeds_packed_backlog_after_a_purge(tmp_path, valkey, start_release):
     outfeed, peer = OutfeedServer(tmp_path, valkey.url, command=True), RecordingPeer()
     await peer.start()

@@ -12,6 +12,7 @@ from grpc.aio import AioRpcError
 
 from compat import drift
 from compat.fixtures import releases_since
+from compat.released_code import older_release
 from compat.volumes import DRIFT_RELEASE
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
@@ -153,6 +154,7 @@ async def test_rolling_upgrade_loses_no_message_dead_letter_or_delayed_message(t
         await pods.close()
 
 
+@older_release
 async def test_rolling_upgrade_brings_back_nothing_that_was_removed_and_frees_the_mirror(tmp_path, code_of):
     released = code_of(DRIFT_RELEASE)
     pods = StorePods(tmp_path, mirrors=1, server=UpgradedServer)

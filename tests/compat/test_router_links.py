@@ -1,32 +1,27 @@
 """A router links with one of the released version, which runs from the repository's history."""
 
 import asyncio
-import io
 import os
-import subprocess
 import sys
-import tarfile
 from contextlib import AsyncExitStack
 
 import pytest
 import yaml
 
+from compat.released_code import older_release
 from forebay.client.router import Process
 from forebay.router.links.settings import LinkSettings, LinksSettings
 from forebay.router.settings import RouterSettings
-from support.common.archives import extract_all
-from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 from support.common.ports import free_port
-from support.common.prerequisites import missing
 from support.common.processes import die_with_parent
+from support.kube.helm_chart import FIRST_RELEASE, LAST_RELEASE
 from support.router.domains import BACKOFF, RETRY
 from support.router.routers import HEARTBEAT, Router
 from support.router.threads import Inbox
 
 pytestmark = pytest.mark.slow
 
-RELEASED = "84a5cdb"
 KEY = "a key of 32 bytes, more or less."
 CASES = ["grpc-in", "grpc-out", "udp-in", "udp-out"]
 """Each is the domain of a current router, which calls the released one (`out`) or is called by it."""
@@ -61,17 +56,12 @@ def manifests(port, ports):
     ]
 
 
-async def start_released(stack, directory, documents):
-    archive = subprocess.run(["git", "-C", CHECKOUT, "archive", RELEASED, "services"], capture_output=True, check=False)  # noqa: ASYNC221
-    if archive.returncode:
-        missing(f"the repository has no commit {RELEASED}")
-    with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
-        extract_all(files, directory)
+async def start_released(stack, code, directory, documents):
     (directory / "all.yaml").write_text(yaml.safe_dump_all(documents))
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, "-c", "from forebay.cli.main import app; app()", "up", "-f", "all.yaml"),
         cwd=directory,
-        env=os.environ | {"PYTHONPATH": str(directory / "services")},
+        env=os.environ | {"PYTHONPATH": str(code / "services")},
         preexec_fn=die_with_parent,
     )
     stack.push_async_callback(process.wait)
@@ -95,17 +85,18 @@ async def attach(stack, address):
     return await process.thread("thread", inbox, on_event=inbox.on_event), inbox
 
 
-async def test_released_and_current_routers_exchange_messages_over_grpc_and_udp(tmp_path):
+@pytest.mark.parametrize("release", [pytest.param(FIRST_RELEASE, marks=older_release), LAST_RELEASE])
+async def test_released_and_current_routers_exchange_messages_over_grpc_and_udp(tmp_path, code_of, release):
     port, ports = free_port(), {domain: free_port() for domain in CASES}
     bodies = [bytes([number]) * size for number, size in enumerate([0, 10, 5000, 300_000, 10] * 2)]
     async with AsyncExitStack() as stack:
-        await start_released(stack, tmp_path, manifests(port, ports))
+        await start_released(stack, code_of(release), tmp_path, manifests(port, ports))
         routers = {domain: await start_current(stack, domain, ports[domain], port) for domain in CASES}
         await eventually(lambda: all("old" in router.switch.routes for router in routers.values()))
         old, old_inbox = await attach(stack, f"127.0.0.1:{port}")
         for domain, router in routers.items():
             [neighbor] = router.node.neighbors
-            assert not neighbor.heartbeat, "only a released router omits its heartbeat interval"
+            assert bool(neighbor.heartbeat) == (release != FIRST_RELEASE), "0.1.0 omits its heartbeat interval"
             new, new_inbox = await attach(stack, router.address)
             old_inbox.messages.clear()
             for body in bodies:

@@ -9,6 +9,7 @@ from dataclasses import replace
 
 import pytest
 
+from compat.released_code import marks_for, older_release
 from forebay.client.router import DroppedError, FlowSettings, OutcomeUnknownError, Process, ProcessSettings, QueueLimits
 from forebay.router.links.settings import LinkSettings, LinksSettings
 from forebay.router.settings import RouterSettings
@@ -16,6 +17,7 @@ from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.common.prerequisites import missing
+from support.kube.helm_chart import LAST_RELEASE
 from support.router.routers import HEARTBEAT, Router
 from support.router.threads import Inbox
 
@@ -70,6 +72,7 @@ async def main():
 
 asyncio.run(main())
 """
+CYCLES = [("fe767f64", "alice"), ("7d82d7c8", "alice"), ("7d82d7c8", "zoe"), (LAST_RELEASE, "alice")]
 
 
 @pytest.fixture(scope="module")
@@ -109,6 +112,7 @@ async def current_router(*links):
         await router.stop()
 
 
+@older_release
 async def test_a_released_process_works_with_a_current_router(released):
     async with (
         current_router() as router,
@@ -138,6 +142,7 @@ async def test_a_released_process_works_with_a_current_router(released):
         }
 
 
+@older_release
 async def test_confirmed_and_balanced_sends_work_through_a_released_router(released):
     port = free_port()
     (released / "router.yaml").write_text(ROUTER.format(port=port, health=free_port()))
@@ -178,8 +183,8 @@ async def test_confirmed_and_balanced_sends_work_through_a_released_router(relea
         assert "wait for each other" in alarm.comment
 
 
-@pytest.mark.parametrize(("commit", "name"), [("fe767f64", "alice"), ("7d82d7c8", "alice"), ("7d82d7c8", "zoe")])
-async def test_cycle_with_a_released_thread_ends(tmp_path, commit, name):
+@pytest.mark.parametrize(("commit", "name"), [pytest.param(*each, marks=marks_for(each[0])) for each in CYCLES])
+async def test_cycle_with_a_released_thread_ends(code_of, commit, name):
     """Release 0.5.0 ignores probes, and 0.6.0 ranks them by name."""
     inbox = Inbox(stalled=True)
 
@@ -191,7 +196,7 @@ async def test_cycle_with_a_released_thread_ends(tmp_path, commit, name):
     settings = ProcessSettings(queue=QueueLimits(high=4, low=2), flow=flow, shutdown_timeout=0.1)
     async with current_router() as router, Process.connect(router.address, "current", settings=settings) as process:
         thread = await process.thread(name, echo)
-        async with running(unpack(commit, tmp_path), ECHO, router.address, name) as old:
+        async with running(code_of(commit) / "services", ECHO, router.address, name) as old:
             assert await old.stdout.readline() == b"paused\n"
             for _ in range(8):
                 thread.send("middle", "m")

@@ -6,7 +6,8 @@ from importlib import import_module
 
 import pytest
 
-from compat.released_tests import COMMITS
+from compat.fixtures import releases_since
+from compat.released_code import marks_for
 from support.common.environment import CHECKOUT
 
 pytestmark = pytest.mark.slow
@@ -40,9 +41,9 @@ def can_import(module, name):
     return True
 
 
-@pytest.mark.parametrize("version", ["0.5.0", "0.6.0", "0.7.0"])
-def test_client_has_every_name_that_the_released_package_imports(code_of, version):
-    imports = set(client_imports(code_of(COMMITS[version])))
+@pytest.mark.parametrize("release", [pytest.param(each, marks=marks_for(each)) for each in releases_since("fe767f64")])
+def test_client_has_every_name_that_the_released_package_imports(code_of, release):
+    imports = set(client_imports(code_of(release)))
     paths = client_paths(CHECKOUT)
     assert imports
     assert {module for module, _ in imports if not is_shipped(module, paths)} == set()

@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from compat.fixtures import extract, releases_since
+from compat.fixtures import by_tier, extract, releases_since
 from forebay.spill import Spill, SpillSettings
 from support.common.eventually import eventually
 from support.peers.valkey import new_valkey
@@ -12,7 +12,7 @@ from support.peers.valkey import new_valkey
 USERS = "forebay:{spill}:users"
 
 
-@pytest.mark.parametrize("release", releases_since("22df7d3c"))
+@pytest.mark.parametrize("release", by_tier(releases_since("22df7d3c")))
 async def test_service_renews_its_own_entry_and_counts_the_others(release):
     async def deadlines():
         return {user: int(deadline) for user, deadline in (await valkey.command("HGETALL", USERS)).items()}

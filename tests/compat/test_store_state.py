@@ -37,7 +37,10 @@ def upgraded_store(release, volume, directory):
 
 
 @pytest_asyncio.fixture(
-    scope="module", loop_scope="module", params=by_tier(standalone_volumes(state.STATE_RELEASES)), ids="-".join
+    scope="module",
+    loop_scope="module",
+    params=by_tier(standalone_volumes(state.STATE_RELEASES), slow={"mirror"}),
+    ids="-".join,
 )
 async def server(request, tmp_path_factory):
     """A Store whose configuration has changed, so that only the volume has the former state.

@@ -27,7 +27,9 @@ from support.peers.recording_peer import RecordingPeer
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 
 
-@pytest_asyncio.fixture(scope="module", loop_scope="module", params=by_tier(product(RELEASES, ENDINGS)), ids="-".join)
+@pytest_asyncio.fixture(
+    scope="module", loop_scope="module", params=by_tier(product(RELEASES, ENDINGS), slow={"stopped"}), ids="-".join
+)
 async def deployment(request, tmp_path_factory):
     release, ending = request.param
     directory = tmp_path_factory.mktemp(ending)

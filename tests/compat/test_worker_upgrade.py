@@ -2,6 +2,7 @@
 
 import pytest
 
+from compat.released_code import older_release
 from compat.test_rolling_upgrade import UpgradedServer
 from forebay.client import Store
 from integration.client.test_interrupted_jobs import SETTINGS, LongJobs, cut_and_reconnect
@@ -16,6 +17,7 @@ pytestmark = pytest.mark.slow
 WITHOUT_RESERVATIONS = "22df7d3c"
 
 
+@older_release
 async def test_jobs_outlast_a_cut_and_the_upgrade_of_their_store(tmp_path, code_of):
     released = code_of(WITHOUT_RESERVATIONS)
     pods, handler = StorePods(tmp_path, mirrors=1, server=UpgradedServer), LongJobs()
