@@ -5,6 +5,7 @@ from functools import cache
 import pytest
 
 from support.kube.helm_chart import MONITORING, render
+from support.suite.cases import long_except
 
 TOLERATION = {"key": "news", "operator": "Exists", "effect": "NoSchedule"}
 SPREAD = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway"}
@@ -68,3 +69,7 @@ def rendered(sample, **options):
 
 
 each_sample = pytest.mark.parametrize("sample", SAMPLES)
+
+
+def each_sample_long_except(*kept):
+    return pytest.mark.parametrize("sample", long_except(kept, SAMPLES, "further values of the chart"))

@@ -10,8 +10,9 @@ from functools import partial
 import pytest
 import yaml
 
+from compat.released_code import older_release
 from forebay_operator.permissions import Scope
-from integration.chart.samples import each_sample, rendered
+from integration.chart.samples import each_sample_long_except, rendered
 from integration.chart.test_roles import permissions, used
 from support.common.eventually import eventually
 from support.common.yaml_text import load_yaml
@@ -21,6 +22,7 @@ from support.kube.client import KubeClient
 from support.kube.helm_chart import (
     CHART,
     FIRST_RELEASE,
+    LAST_RELEASE,
     SIXTH_RELEASE,
     THIRD_RELEASE,
     HelmError,
@@ -79,10 +81,15 @@ def dry_run(apiserver, bodies):
     return apiserver.admin.kubectl("apply", *options, "-f", "-", stdin=as_stream(bodies))
 
 
-@each_sample
+@each_sample_long_except("defaults", "everything")
 def test_rendered_objects_pass_strict_server_side_validation(apiserver, namespace, sample):
     bodies = rendered(sample, namespace=namespace)
-    dry_run(apiserver, [body for body in bodies if not body["apiVersion"].startswith("monitoring")])
+    dry_run(apiserver, [body for body in bodies if not body["apiVersion"].startswith(("monitoring", "apiextensions"))])
+
+
+@pytest.mark.long("the default installation also creates all CRDs")
+def test_rendered_crds_pass_strict_server_side_validation(apiserver, namespace):
+    dry_run(apiserver, of_kind(rendered("everything", namespace=namespace), "CustomResourceDefinition"))
 
 
 def test_the_operators_pod_is_admitted_where_pods_are_restricted(apiserver, namespace):
@@ -126,6 +133,7 @@ def test_leader_election_can_be_turned_on_and_off(apiserver, namespace, release)
     assert not apiserver.admin.get("poddisruptionbudgets", "-n", namespace)["items"]
 
 
+@older_release
 def test_upgrade_from_0_3_0_stops_while_amqp_queues_may_hold_transient_messages(
     apiserver, namespace, release, tmp_path
 ):
@@ -175,6 +183,7 @@ def test_leader_election_can_be_turned_off_with_server_side_apply(deploy):
     assert deploy(elected=False) == {"type": "Recreate"}
 
 
+@pytest.mark.long("a further way to turn leader election off")
 def test_leader_election_can_be_turned_off_where_an_earlier_chart_left_the_default_strategy(deploy):
     defaulted = deploy(elected=True, edit=partial(re.sub, r" +(rollingUpdate|maxSurge|maxUnavailable):.*\n", ""))
     assert defaulted["rollingUpdate"]["maxSurge"] == "25%"
@@ -207,13 +216,40 @@ def test_crds_applied_with_kubectl_are_used_while_they_match_the_chart(apiserver
     assert "REVISION: 2" in release("upgrade", CHART)
 
 
+def charts_with_one_crd(name, commit, directory):
+    """Return the chart of a commit and the current one, without the other CRDs. Each would take time."""
+    charts = chart_of(commit, directory), shutil.copytree(CHART, directory / "new")
+    for path in directory.glob("**/files/crds/*.yaml"):
+        if path.stem != name:
+            path.unlink()
+    return charts
+
+
+def test_resource_of_the_last_release_outlasts_upgrade_rollback_and_uninstall(apiserver, namespace, release, tmp_path):
+    def image():
+        deployment = apiserver.admin.get("deployment", "it-forebay", "-n", namespace)
+        return deployment["spec"]["template"]["spec"]["containers"][0]["image"]
+
+    old, new = charts_with_one_crd("spills.forebay.dev", LAST_RELEASE, tmp_path)
+    release("install", old, *ADOPT, "--set=userRoles=false")
+    apiserver.admin.apply(SPILL, namespace=namespace)
+    released = image()
+    release("upgrade", new, "--reset-then-reuse-values")
+    assert image() != released
+    release("rollback", 1)
+    assert image() == released
+    release("rollback", 2)
+    release("uninstall")
+    assert has_current_schema(apiserver, "spills.forebay.dev")
+    assert apiserver.admin.get("spill", "kept", "-n", namespace)["spec"]["url"] == SPILL["spec"]["url"]
+    apiserver.admin.kubectl("delete", "spill/kept", "-n", namespace)
+
+
+@older_release
 async def test_rollback_erases_newer_fields_until_the_manifests_are_applied_again(
     apiserver, namespace, release, tmp_path
 ):
-    old, new = chart_of(SIXTH_RELEASE, tmp_path), shutil.copytree(CHART, tmp_path / "new")
-    for path in tmp_path.glob("**/files/crds/*.yaml"):
-        if path.stem != "compactions.forebay.dev":  # Each CRD takes time.
-            path.unlink()
+    old, new = charts_with_one_crd("compactions.forebay.dev", SIXTH_RELEASE, tmp_path)
     target = {"kind": "Spill", "name": "main"}
     manifest = json.dumps(resource("Compaction", "pack", job="compact-spill", targetRef=target, keepMessageIds=True))
     kubectl = partial(apiserver.admin.kubectl, "-n", namespace)
@@ -257,6 +293,7 @@ async def test_rollback_erases_newer_fields_until_the_manifests_are_applied_agai
     kubectl("delete", "compaction/pack")
 
 
+@older_release
 async def test_release_owns_and_upgrades_its_crds_and_leaves_only_them_with_their_resources(
     apiserver, namespace, release, tmp_path
 ):

@@ -33,6 +33,7 @@ def test_crds_have_the_helm_keep_policy_by_default():
     assert all(body["metadata"]["annotations"][KEEP] == "keep" for body in rendered_crds().values())
 
 
+@pytest.mark.long("renders all CRDs a second time")
 def test_crds_have_no_keep_policy_when_keep_is_false():
     assert all(KEEP not in body["metadata"]["annotations"] for body in rendered_crds(keep=False).values())
 

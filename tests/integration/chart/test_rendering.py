@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from integration.chart.samples import PODS, SAMPLES, each_sample, rendered
+from integration.chart.samples import PODS, SAMPLES, each_sample, each_sample_long_except, rendered
 from support.common.environment import VERSION
 from support.kube.helm_chart import CHART, chart_without_schemas, helm, of_kind, only, render
 
@@ -19,7 +19,7 @@ def pod_of(bodies):
     return only(bodies, "Deployment")["spec"]["template"]
 
 
-@each_sample
+@each_sample_long_except("everything", "monitoring")
 def test_chart_passes_strict_helm_lint(sample, tmp_path):
     values = tmp_path / "values.yaml"
     values.write_text(json.dumps(SAMPLES[sample]))

@@ -4,6 +4,7 @@ from functools import partial
 
 import pytest
 
+from compat.released_code import older_release
 from integration.chart.test_apiserver import without_crds
 from integration.chart.test_roles import permissions, roles
 from support.kube.helm_chart import HelmError, chart_of, helm
@@ -68,6 +69,7 @@ def as_installer(apiserver):
     apiserver.admin.kubectl("delete", "clusterrolebinding/installer", "clusterrole/installer")
 
 
+@older_release
 def test_account_that_installed_0_5_0_can_upgrade_repeatedly(release, as_installer, tmp_path):
     release.install(chart_of(WITHOUT_PARTS, tmp_path), as_installer)
     release.upgrade(as_installer, "--reset-then-reuse-values")
@@ -81,6 +83,7 @@ def test_account_that_installed_0_5_0_can_upgrade_repeatedly(release, as_install
     assert release.parts() == BOTH
 
 
+@older_release
 def test_upgrade_from_0_6_0_keeps_both_parts(release, tmp_path):
     release.install(chart_of(WITH_PARTS, tmp_path))
     release.upgrade("--reset-then-reuse-values")
