@@ -67,6 +67,14 @@ def test_older_rows_are_counted_until_the_advised_backfill_has_run(tmp_path, cap
     assert not caplog.text
 
 
+def test_older_row_is_counted_in_a_file_that_also_has_later_rows(tmp_path, caplog):
+    table = Destination.open(Location.of(tmp_path), None)
+    create_with_rows(table, [order(0, 42), row(1, 10**10, body=b"{}")])
+    apply_options(table, DeltaLog(table), TableOptions(BodySchema(parse_schema(SECOND))), ["orders"])
+    assert delete_rows(table.root, "customer = 42") == 0
+    assert "cannot examine 1 row from before the column Customer" in caplog.text
+
+
 def test_condition_on_original_columns_and_members_gives_no_warning(tmp_path, caplog):
     table = create(tmp_path, [order(0, 42), row(1, body=None), row(2, body=b"{}")], FIRST, SECOND)
     assert delete_rows(table.root, "n = 1 AND address <> 'customer'", dry_run=True) == 1
