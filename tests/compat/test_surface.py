@@ -6,7 +6,7 @@ from functools import cache
 
 import pytest
 
-from compat.fixtures import RELEASES
+from compat.fixtures import RELEASES, by_tier
 from compat.surface import breaks, cli_surface, crd_surface, python_surface
 from support.common.environment import CHECKOUT, FOREBAY
 from support.common.yaml_text import load_yaml
@@ -55,7 +55,7 @@ def test_recording_imports_no_module_that_an_older_release_may_lack():
     assert not re.findall(r"(?m)^(?:from|import) forebay.*", (CHECKOUT / "tests/compat/surface.py").read_text())
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", by_tier(RELEASES))
 def test_the_protos_have_no_breaking_change(release):
     released = RELEASES[release] / "protos.binpb"
     command = [FOREBAY.with_name("buf"), "breaking", CHECKOUT / "protos", "--against", released]
