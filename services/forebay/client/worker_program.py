@@ -12,7 +12,7 @@ from forebay.client.errors import ClientError
 from forebay.client.running_loop import running_loop
 from forebay.client.secret import Endpoint, choose_host
 from forebay.client.settings import ConsumeSettings
-from forebay.client.signals import between_steps
+from forebay.client.signals import SignalHandler, between_steps
 from forebay.client.store.client import Store
 from forebay.client.store.worker import ForcedExit, Handler, Worker, is_async
 from forebay.client.sync.background import LOOP, SIGNAL_POLL_SECONDS
@@ -157,16 +157,34 @@ def _stopped_by_signals(worker: Worker) -> Iterator[None]:
         stopping = True
         worker.stop()
 
-    def restore_in_child() -> None:
-        # At once, because a handler in Python never runs in a process that is blocked in native code.
-        if signal.getsignal(signal.SIGTERM) is on_signal:
-            signal.signal(signal.SIGTERM, previous[signal.SIGTERM] or signal.SIG_DFL)
-
     previous = {number: signal.signal(number, on_signal) for number in SIGNALS}
     if hasattr(os, "register_at_fork"):
-        os.register_at_fork(after_in_child=restore_in_child)
+        _restore_sigterm_in_children(on_signal, previous[signal.SIGTERM] or signal.SIG_DFL)
     try:
         yield
     finally:
         for number, handler in previous.items():
             signal.signal(number, handler or signal.SIG_DFL)
+
+
+def _restore_sigterm_in_children(own: SignalHandler, previous: SignalHandler | int) -> None:
+    """Let SIGTERM end a forked process, even one that is blocked in native code, where no handler in Python runs.
+
+    The signal is blocked during the fork, because Python discards those that a child has caught before its hooks run.
+    """
+    forking = threading.local()
+
+    def block() -> None:
+        is_own = signal.getsignal(signal.SIGTERM) is own
+        forking.mask = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM]) if is_own else None
+
+    def unblock() -> None:
+        if (mask := getattr(forking, "mask", None)) is not None:
+            signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+
+    def restore() -> None:
+        if signal.getsignal(signal.SIGTERM) is own:
+            signal.signal(signal.SIGTERM, previous)
+        unblock()
+
+    os.register_at_fork(before=block, after_in_parent=unblock, after_in_child=restore)

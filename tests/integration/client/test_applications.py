@@ -166,6 +166,34 @@ def test_a_handler_can_fork_a_process_and_terminate_it(python, broker):
         assert worker.stdout.readline() == f"{-signal.SIGTERM}\n"
 
 
+def run_children(python, broker, kind, **variables):
+    """Return the exit statuses of the processes that a handler starts, and the worker's log."""
+    broker.publish("jobs", "a")
+    with python("children.py", kind, **variables) as worker:
+        output, errors = worker.communicate(timeout=120)
+    assert (worker.returncode, queued(broker)) == (0, []), errors
+    return set(map(int, output.split())), errors
+
+
+def test_a_handlers_child_gets_a_sigterm_that_arrives_during_the_fork(python, broker):
+    assert run_children(python, broker, "terminated", GRPC_ENABLE_FORK_SUPPORT="false") == ({-signal.SIGTERM}, "")
+
+
+def test_forks_with_default_settings_log_one_warning_with_both_remedies(python, broker):
+    _, errors = run_children(python, broker, "killed")
+    [warning] = [line for line in errors.splitlines() if "has forked" in line]
+    assert "spawn method" in warning
+    assert "GRPC_ENABLE_FORK_SUPPORT=false" in warning
+
+
+def test_a_handler_can_spawn_processes_with_default_settings(python, broker):
+    assert run_children(python, broker, "spawned") == ({0}, "")
+
+
+def test_a_handler_can_fork_pools_and_commands_without_fork_support(python, broker):
+    assert run_children(python, broker, "forked", GRPC_ENABLE_FORK_SUPPORT="false") == ({0}, "")
+
+
 def test_a_new_client_in_a_forked_process_is_refused(python):
     with python("forked.py", GRPC_ENABLE_FORK_SUPPORT="false") as program:
         assert program.communicate()[0] == "asyncio refused\nblocking refused\nasyncio refused\n"

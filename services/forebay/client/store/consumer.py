@@ -403,6 +403,8 @@ class Consumer(Closing):
                 with suppress(TimeoutError):
                     async with asyncio.timeout(RESUME_SECONDS if self._jobs and self._jobs.expects_jobs else None):
                         await self._retrying.wait_after(error, endpoint.channel, led=redirect is Redirect.PRIMARY)
+                if self._jobs and self._jobs.expects_jobs:
+                    self._route.channel.skip_backoff()
                 self._report_gap()
                 if timed_out:
                     # A stuck application must not take the messages away from other consumers again.

@@ -232,6 +232,8 @@ class JobTracker:
         self._answered_at = min(self._answered_at, self.now())
         if not self.reservation_seconds:
             self._incarnation = ""
+            for unreserved in self._interrupted.values():
+                unreserved.lost_at = -inf
         for job in self._unconfirmed.values():
             if isinstance(job, Job) and job.message and not job.key and (key := self._key_of(job.message)):
                 job.key = key
@@ -307,7 +309,8 @@ class JobTracker:
             self._forget([job for job in self._interrupted.values() if job.outcome])
         self._remember_unconfirmed(buffer)
         for job in self._interrupted.values():
-            job.lost_at = min(job.lost_at, now + self.reservation_seconds - LOST_MARGIN_SECONDS)
+            if job.lost_at == inf:  # A failed attempt to reconnect does not change a reservation.
+                job.lost_at = now + self.reservation_seconds - LOST_MARGIN_SECONDS
         if self.rules is None:
             self._interrupted.clear()
         elif timed_out:

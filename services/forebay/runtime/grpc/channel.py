@@ -15,7 +15,7 @@ from forebay.runtime.grpc.intercepted_channel import with_plain_streams
 from forebay.runtime.grpc.limits import MESSAGE_LIMIT, MIN_PING_SECONDS, keepalive_options
 from forebay.runtime.grpc.login_metadata import AUTHORIZATION, Metadata
 from forebay.runtime.grpc.metadata_channel import MetadataChannel
-from forebay.runtime.grpc.process_checks import check_native_threads, check_not_forked
+from forebay.runtime.grpc.process_checks import check_native_threads, check_not_forked, warn_at_first_fork
 from forebay.runtime.network.proxy import grpc_proxy_options
 from forebay.runtime.security.certificates import CertificateDirectory
 from forebay.runtime.security.tls import SocketTls, channel_credentials, machine_credentials
@@ -134,6 +134,8 @@ class ClientChannel:
                 self._retire(self._close_when_idle)
         if self._channel is None:
             self._channel = self._create()
+            if not ClientChannel._in_use_by:
+                warn_at_first_fork(self._in_use)
             ClientChannel._in_use_by = os.getpid()
             self._in_use.add(self._channel)
             self._channel = with_plain_streams(self._channel)
@@ -147,6 +149,13 @@ class ClientChannel:
         Requires a running event loop.
         """
         self._retire(lambda channel: channel.close(self._settings.retire))
+
+    def skip_backoff(self) -> None:
+        """Make the next call try to connect. Between its own attempts, gRPC fails calls without trying."""
+        if self._closed or self._channel is None:
+            return
+        if self._channel.get_state() is grpc.ChannelConnectivity.TRANSIENT_FAILURE:
+            self.renew()
 
     def _move_to(self, loop: asyncio.AbstractEventLoop) -> None:
         """Bind to a loop. A module-level client outlives each loop of `asyncio.run`, and each loop of a test run."""

@@ -148,6 +148,28 @@ def test_delivery_is_lost_until_its_message_returns(streams):
     assert states == [False, True, False]
 
 
+def test_reserved_job_is_lost_after_four_seconds_of_each_outage_however_many_attempts_fail(streams):
+    report = pb.JobReport(reservation_ms=5000, incarnation="first")
+    streams.tracker.apply(report, streams.buffer)
+    job = streams.deliver()
+    report.resumed.append(1)
+    for began in (0, 10):
+        for seconds in (0, 0.2, 3.9, 4):
+            streams.now = began + seconds
+            streams.cut()
+            assert job.lost == (seconds == 4)
+        streams.tracker.name_jobs()
+        streams.tracker.apply(report, streams.buffer)
+
+
+def test_reserved_job_is_lost_once_a_store_without_reservations_answers(streams):
+    streams.tracker.apply(pb.JobReport(reservation_ms=5000, incarnation="first"), streams.buffer)
+    job = streams.deliver()
+    streams.cut()
+    streams.tracker.follow(pb.JobRules())
+    assert job.lost
+
+
 @pytest.mark.parametrize("rules", [pb.JobRules(ordered_by_address=True), pb.JobRules(ordering_header="account")])
 @pytest.mark.parametrize("cause", ["early acknowledgement", "cut"])
 def test_next_message_of_a_key_waits_for_the_running_handler(rules, cause):

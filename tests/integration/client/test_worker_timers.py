@@ -1,0 +1,61 @@
+"""The times that the manual states for a worker's outages, with default settings and in real time."""
+
+import asyncio
+from time import monotonic
+
+import pytest
+
+from forebay.client import Store
+from integration.client.test_interrupted_jobs import LongJobs
+from support.common.eventually import eventually
+from support.common.forwarder import forwarder
+from support.common.ports import free_port
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+async def proxy(shared_store):
+    async with forwarder(shared_store.address) as proxy:
+        yield proxy
+
+
+@pytest.fixture
+async def job(broker, proxy):
+    """The running job of a worker behind the proxy. It must return to that worker, and run only once."""
+    handler, target = LongJobs(), proxy.target
+    broker.publish("jobs", "report")
+    async with Store.connect(proxy.address) as store, store.worker("jobs", handler) as worker:
+        try:
+            [job] = await eventually(lambda: worker._consumer._resumes_jobs and handler.jobs)
+            yield job
+            proxy.target = target
+            proxy.flowing.set()
+            await eventually(lambda: not job.lost)
+        finally:
+            handler.finish.set()
+    assert (len(handler.jobs), broker.queue("jobs").status.messages) == (1, 0)
+
+
+async def test_job_is_lost_after_four_seconds_while_its_worker_keeps_dialing(proxy, job):
+    began = monotonic()
+    proxy.target = f"127.0.0.1:{free_port()}"
+    proxy.abort()
+    await eventually(lambda: job.lost)
+    assert monotonic() - began >= 4
+
+    async def dials_twice_a_second():
+        before = proxy.connections
+        await asyncio.sleep(1.5)
+        return proxy.connections - before >= 3
+
+    # By now, gRPC alone would wait about two seconds between its attempts.
+    await eventually(dials_twice_a_second, within=20)
+
+
+@pytest.mark.long("waits for the real keepalive")
+async def test_job_is_lost_after_44_seconds_of_silence(proxy, job):
+    began = monotonic()
+    proxy.flowing.clear()
+    await eventually(lambda: job.lost)
+    assert 30 < monotonic() - began < 55  # with room for a busy machine
