@@ -7,6 +7,7 @@ import random
 import signal
 import ssl
 from functools import cache
+from importlib import import_module
 from unittest.mock import patch
 
 import pytest
@@ -36,8 +37,8 @@ pytest_plugins = [
 GC_THRESHOLD = 50_000
 """Net allocations between garbage collections, as in the services."""
 
-# Read when gRPC is imported. With fork support enabled, a subprocess can be aborted between fork and exec by a thread
-# that gRPC starts in the child, or get a gRPC warning in its log.
+# With fork support enabled, a subprocess can be aborted between fork and exec by a thread that gRPC starts in the
+# child, or get a gRPC warning in its log.
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "false"
 
 
@@ -100,6 +101,14 @@ def pytest_make_collect_report(collector: pytest.Collector):
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup() -> None:
     random.seed(SEED)
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _default_fork_support_in_subprocesses() -> None:
+    """Let gRPC and the clients read the variable, which they do once, and then remove it."""
+    import_module("grpc").insecure_channel("unix:unused").close()
+    import_module("forebay.runtime.grpc.process_checks")
+    del os.environ["GRPC_ENABLE_FORK_SUPPORT"]
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -143,7 +143,8 @@ os.wait()
 """
 
 
-async def test_client_works_in_a_forked_child_only_if_unused_before_the_fork(server, store):
+async def test_client_works_in_a_forked_child_only_if_unused_before_the_fork(server, store, monkeypatch):
+    monkeypatch.setenv("GRPC_ENABLE_FORK_SUPPORT", "false")  # as the manual advises for a fork after a call
     pipe = asyncio.subprocess.PIPE
     script = await asyncio.create_subprocess_exec(
         sys.executable, "-Wignore::DeprecationWarning", "-c", FORKING, server.address, stdout=pipe, stderr=pipe

@@ -59,6 +59,7 @@ def _main(words: list[str], environment: Mapping[str, str], stdin: bytes, out: P
     exec(patch, {})  # noqa: S102 the test's own code
     os.environ.clear()
     os.environ.update(environment)
+    os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")  # as importing the command did
     tempfile.tempdir = None
     with out.open("wb") as file:
         os.dup2(file.fileno(), 1)
