@@ -191,6 +191,7 @@ nav:
   - Contributing:
       - contributing/architecture.md
       - contributing/testing.md
+      - contributing/test-overrides.md
       - contributing/libraries.md
       - contributing/benchmarks.md
       - contributing/store.md
