@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from compat.released_code import older_release
+from compat.released_code import extract, older_release
 from forebay.client.conduit import ConduitNodeSettings, Node
 from support.common.eventually import eventually
 from support.common.lossy_proxy import LossyProxy
@@ -31,8 +31,8 @@ asyncio.run(main())
 
 
 @pytest.fixture(params=[pytest.param(FIRST_RELEASE, marks=older_release), LAST_RELEASE])
-def released(request, code_of):
-    return str(code_of(request.param) / "services")
+def released(request, tmp_path):
+    return str(extract(request.param, tmp_path, "services") / "services")
 
 
 async def test_released_node_echoes_all_samples_over_a_lossy_link_in_two_sessions(released):
