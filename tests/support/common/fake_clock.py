@@ -64,5 +64,10 @@ async def settle(turns: int = 20) -> None:
 
 async def run_ready_tasks(turns: int = 20) -> None:
     """Like `settle`, without waiting for threads."""
+    ready = getattr(asyncio.get_running_loop(), "_ready", True)  # uvloop hides its queue
+    idle_turns = 0
     for _ in range(turns):
         await asyncio.sleep(0)
+        idle_turns = 0 if ready or THREAD_WORK.is_pending() else idle_turns + 1
+        if idle_turns == 2:  # The second turn has polled the sockets that the first may have written to.
+            return

@@ -34,11 +34,15 @@ class ThreadWork:
         """Return the number of the running loop's calls that have finished."""
         return self._finished[asyncio.get_running_loop()]
 
+    def is_pending(self) -> bool:
+        """Whether any of the running loop's calls has not finished."""
+        loop = asyncio.get_running_loop()
+        return self._finished[loop] < self._started[loop]
+
     async def wait(self) -> None:
         """Wait until the running loop's calls have finished."""
-        loop = asyncio.get_running_loop()
         deadline = time.monotonic() + TIMEOUT
-        while not self._is_held and self._finished[loop] < self._started[loop]:
+        while not self._is_held and self.is_pending():
             assert time.monotonic() < deadline, "a thread is stuck: if the test holds it, mark it `holds_threads`"
             await asyncio.sleep(POLL_SECONDS)
 

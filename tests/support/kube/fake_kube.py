@@ -6,6 +6,8 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Any
 
+import msgspec
+
 from forebay_operator.body import Body
 from forebay_operator.errors import ConflictError, KubeError, NotFoundError
 from forebay_operator.kube.kinds import EVENT, SPARK_APPLICATION, Kind, kind_of
@@ -46,7 +48,7 @@ class FakeKube:
         self._request("get", kind)
         self.transfers[kind.plural] += 1
         found = self.objects.get((kind.kind, namespace, name))
-        return transmitted(found)
+        return copied(found)
 
     async def version_of(self, kind: Kind, namespace: str, name: str, *, cached: bool = False) -> str:
         self._request("get", kind)
@@ -59,7 +61,7 @@ class FakeKube:
             raise NotFoundError(f"list {kind.plural}", 404, "the server could not find the requested resource")
         wanted = dict(each.split("=") for each in labels.split(",") if each)
         return [
-            transmitted(body)
+            copied(body)
             for (found, object_namespace, _), body in self.objects.items()
             if found == kind.kind and namespace in ("", object_namespace)
             if wanted.items() <= body["metadata"].get("labels", {}).items()
@@ -138,7 +140,7 @@ class FakeKube:
     def _changed(self, body: Body, verb: str) -> Body:
         before = self.objects[key_of(body)]
         if content(before) == content(body):
-            return transmitted(before)
+            return copied(before)
         self.version += 1
         same_spec = {**before, "status": None, "metadata": None} == {**body, "status": None, "metadata": None}
         generation = before["metadata"]["generation"] + (not same_spec)
@@ -152,8 +154,8 @@ class FakeKube:
     def _save(self, verb: str, body: Body) -> Body:
         self.objects[key_of(body)] = body
         self.writes.append(f"{verb} {'/'.join(key_of(body))}")
-        self.watch(transmitted(body), False)
-        return transmitted(body)
+        self.watch(copied(body), False)
+        return copied(body)
 
     def _request(self, verb: str, kind: Kind, subresource: str = "") -> None:
         self.requests[verb, f"{kind.plural}/{subresource}".rstrip("/")] += 1
@@ -168,8 +170,13 @@ def ignore_event(body: Body, deleted: bool) -> None:
 
 
 def transmitted(body: Any) -> Any:
-    """Return the copy that a real API server would get, or send."""
-    return json.loads(json.dumps(body))
+    """Return the copy that a real API server would get. Like the client, it refuses what `json` cannot encode."""
+    return body if type(body) in (str, int, bool) else json.loads(json.dumps(body))
+
+
+def copied(stored: Any) -> Any:
+    """Return the copy that a real API server would send."""
+    return msgspec.json.decode(msgspec.json.encode(stored))
 
 
 def key_of(body: Body) -> tuple[str, str, str]:

@@ -10,29 +10,58 @@ import signal
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from copy import copy
+from operator import attrgetter, ne
 from pathlib import Path
 
 import pytest
 import structlog
 
+pytest_plugins = ["support.common.quick_cases", "support.common.runner_overhead"]
+
 SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 FORMATTERS = pytest.StashKey[dict[logging.Handler, logging.Formatter]]()
+settings_of = attrgetter("level", "propagate", "disabled", "handlers", "filters")
+
+
+class SavedLoggers:
+    """The settings of all loggers. Few tests change any, and comparing them is much cheaper than copying them."""
+
+    def __init__(self) -> None:
+        self._registered: list[object] = []
+        self._loggers: list[logging.Logger] = []
+        self._settings: list[tuple] = []
+
+    def save(self) -> None:
+        registered = [logging.root, *logging.root.manager.loggerDict.values()]
+        if registered != self._registered or self._have_changed():
+            self._registered = registered
+            self._loggers = [each for each in registered if isinstance(each, logging.Logger)]
+            self._settings = [tuple(map(copy, settings_of(each))) for each in self._loggers]
+
+    def restore(self) -> None:
+        if not self._have_changed():
+            return
+        for logger, (level, *rest) in zip(self._loggers, self._settings, strict=True):
+            logger.propagate, logger.disabled, logger.handlers, logger.filters = map(copy, rest)
+            if logger.level != level:
+                logger.setLevel(level)
+
+    def _have_changed(self) -> bool:
+        return any(map(ne, map(settings_of, self._loggers), self._settings))
+
+
+LOGGERS = SavedLoggers()
 
 
 @contextmanager
 def logging_restored() -> Iterator[None]:
     """Restore structlog and the loggers that exist now. A new logger keeps what its library has set on import."""
     manager = logging.root.manager
-    loggers = [logging.root, *(each for each in [*manager.loggerDict.values()] if isinstance(each, logging.Logger))]
-    settings = [
-        (each, each.level, each.propagate, each.disabled, each.handlers[:], each.filters[:]) for each in loggers
-    ]
+    LOGGERS.save()
     disabled_level, configuration = manager.disable, structlog.get_config()
     yield
-    for logger, level, *rest in settings:
-        logger.propagate, logger.disabled, logger.handlers, logger.filters = rest
-        if logger.level != level:
-            logger.setLevel(level)
+    LOGGERS.restore()
     if manager.disable != disabled_level:
         logging.disable(disabled_level)
     structlog.configure(**configuration)
@@ -41,10 +70,12 @@ def logging_restored() -> Iterator[None]:
 @contextmanager
 def environment_restored() -> Iterator[None]:
     """Restore the environment variables and the working directory."""
-    variables, directory = dict(os.environb), Path.cwd()
+    current = os.environb._data  # The public mapping converts each entry in Python.
+    variables, directory = current.copy(), Path.cwd()
     yield
     os.chdir(directory)
-    current = dict(os.environb)
+    if current == variables:
+        return
     for name in current.keys() - variables.keys():
         del os.environb[name]
     os.environb.update(variables.items() - current.items())
