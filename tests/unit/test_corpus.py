@@ -11,6 +11,7 @@ def corpus_articles():
     return list(corpus.articles(1000))
 
 
+@pytest.mark.slow
 def test_corpus_yields_the_requested_number_of_distinct_articles(corpus_articles):
     assert len({article.message_id for article in corpus_articles}) == 1000
 

@@ -56,6 +56,7 @@ def has_wheel(package, tags):
     return any(parse_tag("-".join(name.split("-")[-3:])) & tags for name in names)
 
 
+@pytest.mark.slow_except("11-Linux-aarch64")
 @pytest.mark.parametrize(("system", "machine"), PLATFORMS)
 @pytest.mark.parametrize("minor", MINORS)
 def test_only_the_documented_packages_are_built_from_source(minor, system, machine):

@@ -6,6 +6,7 @@ import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
 from packaging.requirements import Requirement
 
 from forebay.runtime.grpc.accepts import SUPPORTED_RELEASES
@@ -37,6 +38,7 @@ def imported_paths(file: Path) -> Iterator[Path]:
                 yield from filter(Path.is_file, (path / "__init__.py", path.with_suffix(".py")))
 
 
+@pytest.mark.slow
 def test_client_distribution_contains_all_that_its_modules_import():
     build = tomllib.loads((SERVICES / "pyproject.toml").read_text())["tool"]["hatch"]["build"]
 

@@ -125,6 +125,7 @@ def machine(tmp_path):
     return Machine(tmp_path)
 
 
+@pytest.mark.slow_except("kind")
 @pytest.mark.parametrize(
     ("context", "builder", "save", "load"),
     [
@@ -159,6 +160,7 @@ def test_images_are_built_and_loaded_into_a_local_cluster_without_a_question(mac
     assert " image.repository=localhost/forebay,image.tag=tour," in machine.installation()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "problem",
     ["failed to import images in node 'k3d-lab-server-0'", "failed to copy image tar 'image.tar' to tools node"],
@@ -180,12 +182,14 @@ def test_helm_stays_on_the_server_that_was_checked(machine):
     assert machine.read("helm-context") == ""
 
 
+@pytest.mark.slow
 def test_images_are_built_for_the_nodes_that_accept_the_pods(machine):
     machine.has("nodes", node("arm64"), node("amd64", taints=[{"effect": "NoSchedule"}]))
     machine.run()
     assert [call.split()[4:6] for call in machine.changes()[:2]] == [["--platform", "linux/arm64"]] * 2
 
 
+@pytest.mark.slow
 def test_nodes_of_two_architectures_need_images_for_both(machine):
     machine.has("nodes", node("arm64"), node("amd64"))
     assert re.search("linux/amd64 and linux/arm64.*--images", machine.run(status=1))
@@ -199,6 +203,7 @@ def test_make_pushes_only_to_a_registry_on_its_command_line(variables, registry)
     assert f"--registry '{registry}'" in subprocess.check_output(command, cwd=CHECKOUT, env=environment, text=True)
 
 
+@pytest.mark.slow
 def test_images_are_pushed_to_a_registry_after_consent(machine):
     machine.use("production", "https://k8s.example")
     assert "production (https://k8s.example)" in machine.run(f"{REGISTRY}/", typed="y\n")
@@ -218,17 +223,20 @@ def test_cluster_that_is_not_local_is_unchanged_without_consent(machine, name, s
     assert machine.changes() == []
 
 
+@pytest.mark.slow
 def test_missing_programs_are_named_together(machine):
     machine.programs -= {"kubectl", "helm"}
     printed = machine.run("--builder=", status=1)
     assert re.search("kubectl is not on.*helm is not on.*docker, podman or buildah", printed, re.DOTALL)
 
 
+@pytest.mark.slow
 def test_builder_that_does_not_run_is_named(machine):
     machine.answer("docker info", status=1)
     assert "`docker info` failed" in machine.run(status=1)
 
 
+@pytest.mark.slow
 def test_missing_context_is_named(machine):
     machine.answer("kubectl config view", status=1)
     assert "kubectl has no cluster" in machine.run(status=1)
@@ -244,6 +252,7 @@ def test_all_that_a_cluster_lacks_is_named_before_any_change(machine):
     assert machine.changes() == []
 
 
+@pytest.mark.slow
 def test_unknown_kind_of_cluster_needs_a_registry(machine):
     machine.use("production", "https://k8s.example")
     assert "make tour REGISTRY=" in machine.run("--yes", status=1)
@@ -275,12 +284,14 @@ def test_crds_of_another_release_and_an_existing_namespace_are_not_taken_over(ma
     assert "-n tour" not in machine.read("calls")
 
 
+@pytest.mark.slow
 def test_second_tour_asks_for_a_cleanup(machine):
     machine.had_a_tour(created=True)
     assert "make tour-clean" in machine.run(status=1)
     assert machine.changes() == []
 
 
+@pytest.mark.slow_except("--namespaces=default,tour-1-SparkApplication")
 @pytest.mark.parametrize(
     ("argument", "ready", "engine"),
     [
@@ -314,6 +325,7 @@ def test_steps_of_the_page_are_explained_and_run_until_one_fails(machine):
     assert '"createsCrds": "true"' in machine.read("input")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_locked", [False, True])
 def test_tour_is_locked_down_before_its_first_call_only_on_request(machine, is_locked):
     machine.run("--images", "a:1", "b:1", *["--locked-down"] * is_locked)
@@ -342,6 +354,7 @@ def test_cleanup_keeps_crds_that_a_later_installation_uses(machine, query):
     assert machine.changes()[3:] == ["kubectl delete namespace tour"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [["--clean"], ["--images", "a:1", "b:1"]], ids=["cleanup", "checks"])
 def test_discovery_cache_from_before_the_crds_is_not_used(machine, options):
     if "--clean" in options:

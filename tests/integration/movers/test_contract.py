@@ -66,6 +66,15 @@ async def assert_moved(mover, *, may_repeat=False):
         assert await mover.waiting() == 0
 
 
+@pytest.mark.slow_except(
+    "RabbitMqMigration",
+    "MosquittoMigration",
+    "Shovel",
+    "DeadLetterReplay",
+    "ConsoleReplay",
+    "ParquetArchive",
+    "ArchiveReplay",
+)
 async def test_refusal_is_reported_and_a_rerun_moves_the_rest_in_order(load):
     mover = await load()
     await mover.refuse()
@@ -75,6 +84,7 @@ async def test_refusal_is_reported_and_a_rerun_moves_the_rest_in_order(load):
     await assert_moved(mover)
 
 
+@pytest.mark.slow_except("RabbitMqMigration", "MosquittoMigration", "DeltaArchive", "ParquetArchive", "ArchiveReplay")
 async def test_completed_move_survives_a_power_loss_and_a_rerun_adds_nothing(load):
     mover = await load()
     assert await mover.run()
@@ -103,6 +113,15 @@ async def test_write_whose_confirm_is_lost_is_not_repeated(load):
     await assert_moved(mover, may_repeat=mover.may_repeat)
 
 
+@pytest.mark.slow_except(
+    "RabbitMqMigration",
+    "MosquittoMigration",
+    "Shovel",
+    "DeadLetterReplay",
+    "ParquetArchive",
+    "ArchiveReplay",
+    "HistoryStream",
+)
 async def test_tenants_with_the_same_names_get_only_their_own_messages(load):
     mover, other = await load("shop"), await load("/")
     assert await mover.run()

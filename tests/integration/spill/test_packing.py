@@ -111,6 +111,7 @@ async def test_json_shrinks_to_a_quarter_and_keeps_its_counts_and_order(valkey, 
     assert await valkey.command("KEYS", "*}:[BRC]*") == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [20, 100, 2000])
 async def test_the_reported_gain_is_that_of_redis(valkey, backlog, count):
     async def sizes():
@@ -130,6 +131,7 @@ async def test_a_small_backlog_keeps_its_one_stream_through_many_runs(valkey, ba
     assert (backlog.state.segments, backlog.packing_state) == (1, (0, 0))
 
 
+@pytest.mark.slow
 async def test_a_few_articles_keep_their_one_stream_until_some_have_to_be_dropped(valkey, articles):
     await articles.append(Kind.BACKLOG, tokens(5))
     for count, limits in ((5, CompactionLimits()), (10, CompactionLimits(oldest=EPOCH))):
@@ -154,6 +156,7 @@ async def test_entries_that_do_not_shrink_are_left_alone_between_those_that_do(v
     assert await valkey.command("KEYS", "*}:[BRC]*") == []
 
 
+@pytest.mark.slow
 async def test_a_segment_is_packed_although_its_head_does_not_shrink(valkey, backlog):
     entries = [Random(seed).randbytes(1000) for seed in range(100)] + readings(5000)
     await backlog.append(Kind.BACKLOG, entries)
@@ -268,6 +271,7 @@ async def test_limits_of_the_holder_apply_to_packed_entries(valkey, backlog):
     assert (await backlog.enforce()).entries[:300] == entries[1200:1500]
 
 
+@pytest.mark.slow
 async def test_second_run_reads_only_new_entries(valkey, articles):
     limits = CompactionLimits(oldest=EPOCH, max_bytes=10**9)
     await articles.append(Kind.BACKLOG, tokens(2000))
@@ -278,6 +282,7 @@ async def test_second_run_reads_only_new_entries(valkey, articles):
     assert set(streams) < set(await valkey.command("KEYS", "*}:B:*"))
 
 
+@pytest.mark.slow
 async def test_small_packed_streams_of_frequent_runs_are_merged(valkey, backlog):
     for start in range(0, 1000, 100):
         await backlog.append(Kind.BACKLOG, readings(100, start))
@@ -286,6 +291,7 @@ async def test_small_packed_streams_of_frequent_runs_are_merged(valkey, backlog)
     assert await drain(backlog) == [entry for start in range(0, 1000, 100) for entry in readings(100, start)]
 
 
+@pytest.mark.slow_except("volatile-lru")
 @pytest.mark.parametrize("policy", ["noeviction", "volatile-lru"])
 async def test_full_redis_is_packed_and_drained_with_the_documented_acls(valkey, monkeypatch, policy):
     monkeypatch.setattr(rewriter, "MIN_STEP_BYTES", 50_000)
@@ -312,6 +318,7 @@ async def test_full_redis_is_packed_and_drained_with_the_documented_acls(valkey,
         await spill.close()
 
 
+@pytest.mark.slow
 async def test_step_on_a_full_redis_stays_small_where_entries_are_far_above_the_average(valkey, backlog, monkeypatch):
     async def measure():
         staged.append(sum([await valkey.command("XLEN", key) for key in await valkey.command("KEYS", "*}:C:*")]))

@@ -17,6 +17,7 @@ from forebay.store.backing import queue_directory
 from support.common.inline_executor import inline_executors
 from support.common.power_loss import PowerLossDisk
 from support.store.logged_queues import NAMES, check_recovery, opened, run_workload, use_small_parts
+from support.suite.cases import long_except
 
 
 @pytest.fixture(autouse=True)
@@ -181,7 +182,7 @@ async def interrupted_runs(seed, interrupt):
         yield disk, allowed, queues.storage
 
 
-@pytest.mark.parametrize("seed", [0, pytest.param(1, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("seed", long_except([0], range(2), "a further seed"))
 async def test_power_loss_at_any_operation_of_a_group_keeps_whole_commits(groups, no_threads, seed):
     def interrupt(disk, point):
         disk.crash_at = disk.operations + point
@@ -190,6 +191,7 @@ async def test_power_loss_at_any_operation_of_a_group_keeps_whole_commits(groups
         await check_recovery(disk.after_power_loss(random.Random(disk.operations)), allowed)
 
 
+@pytest.mark.slow_except("group-killed in the sync", "own syncs-reported")
 @pytest.mark.parametrize("killed", [False, True], ids=["reported", "killed in the sync"])
 @pytest.mark.parametrize("members", [1, 100], ids=["group", "own syncs"])
 async def test_failed_sync_loses_nothing_although_the_next_process_sees_its_pages(

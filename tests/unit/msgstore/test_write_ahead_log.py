@@ -19,6 +19,7 @@ from support.common.fake_clock import FakeClock
 from support.common.power_loss import PowerLossDisk
 from support.common.sync_recorder import recorded_syncs
 from support.store.logged_queues import NAMES, check_recovery, opened, run_workload, use_small_parts
+from support.suite.cases import long_except
 
 
 @pytest.fixture(autouse=True)
@@ -46,7 +47,7 @@ async def test_sync_covers_all_earlier_appends_also_in_previous_files(steps):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("seed", long_except([0], range(2), "a further seed"))
 async def test_power_loss_at_any_operation_of_commits_and_rotations_keeps_whole_commits(seed):
     for operation in count(1):
         disk = PowerLossDisk()
@@ -79,6 +80,7 @@ async def test_power_loss_at_any_operation_of_a_recovery_loses_nothing():
     assert operation > 40
 
 
+@pytest.mark.slow_except("1", "2")
 @pytest.mark.parametrize("seed", range(5))
 async def test_random_commits_survive_a_power_loss(seed):
     allowed = []

@@ -29,6 +29,7 @@ def test_operator_requires_the_pod_namespace_variable(monkeypatch):
         own_namespace()
 
 
+@pytest.mark.slow
 def test_operator_disables_native_grpc_logging():
     code = "import os, forebay_operator.main; print(os.environ['GRPC_VERBOSITY'])"
     # Use a subprocess, because this process may have imported other Forebay programs.

@@ -434,6 +434,7 @@ async def test_disk_failure_crashes_the_service(env, service):
         await service.drain()
 
 
+@pytest.mark.slow
 async def test_backlogs_are_sampled_once_a_minute(env, service, monkeypatch):
     await apply(env, service, spill(), outfeed(), peerfeed("a"))
     sampled = []

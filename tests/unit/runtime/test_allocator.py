@@ -24,6 +24,7 @@ def page_faults(*arguments):
     return int(subprocess.check_output([sys.executable, "-S", "-c", PROGRAM, *arguments]))
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="only glibc is tuned")
 def test_allocator_tuning_reduces_page_faults_for_large_buffers():
     assert page_faults(allocator.__file__) < page_faults() / 5

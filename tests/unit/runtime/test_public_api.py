@@ -16,6 +16,7 @@ def test_unknown_runtime_attribute_raises_attribute_error():
         forebay.runtime.Sponge  # type: ignore[attr-defined] # noqa: B018
 
 
+@pytest.mark.slow
 def test_errors_and_backoff_do_not_import_the_servers_libraries():
     heavy = {"aiohttp", "pydantic", "structlog"}
     code = "import sys; from forebay.runtime import Backoff, ForebayError; print(*sys.modules)"

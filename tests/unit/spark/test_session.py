@@ -5,6 +5,8 @@ import subprocess
 from pathlib import Path
 from unittest.mock import patch
 
+import pytest
+
 from forebay_spark.runtime.session import _prepare_environment
 
 
@@ -26,6 +28,7 @@ def test_spark_home_is_not_overridden_if_set_or_for_a_remote_master():
     assert spark_home("spark://master:7077") is None
 
 
+@pytest.mark.slow
 def test_the_bundled_java_starts_with_the_module_that_spark_demands():
     with patch.dict(os.environ, {"PATH": "/nowhere"}, clear=True):
         _prepare_environment("local[2]")

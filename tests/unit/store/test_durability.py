@@ -57,6 +57,16 @@ async def publish_with_amqp(core, body, transient):
     peer.transport.close()
 
 
+@pytest.mark.slow_except(
+    "classic-persistent",
+    "classic-transient",
+    "resource-persistent",
+    "quorum-transient",
+    "always-persistent-transient",
+    "claimed-transient",
+    "classic+quorum+resource+always-persistent+claimed-persistent",
+    "classic+quorum+resource+always-persistent+claimed-transient",
+)
 @pytest.mark.parametrize("transient", [False, True], ids=["persistent", "transient"])
 @pytest.mark.parametrize("kinds", TARGETS, ids="+".join)
 async def test_power_loss_right_after_a_confirm_keeps_exactly_the_durable_messages(core, kinds, transient):

@@ -150,6 +150,7 @@ async def test_store_queues_count_against_the_budget(store):
         assert budget.size - budget.free == QUEUE_BYTES + 2 * LEVEL_BYTES
 
 
+@pytest.mark.slow
 async def test_pressure_begins_later_when_the_budget_is_full(store, monkeypatch):
     limit = 128 * MIB
     monkeypatch.setattr(memory, "resident_bytes", lambda: BASE_BYTES + headroom(limit) * 0.78)

@@ -276,6 +276,7 @@ async def test_amqp_confirms_and_transactions(core):
     assert await confirming.bodies() == [b"first", b"committed", b"returned"]
 
 
+@pytest.mark.slow
 async def test_queue_says_when_memory_shortens_its_window(store):
     for id in "ab":
         await send(store, with_ids(f"{id}{number}" for number in range(100)), "till", first=ord(id) * 100)
@@ -312,6 +313,7 @@ def test_marks_of_a_commit_do_not_grow_with_the_remembered_ids(monkeypatch):
     assert ids.problem(1)
 
 
+@pytest.mark.slow_except("100")
 @pytest.mark.parametrize("batch", [1, 100])
 def test_estimate_covers_the_memory(batch):
     ids = MessageIds()

@@ -2,6 +2,7 @@
 
 import asyncio
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -59,6 +60,7 @@ class Machine:
         self.arrivals = {id: each for id, each in self.arrivals.items() if not each[1].transient}
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(40))
 @given(st.lists(STEPS, min_size=5, max_size=20))
 def test_queue_stores_what_the_model_does(steps):

@@ -126,6 +126,7 @@ def held_commits(store):
             released.set()
 
 
+@pytest.mark.slow
 async def test_views_agree_while_messages_pass_through_every_state(store):
     async with store.running():
         await assert_views(store)
@@ -143,6 +144,7 @@ async def test_views_agree_while_messages_pass_through_every_state(store):
         await assert_views(store)
 
 
+@pytest.mark.slow
 async def test_total_is_the_same_after_a_restart(store):
     async with store.running():
         await fill(store)

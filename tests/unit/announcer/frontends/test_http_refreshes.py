@@ -84,6 +84,7 @@ def forward_one(tracker, phase, now):
     return assignment
 
 
+@pytest.mark.slow
 async def test_short_path_answers_records_and_forwards_like_the_general_path(make_tracker, monkeypatch):
     random, now = Random(1), NOW
     trackers = short, general = make_tracker(), make_tracker()

@@ -3,6 +3,8 @@
 from random import Random
 from struct import pack
 
+import pytest
+
 from forebay.announcer.access import AccessList, AccessMode
 from forebay.announcer.frontends.udp_handler import UdpHandler
 from forebay.announcer.swarms.upstream_peer_cache import CacheGeneration
@@ -37,6 +39,7 @@ def comparable(response, address):
     return response and (response[:20], len(response), peers if len(peers) not in (1, 3) else None)
 
 
+@pytest.mark.slow
 def test_batches_are_answered_and_recorded_like_single_packets():
     random, ids, handlers, answered = (
         Random(1),

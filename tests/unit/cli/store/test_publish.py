@@ -66,6 +66,7 @@ def test_publish_counts_are_keyed_by_outcome_name():
     assert outcome_counts(counts) == {"confirmed": 3, "duplicate": 0, "unrouted": 0, "refused": 1}
 
 
+@pytest.mark.slow
 async def test_an_endless_line_is_refused_at_the_size_limit():
     with pytest.raises(InputError, match="/dev/zero: a message exceeds the limit"):
         await bodies(paths=[Path("/dev/zero")], lines=True)

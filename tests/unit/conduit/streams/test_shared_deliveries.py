@@ -32,6 +32,7 @@ def history(seed, *, in_batches):
     return events
 
 
+@pytest.mark.slow
 def test_batches_give_the_same_result_as_single_samples():
     for seed in range(100):
         assert history(seed, in_batches=True) == history(seed, in_batches=False), seed

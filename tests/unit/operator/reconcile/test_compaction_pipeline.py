@@ -81,6 +81,7 @@ async def test_archive_calls_the_store_with_a_certificate_of_its_own(env):
     assert own["metadata"]["ownerReferences"][0]["kind"] == "Compaction"
 
 
+@pytest.mark.slow
 async def test_continuous_archive_fields_are_passed_as_valid_job_arguments(env):
     archive = {
         "queues": ["orders"],
@@ -197,6 +198,7 @@ async def test_no_run_starts_with_unusable_storage_or_queues(env, spec, reason, 
     assert message in ready(env)["message"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("output", ["/tmp/reports", "/var/data", "file:///dev/shm/reports"])
 async def test_outcome_compaction_rejects_an_output_path_that_is_not_on_a_volume(env, output):
     env.compact(job="compact-outcomes", targetRef={"kind": "Outfeed", "name": "hub"}, output=output)
@@ -249,6 +251,7 @@ async def test_owner_of_a_store_archives_the_queue_of_a_team(granted):
     assert bool(env.runs()) == granted
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_ca", [True, False])
 async def test_run_loads_the_ca_of_its_storage_secret(env, has_ca):
     env.kube.put(secret("lake", "FOREBAY_S3_CREDENTIALS", *(["ca.crt"] if has_ca else [])))

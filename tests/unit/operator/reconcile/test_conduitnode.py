@@ -96,6 +96,7 @@ async def test_changing_the_conduit_lease_restarts_the_pods(without_spill):
     assert template(without_spill)["metadata"]["annotations"] != old_template["metadata"]["annotations"]
 
 
+@pytest.mark.slow
 async def test_lease_change_is_reported_as_restarting_until_pods_are_replaced(without_spill):
     service(without_spill).refused["press"] = "stays as it was until the service is started again: restart it"
     without_spill.apply(conduitnode(lease="10s"))
@@ -117,6 +118,7 @@ async def test_refusal_by_an_up_to_date_pod_is_reported_as_refused(without_spill
     assert without_spill.ready(CONDUIT_NODE, "press") == ("False", "Refused")
 
 
+@pytest.mark.slow
 async def test_per_pod_services_follow_the_replica_count_and_host_network_setting(without_spill):
     own = {"press-conduitnode", "press-conduitnode-pods"}
     without_spill.apply(conduitnode(replicas=2))

@@ -113,6 +113,7 @@ async def test_pod_can_start_after_each_write_although_everything_is_replaced_at
     assert env.mounts > 30
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("restarts", [False, True])
 async def test_one_more_queue_is_one_write_and_one_part(env, restarts):
     await env.applied(password_file("meters", numbered("m", 500)))
@@ -144,6 +145,7 @@ async def test_fleet_that_does_not_fit_fails_alone_and_still_loses_devices(env):
     assert env.condition(STORE, "shop", "Degraded") == ("True", "ConfigurationTooLarge")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lacks", ["support", "volume"])
 async def test_configuration_stays_one_document_until_an_old_pod_is_replaced(env, lacks):
     if lacks == "support":
@@ -158,6 +160,7 @@ async def test_configuration_stays_one_document_until_an_old_pod_is_replaced(env
     assert len(env.devices("meters")) == 500
 
 
+@pytest.mark.slow
 async def test_downgraded_store_that_cannot_start_gets_one_document_once_that_fits(env, monkeypatch):
     async def crashing(client, **_):
         return PodView(client.name, problem="connection refused")
@@ -196,6 +199,7 @@ async def test_secrets_of_new_users_are_written_concurrently(env, monkeypatch):
     assert env.pod.children("StoreUser") >= {"u0", "u1"}
 
 
+@pytest.mark.slow
 async def test_new_pieces_are_added_to_a_secret_without_reading_it(env, monkeypatch):
     await env.applied(password_file("meters", numbered("m", 500)))
     read = []

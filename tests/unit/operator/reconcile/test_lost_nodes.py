@@ -50,6 +50,7 @@ def naming_the_node(harness, kind, name):
     return {each["type"]: (each["status"], each["reason"]) for each in conditions if REMEDY in each["message"]}
 
 
+@pytest.mark.slow
 async def test_each_service_and_spill_names_its_lost_node_until_it_returns(harness):
     harness.apply(*SERVERS.values())
     await harness.settle()

@@ -55,6 +55,7 @@ async def test_peerfeed_edit_increments_the_revision_and_reaches_the_pod(running
     assert running.service().document.revision == after
 
 
+@pytest.mark.slow
 async def test_burst_of_edits_produces_one_config_revision(running):
     before, _ = stored(running)
     running.apply(*(peerfeed(f"peer-{number}") for number in range(50)))

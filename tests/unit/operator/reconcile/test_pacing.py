@@ -41,6 +41,7 @@ async def env(monkeypatch):
     return harness
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("build", "kind", "batch"), [(storequeue, "StoreQueue", 2), (user, "StoreUser", 3), (fleet, "StoreUser", 2)]
 )
@@ -70,6 +71,7 @@ async def test_revocation_is_published_before_the_next_batch(env):
     assert [len(names) for names in published[1]] == [3, 4]
 
 
+@pytest.mark.slow
 async def test_stream_of_edits_does_not_stop_a_bulk_apply(env):
     env.apply(*many(storequeue))
     for number in range(6):

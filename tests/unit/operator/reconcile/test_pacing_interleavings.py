@@ -135,7 +135,7 @@ class Scenario(OperatorHarness):
         return {value.reveal() for keys in self.pod.document.secrets.values() for value in keys.values()}
 
 
-@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 6))])
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 6))])
 async def test_nothing_configured_drops_out_and_everything_gets_its_turn(monkeypatch, seed):
     monkeypatch.setattr(pacing, "NEW_QUEUES_PER_PASS", 1)
     monkeypatch.setattr(pacing, "NEW_USERS_PER_PASS", 1)
@@ -204,7 +204,7 @@ class FleetScenario(Scenario):
         assert names <= self.logins()
 
 
-@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 4))])
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 4))])
 async def test_moved_devices_keep_their_access_and_removed_ones_lose_it(monkeypatch, seed):
     monkeypatch.setattr(pacing, "NEW_PASSWORD_FILES_PER_PASS", 1)
     env = FleetScenario(seed)

@@ -149,6 +149,7 @@ async def test_store_that_serves_during_a_rollout_never_looks_finished(mirrored)
     assert mirrored.condition(STORE, "shop", "Reconciling") == ("True", "Rolling")
 
 
+@pytest.mark.slow
 async def test_store_created_over_orphaned_pods_replaces_them_one_at_a_time(mirrored):
     for body in mirrored.kube.objects.values():
         if body["kind"] != POD.kind:

@@ -63,6 +63,7 @@ async def test_shovel_gets_a_pod_with_its_own_client_certificate(deployed):
     }
 
 
+@pytest.mark.slow
 async def test_reconciling_an_unchanged_shovel_writes_nothing(deployed):
     await deployed.verify()
     deployed.kube.writes.clear()
@@ -70,6 +71,7 @@ async def test_reconciling_an_unchanged_shovel_writes_nothing(deployed):
     assert deployed.kube.writes == []
 
 
+@pytest.mark.slow
 async def test_shovel_config_tracks_endpoint_ports_but_not_unrelated_edits(deployed):
     document = deployed.service("mover", "shovel").document
     deployed.apply(store(virtualHosts=[{"name": "app"}]))
@@ -176,6 +178,7 @@ async def test_a_paused_shovel_reports_no_backlog(deployed):
         assert deployed.kube.get(SHOVEL, "mover")["status"].get("backlog") == backlog
 
 
+@pytest.mark.slow
 async def test_shovel_lag_sets_backlogged_and_appears_in_the_status_tree(deployed):
     pod = deployed.service("mover", "shovel")
     pod.shovel = pb.GetShovelResponse(state=pb.SHOVEL_STATE_RUNNING)

@@ -214,6 +214,7 @@ def forbid(env, kind):
     env.kube.fail("list", kind, ForbiddenError, 403)
 
 
+@pytest.mark.slow
 async def test_spill_stays_ready_without_permission_to_list_announcers(managed):
     forbid(managed, ANNOUNCER)
     managed.queue.put(MAIN, Depth.VERIFY)
@@ -233,6 +234,7 @@ async def test_known_announcer_is_not_purged_when_listing_is_forbidden(managed):
     assert jobs(managed) == []
 
 
+@pytest.mark.slow
 async def test_changed_spill_is_reconciling_until_its_pod_is_replaced(managed):
     async def report(current, update):
         body = managed.kube.get(STATEFUL_SET, "main-valkey")

@@ -70,6 +70,7 @@ async def test_failed_status_write_does_not_block_the_others(kube, statuses, hub
     assert kube.get(OUTFEED, "hub")["status"] == ready("True")
 
 
+@pytest.mark.slow
 async def test_all_statuses_are_written_across_multiple_batches(kube, statuses):
     hubs = [kube.put(outfeed(f"hub-{number}")) for number in range(3 * BATCH + 1)]
     await statuses.write_all((hub, ready("True")) for hub in hubs)

@@ -80,6 +80,7 @@ async def test_deleted_and_recreated_secret_each_reach_the_pod_without_a_poll(de
     assert passwords(deployed) == {"app": "two"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("paused", ["true", None])
 async def test_requests_of_an_idle_operator_do_not_grow_with_the_users(deployed, paused):
     async def idle_requests():
@@ -110,6 +111,7 @@ async def test_deleted_and_recreated_secret_each_reach_the_pod_with_the_next_pol
     assert passwords(unwatched) == {"app": "two"}
 
 
+@pytest.mark.slow
 async def test_one_poll_reads_all_secrets(unwatched, monkeypatch):
     monkeypatch.setattr(secret_cache, "CHECK_BATCH", 1)
     unwatched.apply(user("web"), password("web", "one"))

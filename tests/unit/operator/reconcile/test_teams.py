@@ -140,6 +140,7 @@ async def test_limit_refuses_only_additional_resources(env, limit, bindings):
     assert env.reason("StoreQueue", "red.jobs") == env.reason("StoreUser", "app") == "Applied"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["StoreQueue", "StoreExchange"])
 async def test_suspension_stays_reported_although_the_remainder_is_granted(env, kind):
     env.kube.remove("StoreQueue", "red", "red.jobs")

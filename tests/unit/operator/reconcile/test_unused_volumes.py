@@ -43,6 +43,7 @@ async def test_renamed_store_names_the_old_volume_for_a_day(renamed):
     assert not warning(renamed)
 
 
+@pytest.mark.slow
 async def test_restarted_operator_warns_only_services_of_the_same_kind(renamed):
     renamed.restart()
     renamed.apply(store("third"), spill(), outfeed())
@@ -51,6 +52,7 @@ async def test_restarted_operator_warns_only_services_of_the_same_kind(renamed):
     assert not warning(renamed, OUTFEED, "hub")
 
 
+@pytest.mark.slow
 async def test_restoring_the_name_ends_the_warning(renamed):
     renamed.apply(store("old"))
     await renamed.settle()

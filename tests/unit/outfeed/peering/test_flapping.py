@@ -221,7 +221,7 @@ async def drain(day) -> None:
     raise AssertionError(f"{day.peer.feed.counters} was owed for ever")
 
 
-@pytest.mark.slow
+@pytest.mark.long("a simulation of a whole day")
 async def test_peer_flapping_for_a_day_settles_every_article_once_without_leaks(day):
     sizes = []
     with capture_logs() as logs:

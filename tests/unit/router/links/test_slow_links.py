@@ -173,6 +173,7 @@ def test_a_message_whose_acknowledgement_was_lost_is_reported_as_unknown(transpo
     simulate(scenario, transport)
 
 
+@pytest.mark.slow
 def test_a_udp_link_follows_a_change_of_the_callers_address():
     async def scenario(simulation):
         link = simulation.link

@@ -71,6 +71,15 @@ def fault(step, ledger, output):
     }[step]
 
 
+@pytest.mark.slow_except(
+    "delta-verify",
+    "delta-commit",
+    "delta-reply to the commit",
+    "parquet-read",
+    "parquet-write",
+    "parquet-commit",
+    "parquet-reply to the commit",
+)
 @pytest.mark.parametrize("step", ["read", "write", "verify", "commit", "reply to the commit"])
 @pytest.mark.parametrize("kind", LEDGERS)
 async def test_failed_step_leaves_the_queue_whole_and_the_next_run_archives_it_once(store, tmp_path, kind, step):

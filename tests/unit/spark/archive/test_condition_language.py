@@ -22,6 +22,7 @@ from support.common.environment import CHECKOUT, SEED, examples
 from support.spark.archive_files import START, create_with_rows, row, write_rows
 from support.spark.archives import delta_table, table_rows
 from support.spark.random_conditions import ADDED_COLUMNS, FIRST_COLUMNS, QUEUES, Generator
+from support.suite.cases import long_except
 
 pytestmark = pytest.mark.usefixtures("without_syncs")
 
@@ -48,7 +49,8 @@ def create_random_table(path, generator):
     return [each for rows in files for each in rows]
 
 
-@pytest.mark.parametrize("seed", [0, *(pytest.param(each, marks=pytest.mark.slow) for each in range(1, examples(7)))])
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", long_except([0], range(examples(7)), "a further seed"))
 def test_random_condition_leaves_the_rows_that_an_independent_evaluation_leaves(tmp_path, caplog, seed):
     generator = Generator(f"{SEED}/{seed}")
     rows = create_random_table(tmp_path / "table", generator)
@@ -166,6 +168,7 @@ def test_largest_integer_is_later_than_every_date():
     assert remaining_rows(rows, "days > DATE '2026-01-01'").tolist() == [True, False]
 
 
+@pytest.mark.slow
 def test_text_is_ordered_as_a_number_with_a_warning_if_the_textual_order_differs(orders, caplog):
     for condition, count in ("code >= 20260101", 2), ("code >= '2026'", 2), ("try_cast(code AS DOUBLE) >= 2026", 4):
         assert delete_rows(orders, condition, dry_run=True) == count
@@ -181,6 +184,7 @@ def test_repeated_deletion_counts_ages_from_its_commit(condition):
     assert remaining_rows(rows, logged_deletion(commit, START.timestamp()).condition).tolist() == [False, True]
 
 
+@pytest.mark.slow
 def test_each_example_of_the_manual_erases_one_person(tmp_path, caplog):
     def person(position, name, number):
         email = f"{name}@example.com"

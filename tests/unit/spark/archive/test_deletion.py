@@ -207,7 +207,16 @@ MEANINGS = [
 ]
 
 
-@pytest.mark.parametrize(("condition", "deleted"), MEANINGS)
+def meanings(*quick):
+    """Return all cases, of which only those that begin with one of these texts are quick."""
+    return [each if each[0].startswith(quick) else pytest.param(*each, marks=pytest.mark.slow) for each in MEANINGS]
+
+
+SKIPPING = ("TOTAL", "total <", "total = 1.5", "code IN (42, 'x')", "code BETWEEN 5", "weight IN", "born < 2020")
+"""Conditions by which a file could be skipped wrongly."""
+
+
+@pytest.mark.parametrize(("condition", "deleted"), meanings("headers.ID", *SKIPPING))
 def test_condition_deletes_the_rows_that_its_author_means(people, tmp_path, condition, deleted):
     shutil.copytree(people, tmp_path, dirs_exist_ok=True)
     assert delete_rows(str(tmp_path), condition) == len(deleted)
@@ -238,6 +247,11 @@ def matches(people):
 
 
 @pytest.mark.parametrize(("condition", "deleted"), MEANINGS)
+def test_condition_matches_the_rows_that_its_author_means(matches, condition, deleted):
+    assert matches(condition) == deleted
+
+
+@pytest.mark.parametrize(("condition", "deleted"), meanings("42 = code", "code BETWEEN 5", "share IS", "(share)IN"))
 def test_comparison_means_the_same_wherever_it_stands(matches, condition, deleted):
     comparison = re.split(";| --", condition)[0]
     # IS TRUE binds tighter than NOT and IS DISTINCT FROM, and would then apply to only a part.
@@ -268,6 +282,7 @@ def test_case_compares_as_an_equality_does(matches, subject, value, deleted):
     assert matches(case) == matches(f"{subject} = {value}") == deleted
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["end", "case", "when", "then", "else", "as"])
 def test_column_may_have_the_name_of_a_keyword(name):
     codes = ["42", "042", "x"]
@@ -334,6 +349,7 @@ def test_doubtful_condition_deletes_nothing_until_it_is_corrected(
     assert delete_rows(str(tmp_path), corrected) == deleted
 
 
+@pytest.mark.slow
 def test_long_conditions_are_applied(matches):
     assert matches(f"code IN ({', '.join(map(str, range(10_000)))})") == [0]
     assert matches(f"CASE code {' '.join(f'WHEN {number} THEN true' for number in range(1000))} END") == [0]

@@ -75,6 +75,7 @@ def test_older_row_is_counted_in_a_file_that_also_has_later_rows(tmp_path, caplo
     assert "cannot examine 1 row from before the column Customer" in caplog.text
 
 
+@pytest.mark.slow
 def test_condition_on_original_columns_and_members_gives_no_warning(tmp_path, caplog):
     table = create(tmp_path, [order(0, 42), row(1, body=None), row(2, body=b"{}")], FIRST, SECOND)
     assert delete_rows(table.root, "n = 1 AND address <> 'customer'", dry_run=True) == 1
@@ -93,6 +94,7 @@ def test_older_rows_without_a_body_or_a_computed_value_are_counted(tmp_path, cap
     assert "finds null in 1 row from before the column id" in caplog.text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("limit", ["MAX_PARSED_ROWS", "MAX_PARSED_BYTES"])
 def test_nulls_beyond_the_limit_are_counted_without_their_bodies(tmp_path, caplog, monkeypatch, limit):
     monkeypatch.setattr(older_rows, limit, 1)

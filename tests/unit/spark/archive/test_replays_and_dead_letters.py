@@ -65,6 +65,7 @@ async def test_replayed_message_is_archived_on_request(store, tmp_path):
     assert committed_bodies(tmp_path) == sorted([*BODIES, b"copy"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", LEDGERS)
 async def test_dead_letter_is_archived_with_its_reason_and_address(store, tmp_path, kind):
     await archive(tmp_path, kind)

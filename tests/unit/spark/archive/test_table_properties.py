@@ -116,6 +116,7 @@ def test_jobs_continue_after_delta_spark_has_dropped_a_feature_or_set_properties
     check_jobs_continue(Destination.open(Location.of(tmp_path / name), None))
 
 
+@pytest.mark.slow_except("inCommitTimestamp-True")
 @pytest.mark.parametrize(
     ("feature", "is_droppable"),
     [
@@ -198,6 +199,7 @@ def is_in_log(table, value):
     return any(value in text for text in texts)
 
 
+@pytest.mark.slow
 def test_state_of_an_idle_table_can_be_restored_after_its_next_change(table):
     maintain(table)
     idle = delta_table(table.root).version()
@@ -301,6 +303,7 @@ def test_progress_has_a_time_that_no_transaction_retention_reaches(table):
     assert min(times) > time.time() + 365_000 * DAY
 
 
+@pytest.mark.slow
 def test_change_data_feed_is_written_under_its_former_name(table, tmp_path):
     set_properties(table, {"delta.enableChangeDataCapture": "true"})
     delete_rows(table.root, "position = 1")

@@ -73,6 +73,7 @@ async def test_checkpoint_of_a_read_only_query_cannot_remove_messages(store):
     assert await store.bodies("orders") == BODIES
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "warnings"),
     [

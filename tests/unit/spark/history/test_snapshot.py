@@ -28,6 +28,7 @@ def pieces(snapshot, start=0):
     return [(piece.file.location, piece.positions) for piece in found]
 
 
+@pytest.mark.slow
 def test_snapshot_follows_every_kind_of_commit(table, tmp_path):
     access, ledger = TableAccess.of(table.root), open_ledger(table, queue=QUEUE)
     snapshot = Snapshot(access)

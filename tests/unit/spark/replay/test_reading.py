@@ -39,6 +39,7 @@ def positions(tables):
     return [position for table in tables for position in table["position"].to_pylist()]
 
 
+@pytest.mark.slow
 def test_a_date_range_lists_only_its_own_directories(tmp_path, monkeypatch):
     files = [write_part(tmp_path, [row(day, day * DAY)], day) for day in range(3)]
     listed, list_files = set(), LocalStorage.files

@@ -71,6 +71,7 @@ def test_columnar_record_reader_matches_the_scanner_on_corrupt_files(tmp_path_fa
         assert read_columnar(path) == read_with_scanner(path)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [4000, BLOCK - 1, 3 * BLOCK], ids=["short", "of a block", "longer"])
 def test_records_are_found_across_read_block_boundaries(tmp_path, size):
     count = 3 * BLOCK // size + 2

@@ -49,6 +49,7 @@ async def test_busy_queues_take_turns_at_the_prefetch_of_a_channel(core, peer, p
     assert min(served[prefetch:].count(name) for name in "abc") >= 12
 
 
+@pytest.mark.slow_except("0", "2")
 @pytest.mark.parametrize("seed", range(5))
 async def test_prefetch_of_a_channel_is_always_used_in_full(core, peer, seed):
     random = Random(seed)

@@ -13,6 +13,7 @@ from forebay.store.amqp import unused_prefetch
 from support.store.amqp_peer import AmqpPeer, encode_method, publish_frames
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("delivery_mode", [1, 2])
 async def test_messages_leave_no_reference_cycles(peer, delivery_mode):
     messages = 100
@@ -56,6 +57,7 @@ async def test_transaction_is_routed_at_its_commit(peer):
     assert await peer.bodies() == [b"x"]
 
 
+@pytest.mark.slow
 async def test_damaged_frames_have_the_same_effect_whole_and_byte_by_byte(core):
     message = b"".join(publish_frames(b"body", "none", mandatory=True, headers={"a": "b"}))
 
@@ -156,6 +158,7 @@ async def test_transient_message_of_a_transaction_waits_for_the_persistent_one(c
     assert ready_at_delivery == [1]
 
 
+@pytest.mark.slow
 async def test_backlogs_of_two_queues_share_a_slow_connection(core, peer):
     transport = peer.transport
     write = transport.write

@@ -162,6 +162,7 @@ async def test_deletion_counts_a_message_at_the_back(core):
     assert (await peer.call(Queue.Delete(0, "jobs"))).message_count == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "expected"),
     [

@@ -69,6 +69,7 @@ async def test_message_that_keeps_ending_its_consumers_is_overtaken(jobs):
     assert received == [b"bad"] * 3 + [b"good"]
 
 
+@pytest.mark.slow
 async def test_message_that_keeps_ending_its_consumers_is_overtaken_however_late_they_restart(jobs):
     received = []
     for _ in range(4):

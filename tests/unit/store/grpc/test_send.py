@@ -274,6 +274,7 @@ async def test_outcome_says_whether_any_queue_has_the_message_on_disk(store):
             assert seen == [(CONFIRMED, is_lost, is_lost) for _, _, is_lost in batch]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("start", "lacks_credit"),
     [

@@ -21,6 +21,7 @@ def restarted(marks, unmarked=()):
     return numbers
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("max_gaps", [3, 1000])
 @pytest.mark.parametrize("seed", range(10))
 def test_only_stored_numbers_are_duplicates_after_random_refusals_and_crashes(monkeypatch, seed, max_gaps):
@@ -99,6 +100,7 @@ def test_sparse_numbers_leave_a_bounded_number_of_marks(ordered, max_marks):
     assert len(restarted(marks).known_numbers(b"p", latest, range(2048))) == 2048
 
 
+@pytest.mark.slow_except("0-600-limit0", "0-600-limit1")
 @pytest.mark.parametrize("limit", [(dedup, "REMEMBERED_RUNS", 20), (gaps, "MAX_GAPS", 44)])
 @pytest.mark.parametrize("span", [600, 1 << 60])
 @pytest.mark.parametrize("seed", range(3))

@@ -145,6 +145,7 @@ class KeyOrderMachine(VariableQueueMachine):
             assert set(self.queue.lines) <= {self.key_of(seq) for seq in self.model.messages}
 
 
+@pytest.mark.slow
 @pytest.mark.hypothesis
 @pytest.mark.parametrize("cache_bytes", [0, 3000, 1 << 20])
 def test_random_operations_with_ordering_keys_match_the_model(monkeypatch, cache_bytes):

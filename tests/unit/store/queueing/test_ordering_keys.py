@@ -153,6 +153,7 @@ async def test_retry_delay_holds_up_only_its_key(queues, spec, start):
     await worker.expect("a2")
 
 
+@pytest.mark.slow
 async def test_queue_whose_messages_all_wait_for_a_retry_is_not_stalled(queues):
     await queues.open(jobs(requeue_delay_ms=3_600_000))
     worker = queues.worker()
@@ -186,6 +187,7 @@ async def test_restart_continues_each_key_with_its_first_message(queues, clean):
     await queues.worker().expect("a2 b1")
 
 
+@pytest.mark.slow_except("2-4-full target", "3-1-no target")
 @pytest.mark.parametrize("targets", [[], [queue("failed", **FULL)]], ids=["no target", "full target"])
 @pytest.mark.parametrize(
     ("disposition", "reason"), [(REJECT, pb.DEATH_REASON_REJECTED), (REQUEUE, pb.DEATH_REASON_DELIVERY_LIMIT)]
@@ -223,6 +225,7 @@ async def test_waiting_dead_letter_is_not_delivered_after_a_restart(queues, monk
     await queues.worker().expect("a1 b2")
 
 
+@pytest.mark.slow_except("changed-crashed", "changed-full", "set-missing")
 @pytest.mark.parametrize("target", ["crashed", "full", "missing"])
 @pytest.mark.parametrize("before", ["", "header:other"], ids=["set", "changed"])
 async def test_waiting_dead_letter_gets_no_turn_under_a_new_key(queues, monkeypatch, target, before):
@@ -472,6 +475,9 @@ async def test_client_that_polls_finds_a_key_behind_a_long_backlog(queues):
     assert pb.Message.FromString(holder.batch[0].contents[0]).body == b"d0"
 
 
+@pytest.mark.slow_except(
+    "dead letter-purged", "no dead letters-rejected", "waiting dead letter-dropped", "waiting dead letter-expired"
+)
 @pytest.mark.parametrize("way", ["expired", "dropped", "purged", "rejected"])
 @pytest.mark.parametrize("target", [None, {}, FULL], ids=["no dead letters", "dead letter", "waiting dead letter"])
 async def test_key_goes_on_however_its_retried_message_leaves(queues, way, target):

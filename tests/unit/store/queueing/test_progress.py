@@ -83,6 +83,7 @@ async def test_oversized_message_is_blamed_instead_of_an_earlier_one(jobs):
     assert await jobs.consume().bodies(2) == [b"earlier", b"later"]
 
 
+@pytest.mark.slow
 async def test_oversized_message_is_offered_again_after_a_growing_delay(jobs):
     await jobs.publish(LARGE)
     for delay in (1, 2, 4):
@@ -100,6 +101,7 @@ async def test_purge_removes_a_message_that_was_set_aside(jobs):
     assert not (await jobs.status()).delivery_problem
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("jobs", [{"singleActiveConsumer": True}], indirect=True)
 async def test_queue_in_strict_order_waits_for_an_oversized_message_and_reports_the_stall(jobs):
     await jobs.publish(LARGE, b"later")
@@ -135,6 +137,7 @@ async def test_head_that_keeps_failing_is_a_stall_until_a_message_is_finished(jo
     assert not (await jobs.status()).stall
 
 
+@pytest.mark.slow
 async def test_consumer_that_grants_no_more_credit_is_a_stall(jobs):
     await jobs.publish(b"first", b"second")
     jobs.consume(credit=1).settle(1)
@@ -142,6 +145,7 @@ async def test_consumer_that_grants_no_more_credit_is_a_stall(jobs):
     assert (await jobs.status()).stall == stall.NOT_TAKING
 
 
+@pytest.mark.slow_except("slow", "slow with no_ack")
 @pytest.mark.parametrize("start", [None, {}, {"no_ack": True}], ids=["no consumer", "slow", "slow with no_ack"])
 async def test_backlog_is_no_stall(jobs, start):
     await jobs.publish(b"first", b"second")
@@ -151,6 +155,7 @@ async def test_backlog_is_no_stall(jobs, start):
     assert not (await jobs.status()).stall
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("jobs", "later", "expected"),
     [({}, 1, [("ConsumersStalled", "jobs")]), ({}, 0, []), ({"ackTimeout": "4h"}, 1, [])],

@@ -13,6 +13,7 @@ import pytest
 from forebay.store.queueing.delivery.backoff import MAX_SECONDS
 from forebay.store.queueing.delivery.reservations import RESERVATION_SECONDS
 from support.common.environment import SCALE
+from support.suite.cases import long_except
 from unit.store.queueing.test_ordering_keys import jobs
 from unit.store.queueing.test_reservations import BREAKS, Fleet
 
@@ -125,7 +126,8 @@ class WorkersModel:
         assert not any(worker.tracker.expects_jobs for worker in self.fleet.workers)
 
 
-@pytest.mark.parametrize("seed", [pytest.param(n, marks=[pytest.mark.slow] * (n > 1)) for n in range(30 * SCALE)])
+@pytest.mark.slow_except("1")
+@pytest.mark.parametrize("seed", long_except([0, 1], range(30 * SCALE), "a further seed"))
 async def test_each_job_runs_once_and_in_order(seed):
     fleet = Fleet()
     try:

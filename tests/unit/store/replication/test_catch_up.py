@@ -14,7 +14,9 @@ from forebay.store.replication.lease import LeaseState
 from forebay.store.replication.mirror import state_file
 from support.store.simulation.network import Channel
 from support.store.simulation.world import scenario, simulate
+from support.suite.cases import long_except
 
+CRASH_STEP = 5
 LARGE = 5000
 """Bytes of a body that goes to the message store."""
 
@@ -145,7 +147,8 @@ async def test_full_copy_that_fails_verification_is_not_swapped_in(world):
 
 
 @pytest.mark.slow
-def test_a_crash_at_any_disk_operation_of_a_swap_leaves_the_old_or_the_new_data():
+@pytest.mark.parametrize("first", long_except([1], range(1, CRASH_STEP + 1), "further crash points"))
+def test_a_crash_at_any_disk_operation_of_a_swap_leaves_the_old_or_the_new_data(first):
     async def crash(world, operations):
         await world.start()
         node = await damaged_mirror(world)
@@ -164,9 +167,9 @@ def test_a_crash_at_any_disk_operation_of_a_swap_leaves_the_old_or_the_new_data(
         assert names <= {"catalog.json", "data", "lock", "reserve", state_file.NAME}
         return True
 
-    operations = 1
+    operations = first
     while simulate(lambda world: crash(world, operations), mirrors=1):  # noqa: B023 - called at once
-        operations += 1
+        operations += CRASH_STEP
     assert operations > 30
 
 
@@ -246,6 +249,7 @@ async def test_queue_implementation_that_cannot_be_replicated_does_not_open(worl
     assert await world.publish("plain")
 
 
+@pytest.mark.slow
 @scenario
 async def test_a_mirror_bounds_the_index_entries_in_its_memory_across_queues(world):
     names = [f"queue-{number}" for number in range(12)]

@@ -124,6 +124,7 @@ async def test_one_mirror_stays_eligible_while_the_other_is_repaired(world):
     assert incomplete == {0, 1}
 
 
+@pytest.mark.slow
 @scenario
 async def test_traffic_with_dead_letters_and_transient_messages_is_no_difference(world):
     world.queues |= {"dead": {}, "bounded": {"maxLength": 3, "overflow": "DropHead", "deadLetter": {"address": "dead"}}}

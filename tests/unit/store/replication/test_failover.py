@@ -57,6 +57,7 @@ async def test_deliveries_are_uncertain_after_a_failover_but_not_after_a_handove
         assert bool(world.primary.hub.queue("plain").live.dispatcher._uncertain_below) == uncertain
 
 
+@pytest.mark.slow
 @scenario
 async def test_stopping_mirror_does_not_delay_confirms(world):
     node, began = world.mirrors()[0], world.loop.now
@@ -67,6 +68,7 @@ async def test_stopping_mirror_does_not_delay_confirms(world):
     assert world.loop.now - began < 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("silent", [False, True])
 @scenario
 async def test_a_failover_takes_less_than_eight_seconds(world, silent):
@@ -375,6 +377,7 @@ async def test_claim_changed_during_a_mirror_outage_survives_detachment_and_fail
     assert all(list(node.process.pod.volume.replica.queues) == ["uid-plain"] for node in world.nodes.values())
 
 
+@pytest.mark.slow
 @scenario
 async def test_every_pod_accepts_ten_thousand_streams_and_a_mirror_fewer_than_the_primary(world):
     assert 10_000 < world.mirrors()[0].process.service.stream_limit() < world.primary.service.stream_limit()

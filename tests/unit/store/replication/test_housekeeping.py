@@ -17,6 +17,7 @@ def has_changed(world):
     return any("left the in-sync set" in line or " exits: " in line for line in world.log)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seconds", [LONG, STUCK])
 @scenario
 async def test_mirror_that_waits_for_its_trim_stays_in_sync(world, seconds):
@@ -29,6 +30,7 @@ async def test_mirror_that_waits_for_its_trim_stays_in_sync(world, seconds):
     assert has_changed(world) == (seconds == STUCK)
 
 
+@pytest.mark.slow_except("mirror-40", "primary-40")
 @pytest.mark.parametrize("seconds", [LONG, STUCK])
 @pytest.mark.parametrize("role", ["primary", "mirror"])
 @scenario
@@ -59,6 +61,7 @@ async def test_confirms_do_not_wait_for_the_checkpoints_of_a_mirror(world, monke
     assert world.loop.now - began < 1
 
 
+@pytest.mark.slow
 @scenario
 async def test_mirror_creates_many_queues_side_by_side_and_stays_in_sync(world, monkeypatch):
     async def slow(replica, uid, next_seqs):

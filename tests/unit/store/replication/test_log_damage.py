@@ -23,6 +23,9 @@ def cut_between_records(content, boundary):
     del content[boundary:]
 
 
+@pytest.mark.slow_except(
+    "cut_between_records-True", "cut_within_record-False", "flip_earlier_record-False", "flip_last_record-True"
+)
 @pytest.mark.parametrize("kill_mirrors", [False, True])
 @pytest.mark.parametrize("damage", [flip_earlier_record, flip_last_record, cut_within_record, cut_between_records])
 def test_damaged_log_of_the_primary_is_repaired_from_a_mirror(damage, kill_mirrors):

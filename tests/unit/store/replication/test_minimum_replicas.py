@@ -73,6 +73,7 @@ async def test_lowering_min_in_sync_replicas_releases_pending_confirms(world):
     assert publishing.result()
 
 
+@pytest.mark.slow
 @scenario
 async def test_held_confirms_do_not_delay_a_shutdown(world):
     await lose_mirrors(world)
@@ -167,6 +168,7 @@ def test_the_simulation_counts_exactly_the_copies_that_a_mirror_recovers(operati
     simulate(run, mirrors=1)
 
 
+@pytest.mark.slow
 def test_the_simulation_reports_a_confirm_below_the_minimum(monkeypatch):
     async def run(world):
         _, publishing = await interrupt_step(world, 2)
@@ -177,6 +179,7 @@ def test_the_simulation_reports_a_confirm_below_the_minimum(monkeypatch):
         simulate(run, mirrors=1)
 
 
+@pytest.mark.slow
 @scenario
 async def test_a_rollout_never_blocks_publishers_with_two_of_three_replicas_required(world):
     await require(world, 2)

@@ -8,13 +8,14 @@ from support.common.environment import SCALE, SEED
 from support.store.simulation import schedule
 from support.store.simulation.faults import Schedule
 from support.store.simulation.world import scenario
+from support.suite.cases import long_except
 
 pytestmark = pytest.mark.slow
 
 BATCH = 10
 
 
-@pytest.mark.parametrize("batch", range(6 * SCALE))
+@pytest.mark.parametrize("batch", long_except([0], range(6 * SCALE), "further seeds"))
 def test_random_fault_schedules_lose_no_confirmed_message(batch):
     first = (SEED - 1) * 10_000 + batch * BATCH
     assert sum(schedule.run(seed)["confirmed"] for seed in range(first, first + BATCH)) > BATCH

@@ -48,6 +48,7 @@ def test_two_devices_with_the_same_resource_id_both_exchange_samples_with_the_hu
     assert "disconnected" not in hub.sim.listener.changes
 
 
+@pytest.mark.slow
 def test_device_finds_a_free_id_despite_hundreds_used_by_an_unseen_peer():
     net = SimNet(6)
     hub, (crowded, device) = star(net, 2)

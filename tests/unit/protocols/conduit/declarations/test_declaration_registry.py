@@ -496,6 +496,7 @@ def test_route_lookup_is_cached_until_declarations_change(harness, monkeypatch):
     assert len(lookups) == 2
 
 
+@pytest.mark.slow
 def test_concurrent_remote_and_local_declarations_are_thread_safe(harness):
     peers = [harness.meet(index) for index in range(4)]
     failures = []

@@ -80,6 +80,7 @@ def test_chosen_resource_id_is_deterministic_and_avoids_collisions():
     assert resources.choose("/a") == 9999
 
 
+@pytest.mark.slow
 def test_larger_resource_ids_are_chosen_when_the_small_ones_are_exhausted():
     resources = ResourceTable()
     for rid in range(1, CHOSEN_RIDS + 1):

@@ -88,6 +88,7 @@ def random_stream(random, receiver):
     return datagrams, count
 
 
+@pytest.mark.slow
 @sessions
 def test_batches_have_the_effect_of_single_datagrams_despite_loss_repetition_and_refusals(options):
     random, single, batched = Random(1), Receiver(options), Receiver(options)

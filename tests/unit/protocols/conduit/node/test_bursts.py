@@ -7,6 +7,7 @@ from support.conduit.simulated_network import SimNet, numbered
 from support.conduit.wan import RID, pair
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("bandwidth", "rtt", "queue", "options"),
     [

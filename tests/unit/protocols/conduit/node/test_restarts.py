@@ -24,6 +24,7 @@ from support.conduit.simulated_network import GROUP, Impairments, SimNet, number
 
 RID = 3
 LOSSY = Impairments(0.05, duplication=0.05, delay=(0.0002, 0.004))
+FURTHER_NETWORK = pytest.mark.long("a long simulation of a further network")
 GROUPS = [pytest.param(GROUP, id="multicast"), pytest.param(None, id="a copy each")]
 
 
@@ -95,6 +96,7 @@ def test_restart_without_extensions_is_detected_by_the_next_scout():
     assert source.listener.changes == ["connected", "reconnected"]
 
 
+@pytest.mark.slow
 def test_delayed_datagrams_of_an_old_session_do_not_disrupt_the_new_one():
     net = SimNet(4, Impairments(delay=(0.05, 0.15)))
     source, sink = net.start("source", lease=20.0), net.start("sink", lease=20.0)
@@ -184,6 +186,7 @@ def test_inconsistent_synch_is_answered_with_a_keepalive():
     assert reminder in sink.node.receive(bytes(out), "source", net.now)
 
 
+@pytest.mark.slow
 def test_duplicated_and_delayed_session_messages_close_no_session():
     net = SimNet(6, Impairments(0.0, duplication=0.9, delay=(0.001, 2.5)))
     nodes = [net.start(name, lease=60.0) for name in "abc"]
@@ -229,9 +232,9 @@ def random_extension_options(net):
 @pytest.mark.parametrize(
     ("impairments", "kind", "turns"),
     [
-        pytest.param(Impairments(), lambda _: {}, 60, id="calm"),
-        pytest.param(LOSSY, lambda _: {}, 40, id="rough"),
-        pytest.param(LOSSY, random_extension_options, 30, id="rough, of all kinds"),
+        pytest.param(Impairments(), lambda _: {}, 60, id="calm", marks=FURTHER_NETWORK),
+        pytest.param(LOSSY, lambda _: {}, 40, id="rough", marks=FURTHER_NETWORK),
+        pytest.param(LOSSY, random_extension_options, 30, id="rough, of all kinds", marks=FURTHER_NETWORK),
         pytest.param(LOSSY, authenticated_options, 15, id="rough, sealed"),
     ],
 )

@@ -9,6 +9,7 @@ from forebay.protocols.conduit.conduits.settings import ConduitSettings
 from forebay.protocols.conduit.wire.extras import NO_EXTRAS
 from support.conduit.simulated_network import GROUP, Impairments, SimNet, numbered
 from support.conduit.wan import RID, Feeder, pair, start, subscribe
+from support.suite.cases import long_except
 
 SIZE = 200
 
@@ -32,7 +33,7 @@ def transfer(net, link, source, sink, seconds):
         (256e3, 0.05, 0.0, 20),
         (256e3, 0.2, 0.05, 30),
         (2e6, 0.2, 0.05, 12),
-        (10e6, 0.2, 0.05, 14),
+        pytest.param(10e6, 0.2, 0.05, 14, marks=pytest.mark.long("a further bandwidth")),
     ],
 )
 @pytest.mark.slow
@@ -46,6 +47,7 @@ def test_transfer_uses_most_of_the_bandwidth_with_little_overhead(bandwidth, rtt
     assert device.listener.changes == hub.listener.changes == ["connected"]
 
 
+@pytest.mark.slow_except("group")
 @pytest.mark.parametrize("options", [{"session": {"extras": NO_EXTRAS}}, {"group": GROUP}], ids=["plain", "group"])
 def test_cumulative_acknowledgements_cause_no_retransmission_storm(options):
     net = SimNet()
@@ -71,7 +73,7 @@ def ratio_of_two_flows(seed):
     return faster / slower
 
 
-@pytest.mark.slow
+@pytest.mark.long("a long simulation; the congestion controller has its own test of fairness")
 def test_two_flows_share_a_link_fairly():
     # Random loss favors one flow for many seconds at a time, so a single run occasionally exceeds the limit.
     assert geometric_mean(map(ratio_of_two_flows, range(1, 5))) <= 2
@@ -95,6 +97,7 @@ def test_a_window_with_a_maximum_does_not_grow_beyond_it():
     assert 5 * 16384 < len(hub.received[RID]) * SIZE <= 10 * 32768
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("group", [None, GROUP], ids=["no group", "the hub is in a group"])
 def test_a_unicast_peer_gets_only_its_topics_and_delays_no_others(group):
     net = SimNet()
@@ -147,7 +150,7 @@ def test_a_subscriber_that_refuses_pauses_the_sender_and_nothing_is_sent_twice()
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", long_except([0], range(6), "a further seed"))
 def test_samples_survive_loss_duplication_reordering_refusals_and_an_outage(seed):
     net = SimNet(seed, Impairments(0.15, duplication=0.1, delay=(0.001, 0.05)))
     hub, device = start(net, "hub"), start(net, "device", "hub")

@@ -115,7 +115,7 @@ def fuzzed(random_: random.Random) -> bytes:
 
 
 @pytest.mark.timeout(300 * SCALE)
-@pytest.mark.slow
+@pytest.mark.long("many further inputs; test_mixed.py fuzzes a whole node")
 def test_decoding_fuzzed_datagrams_neither_raises_nor_leaks_memory():
     random_ = random.Random(9)
     tracemalloc.start()
