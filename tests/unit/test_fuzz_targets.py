@@ -4,6 +4,8 @@ import pytest
 
 from fuzz.targets import TARGETS
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("name", TARGETS)
 def test_a_parser_raises_only_its_own_errors_on_truncated_input(name):

@@ -44,3 +44,7 @@ def pytest_collection_finish(session: pytest.Session) -> None:
     if hasattr(config, "workerinput") and config.get_verbosity() <= 0:
         (worker,) = (each for each in config.pluginmanager.get_plugins() if hasattr(each, "sendevent"))
         worker.sendevent = EventBatcher(worker.sendevent).send
+        # Nobody sees the progress that a worker prints.
+        if reporter := config.pluginmanager.get_plugin("terminalreporter"):
+            config.hook.pytest_runtest_logstart._remove_plugin(reporter)
+            config.hook.pytest_runtest_logreport._remove_plugin(reporter)

@@ -167,9 +167,9 @@ async def test_deleted_directory_of_an_index_that_closed_on_a_full_disk_is_no_di
         assert not disk.exists(log_name(1))
 
 
-async def interrupted_runs(seed, interrupt):
-    """Yield the disk and its allowed states after a workload that `interrupt` has ended, for each possible point."""
-    for point in count(1):
+async def interrupted_runs(seed, interrupt, first=1, step=1):
+    """Yield the disk and its allowed states after a workload that `interrupt` has ended, for each of these points."""
+    for point in count(first, step):
         disk = PowerLossDisk()
         allowed = [{name: {} for name in NAMES}]
         with suppress(MessageStoreError, OSError):
@@ -182,12 +182,14 @@ async def interrupted_runs(seed, interrupt):
         yield disk, allowed, queues.storage
 
 
+@pytest.mark.slow_except("0-1")
+@pytest.mark.parametrize("first", [1, 2, 3])
 @pytest.mark.parametrize("seed", long_except([0], range(2), "a further seed"))
-async def test_power_loss_at_any_operation_of_a_group_keeps_whole_commits(groups, no_threads, seed):
+async def test_power_loss_at_any_operation_of_a_group_keeps_whole_commits(groups, no_threads, seed, first):
     def interrupt(disk, point):
         disk.crash_at = disk.operations + point
 
-    async for disk, allowed, _ in interrupted_runs(seed, interrupt):
+    async for disk, allowed, _ in interrupted_runs(seed, interrupt, first, step=3):
         await check_recovery(disk.after_power_loss(random.Random(disk.operations)), allowed)
 
 
@@ -272,6 +274,18 @@ def checkpoint(queues):
     queues.indexes[NAMES[0]].checkpoint()
 
 
+@pytest.mark.slow_except(
+    "<lambda>-1",
+    "checkpoint-1",
+    "checkpoint-2",
+    "checkpoint-3",
+    "reopen-1",
+    "reopen-2",
+    "reopen-3",
+    "recreate-1",
+    "recreate-2",
+    "recreate-3",
+)
 @pytest.mark.parametrize("barrier", range(1, 6))
 @pytest.mark.parametrize("action", [lambda _: None, checkpoint, reopen, recreate], ids=lambda each: each.__name__)
 async def test_queue_is_usable_between_the_steps_of_its_checkpoint(groups, barrier, action):

@@ -53,6 +53,7 @@ def test_other_program_keeps_the_hosts_of_no_proxy(monkeypatch):
     assert no_proxy_variables("https://s3.example:9000") == {}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("directory", ["services", "operator", "spark", "examples"])
 def test_every_module_with_a_library_that_reads_proxy_variables_applies_the_rule(directory):
     connects = re.compile(r"secure_channel\(|urlopen\(|S3Store\(|SpanExporter\(|\.create_client\(|trust_env")

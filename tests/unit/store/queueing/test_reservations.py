@@ -270,6 +270,7 @@ async def test_results_that_follow_a_contested_job_still_settle_their_messages(f
     assert (sorted(f"{worker.names} {other.names}".split()), fleet.left) == (["a1", "a2", "a3", "b1"], 1)
 
 
+@pytest.mark.slow_except("False-restart", "True-crash")
 @pytest.mark.parametrize("how", ["restart", "crash"])
 @pytest.mark.parametrize("is_hung", [False, True])
 async def test_ack_timeout_pauses_while_a_contested_job_cannot_be_settled(fleet, how, is_hung):

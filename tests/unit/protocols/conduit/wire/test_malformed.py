@@ -153,6 +153,7 @@ def calls_of(data: bytes) -> int:
     return count
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "unit",
     ["670002020135", "c70102020135", "2f01ffff7f", "0600010302 01", "b30f01", "480102020161026263", "0201020141 0142"],
