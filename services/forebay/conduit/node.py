@@ -11,6 +11,7 @@ from weakref import WeakValueDictionary
 
 import structlog
 
+from forebay.conduit.discards import DiscardReport
 from forebay.conduit.durable.manager import DurableManager
 from forebay.conduit.errors import NodeEndedError
 from forebay.conduit.event_broadcaster import EventBroadcaster
@@ -21,6 +22,7 @@ from forebay.conduit.spilling.owners import SpoolOwner
 from forebay.conduit.spilling.publisher_spill_queue import PublisherHandle
 from forebay.conduit.spilling.spill_manager import SpillManager
 from forebay.conduit.streams.attachments import Attachments
+from forebay.conduit.streams.declarations import Subscriber
 from forebay.conduit.streams.publisher import Publisher
 from forebay.conduit.streams.sample_counters import SampleCounters
 from forebay.protocols.conduit.conduits.publisher import Congestion
@@ -39,6 +41,7 @@ if TYPE_CHECKING:
     from forebay.api.v1alpha1.conduitnode import DeclaredResource
     from forebay.conduit.durable.recovery import Recovered
     from forebay.conduit.settings import ClientSettings
+    from forebay.protocols.conduit.conduits.discards import Discard
     from forebay.protocols.conduit.conduits.receipts import DeliveryLoss
     from forebay.protocols.conduit.declarations.events import DeclarationEvent
     from forebay.protocols.conduit.declarations.resource_definer import Definition
@@ -88,6 +91,7 @@ class ServiceNode(Listener):
         """Session events."""
         self.counters = SampleCounters()
         self.losses = LossReport(clock)
+        self.discards = DiscardReport(self.counters, clock)
         self.peer_problems = PeerProblemReport(clock)
         self.retained = self.runtime.core.declarations.histories.retained
         """The samples of persistent resources."""
@@ -175,6 +179,10 @@ class ServiceNode(Listener):
         if loss.publisher is not None and (publisher := self._publishers.get(loss.publisher)):
             publisher.on_loss()
         self._wake_spill_manager()
+
+    def samples_discarded(self, discard: Discard) -> None:
+        """Report accepted samples that no subscriber took."""
+        self.discards.record_unmatched(discard.uri, discard.samples)
 
     def problems(self) -> list[tuple[str, str]]:
         """Return the URI and reason of each configured resource that was refused."""
@@ -274,6 +282,16 @@ class ServiceNode(Listener):
             owner.resource, owner.conduit, owner.reliable, Congestion.SPILL, 0, owner.switching, 0
         )
         return self._publish(options)
+
+    def withdraw_subscribers(self) -> None:
+        """Before a stop, move the samples that wait for clients into their queues, which then take no more."""
+        declared = (each for client in self.attachments for each in client.declared.values())
+        subscribers = [each for each in declared if isinstance(each, Subscriber)]
+        for subscriber in subscribers:
+            subscriber.queue.lift_limits()
+        self.runtime.core.deliver_locally(time.monotonic())
+        for subscriber in subscribers:
+            subscriber.withdraw()
 
     async def close(self) -> None:
         """Wait for peers to acknowledge published samples, then close the sessions and sockets."""

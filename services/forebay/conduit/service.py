@@ -151,6 +151,8 @@ class ConduitNodeService(SpillingService[ConduitNode, Selection]):
 
     def quiesce(self) -> None:
         """End all streams, so that clients attach again, here or elsewhere."""
+        if self.node:
+            self.node.withdraw_subscribers()
         self._servicer.end()
 
     async def drain(self) -> None:

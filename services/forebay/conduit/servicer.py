@@ -178,7 +178,9 @@ class ConduitServicer(GeneratedServicer):
             except UnknownPublisherError:
                 self._client(request.client, context)  # Raises the cause if the whole attachment has ended.
                 raise
-        return pb.DrainPublisherResponse(lost=publisher.handle.lost)
+        handle = publisher.handle
+        taken = handle.taken_from(request.position) if request.HasField("position") else None
+        return pb.DrainPublisherResponse(lost=handle.lost, discarded=handle.discarded, taken=taken)
 
     async def Subscribe(self, request: pb.SubscribeRequest, context: Context) -> AsyncIterator[pb.SubscribeResponse]:
         """Read a subscriber; see the proto."""
@@ -193,7 +195,7 @@ class ConduitServicer(GeneratedServicer):
                 async for response in stream.run():
                     yield response
         finally:
-            subscriber.read = False
+            subscriber.stop_reading()
             if subscriber.queue.overrun:
                 with suppress(NotFoundError):
                     node.attachments.undeclare(client, request.subscriber)
@@ -202,6 +204,8 @@ class ConduitServicer(GeneratedServicer):
         """Request the samples that peers have buffered."""
         node, client = self._client(request.client, context)
         subscriber = node.attachments.get(client, request.subscriber, Subscriber)
+        if subscriber.is_withdrawn:  # Its stream ends with the reason.
+            return pb.PullResponse()
         with translate_errors("subscriber"):
             node.runtime.participant.pull(subscriber.number, time.monotonic(), request.limit or None)
         node.runtime.advance()

@@ -66,7 +66,7 @@ async def open_subscription(spec: ConduitSource, location: Location, _: str) -> 
 
 
 class SampleWriter:
-    """Publishes reliable samples, and waits until their subscribers have acknowledged them."""
+    """Publishes reliable samples, and waits until a subscription has taken them."""
 
     def __init__(self, publisher: Publisher, *, durable: bool = False) -> None:
         self._publisher = publisher
@@ -78,14 +78,12 @@ class SampleWriter:
         # Unlike `Publisher.deliver`, this returns after one attempt, so that the shovel can report why it waits.
         if obstacle := await publisher.obstacle(durable=self._durable):
             return Outcome(list(batch), obstacle)
-        unmatched = publisher.unmatched
-        result = await publisher.publish([envelope.message.body for envelope in batch])
-        try:
-            await publisher.drained()
-        except SamplesLostError as error:
-            return Outcome(list(batch), str(error))
-        if publisher.unmatched > unmatched:
-            return Outcome(list(batch), NO_SUBSCRIBER)
+        lost = publisher.lost_samples
+        result, taken = await publisher.attempt([envelope.message.body for envelope in batch])
+        if publisher.lost_samples > lost:
+            return Outcome(list(batch), str(SamplesLostError(publisher.lost_samples - lost, "a subscriber was away")))
+        if taken < result.accepted:
+            return Outcome(list(batch[taken:]), NO_SUBSCRIBER)
         rest = list(batch[result.accepted :])
         if result.reason != "SAMPLE_TOO_LARGE":
             return Outcome(rest, (result.problem or "the node did not accept all samples") if rest else "")

@@ -8,6 +8,7 @@ from itertools import count
 from random import Random
 from typing import Any
 
+from forebay.protocols.conduit.conduits.discards import Discard
 from forebay.protocols.conduit.conduits.publisher import Congestion, PublisherSettings
 from forebay.protocols.conduit.conduits.reassembly import SampleLoss
 from forebay.protocols.conduit.conduits.receipts import DeliveryLoss
@@ -53,6 +54,7 @@ class Recorder(Listener):
         self.declarations: list[DeclarationEvent] = []
         self.losses: list[SampleLoss] = []
         self.failures: list[DeliveryLoss] = []
+        self.discards: list[Discard] = []
 
     def peer_changed(self, event: PeerEvent) -> None:
         self.events.append(event)
@@ -68,6 +70,9 @@ class Recorder(Listener):
 
     def delivery_failed(self, loss: DeliveryLoss) -> None:
         self.failures.append(loss)
+
+    def samples_discarded(self, discard: Discard) -> None:
+        self.discards.append(discard)
 
     def spill(self, publisher: int, samples: Sequence[bytes]) -> None:
         self.spilled[publisher] += samples

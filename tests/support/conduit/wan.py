@@ -4,7 +4,7 @@ from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extra
 
 RID = 7
 RESUME_PERIOD = 60.0
-OFFERED = Extra.FRAGMENTS | Extra.HISTORY | Extra.LIVELINESS | Extra.QUERIES | Extra.SELECTIVE_ACKS
+OFFERED = Extra.FRAGMENTS | Extra.HISTORY | Extra.LIVELINESS | Extra.QUERIES | Extra.SELECTIVE_ACKS | Extra.DISCARDS
 
 
 def start(net, name, *peers, group=None, session=None, **options):

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:528058c097ff4a52d00676eec5f31787f165dc5760c24548cea04e237f4c3ff8
+    forebay.dev/checksum: sha256:7d4cbf01ca2e400edb64a0603484c3cbaa634940a64825f76f580fe07685b96e
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2402,7 +2402,8 @@ spec:
                   queuedSamples:
                     description: 'Maximum number of samples queued for one gRPC subscriber. Beyond it the subscriber''s `slow`
                       option applies: `SLOW_END` (the default) ends its stream, `SLOW_DROP` drops the oldest samples, and
-                      `SLOW_HOLD` applies backpressure to the senders.'
+                      `SLOW_HOLD` applies backpressure to the senders. With the default value, a `SLOW_END` queue that is
+                      being read also has room for a burst.'
                     type: integer
                     minimum: 1
                     maximum: 1000000

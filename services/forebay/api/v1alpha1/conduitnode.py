@@ -198,7 +198,8 @@ class ConduitLimits(Model):
     """Maximum number of samples queued for one gRPC subscriber.
 
     Beyond it the subscriber's `slow` option applies: `SLOW_END` (the default) ends its stream, `SLOW_DROP` drops the
-    oldest samples, and `SLOW_HOLD` applies backpressure to the senders.
+    oldest samples, and `SLOW_HOLD` applies backpressure to the senders. With the default value, a `SLOW_END` queue
+    that is being read also has room for a burst.
     """
     queued_size: Annotated[int, Size("1KB", "16GiB")] = 64 * MEBIBYTE
     """Total size of the samples queued for one gRPC subscriber at which its `slow` option applies."""

@@ -8,12 +8,14 @@ from typing import TYPE_CHECKING
 from forebay.protocols.conduit.declarations.events import DeclarationKind
 from forebay.protocols.conduit.listener import Listener
 from forebay.protocols.conduit.transport.notifier import Notifier
+from forebay.protocols.conduit.unmatched import DiscardWarning
 from forebay.util.library_log import LibraryLogger
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from forebay.client.conduit.publisher import Publisher
+    from forebay.protocols.conduit.conduits.discards import Discard
     from forebay.protocols.conduit.conduits.receipts import DeliveryLoss
     from forebay.protocols.conduit.declarations.events import DeclarationEvent
     from forebay.protocols.conduit.session.events import PeerEvent
@@ -43,6 +45,7 @@ class NodeListener(Listener):
         self._on_peer = on_peer
         self._on_declaration = on_declaration
         self._on_loss = on_loss
+        self._discard_warning = DiscardWarning()
         self._logged: set[tuple[bytes, str, str]] = set()
         """The losses logged since the last session event. During an outage, every write can repeat one."""
 
@@ -80,6 +83,12 @@ class NodeListener(Listener):
             log.warning("samples were lost", samples=loss.count, uri=loss.uri, peer=peer, reason=loss.reason)
         if self._on_loss:
             self._on_loss(loss)
+
+    def samples_discarded(self, discard: Discard) -> None:
+        """Count and log accepted samples that no subscriber took."""
+        if discard.publisher in self._publishers:
+            self._publishers[discard.publisher].unmatched += discard.samples
+        self._discard_warning.record(discard.uri, discard.samples)
 
     def spill(self, publisher: int, samples: Sequence[bytes]) -> None:
         """Append samples to a publisher's spill buffer."""

@@ -27,9 +27,10 @@ from forebay.protocols.conduit.settings import NodeSettings
 from forebay.protocols.conduit.transport.discovery import Discovery
 from forebay.protocols.conduit.transport.incarnation_counter import INCARNATIONS
 from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
-from forebay.protocols.conduit.unmatched import UnmatchedWarning
+from forebay.protocols.conduit.unmatched import UNREAD, UNREAD_REMEDY, UnmatchedWarning
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.protocols.conduit.wire.properties import DEFAULT_NUMBER_BITS
+from forebay.util.library_log import LibraryLogger
 from forebay.util.misuse import MisuseError
 
 if TYPE_CHECKING:
@@ -48,6 +49,8 @@ if TYPE_CHECKING:
 PEER_ID_BYTES = 16
 REASSEMBLY_BYTES = 8 << 20
 """Minimum reassembly memory per peer."""
+
+log = LibraryLogger(__name__)
 
 
 class Node:
@@ -94,7 +97,8 @@ class Node:
         self.gatherer = Gatherer(self._runtime)
         """Internal: used by `Publisher`."""
         self._runtime.engine.prepare = self._runtime.participant.prepare = self.gatherer.flush
-        self._subscriptions: set[Subscription] = set()
+        self._subscriptions: dict[Subscription, int | str] = {}
+        """The open subscriptions, and what each subscribes to."""
         self._tasks: set[asyncio.Task[None]] = set()
         self._open = False
 
@@ -137,7 +141,9 @@ class Node:
         self._listener.changes.wake()
         for publisher in self._publishers.values():
             self._report_spilled(publisher, "the node closed")
-        for subscription in list(self._subscriptions):
+        for subscription, resource in list(self._subscriptions.items()):
+            if subscription.unread:
+                log.warning(UNREAD, uri=str(resource), samples=subscription.unread, remedy=UNREAD_REMEDY)
             subscription.close()
         for task in self._tasks:
             task.cancel()
@@ -391,7 +397,7 @@ class Node:
         subscription.number = self._runtime.participant.declare_subscriber(
             resource, subscription.take, now, history=history
         )
-        self._subscriptions.add(subscription)
+        self._subscriptions[subscription] = resource
         if callback:
             self._spawn(run_callback(callback, subscription), f"conduit: subscriber {subscription.number}")
         self.advance()
@@ -464,6 +470,10 @@ class Node:
             raise UnknownPublisherError("the publisher was closed before its samples were acknowledged")
         return counters.lost
 
+    def taken_from(self, number: int, position: int) -> int:
+        """Return how many settled samples follow from a position before an unmatched one. Internal."""
+        return self._runtime.core.publisher(number).taken_from(position)
+
     def unspill(self, number: int, samples: Sequence[bytes]) -> int:
         """Write spilled samples and return how many were consumed. Internal: used by `Publisher`."""
         publisher = self._runtime.core.publisher(number)
@@ -520,7 +530,7 @@ class Node:
         return Declaration(number, withdraw)
 
     def _forget(self, subscription: Subscription) -> None:
-        self._subscriptions.discard(subscription)
+        del self._subscriptions[subscription]
         if self._open:
             self.participant.forget_subscriber(subscription.number, time.monotonic())
             self.advance()
@@ -539,7 +549,7 @@ class Node:
 
 def core_settings(settings: ConduitNodeSettings, peer_id: bytes, *, all_declarations: bool = False) -> NodeSettings:
     """Convert the public settings to the settings of the protocol core."""
-    offered = Extra.QUERIES | Extra.LIVELINESS | Extra.HISTORY | Extra.SELECTIVE_ACKS
+    offered = Extra.QUERIES | Extra.LIVELINESS | Extra.HISTORY | Extra.SELECTIVE_ACKS | Extra.DISCARDS
     if settings.largest_sample:
         offered |= Extra.FRAGMENTS
     bits = LONG_NUMBER_BITS if settings.long_numbers else DEFAULT_NUMBER_BITS

@@ -67,6 +67,9 @@ class Writer(Protocol):
     async def settled(self, number: int) -> int:
         """Wait until a publisher's samples are acknowledged or lost, and return how many it has lost so far."""
 
+    def taken_from(self, number: int, position: int) -> int:
+        """Return how many settled samples follow from a position before an unmatched one."""
+
     def gather(self, number: int, *, in_burst: bool) -> None:
         """Gather a publisher's next writes if they follow closely."""
 
@@ -85,7 +88,7 @@ class Publisher:
         self.dropped = 0
         """Number of samples dropped because the window was full, with `Congestion.DROP`."""
         self.unmatched = 0
-        """Number of samples that had no subscriber."""
+        """Number of samples that no subscriber took."""
         self.lost_samples = 0
         """Number of reliable samples that a subscribing peer had not acknowledged when its session ended."""
         self._writer = writer
@@ -129,6 +132,10 @@ class Publisher:
         """
         if self._gatherer.add(self.number, samples):
             return len(samples)
+        write = await self._write(samples)
+        return write.written + write.spilled
+
+    async def _write(self, samples: Sequence[bytes]) -> Write:
         refuse_single("samples", samples)
         in_burst = self._gatherer.is_gathering(self.number)
         await self._writer.discovered(self._congestion, self._deadline)
@@ -151,7 +158,7 @@ class Publisher:
             raise write.error
         self.dropped += write.dropped
         self._writer.gather(self.number, in_burst=in_burst)
-        return write.written + write.spilled
+        return write
 
     def _is_yield_due(self, samples: Sequence[bytes]) -> bool:
         """Count the size of a write, and return whether other tasks must now get a turn."""
@@ -163,7 +170,7 @@ class Publisher:
         return True
 
     async def deliver(self, samples: Sequence[bytes], *, durable: bool = False) -> int:
-        """Publish samples until their subscribers have acknowledged them. They may arrive more than once.
+        """Publish samples until a subscription has taken each into its queue. They may arrive more than once.
 
         This waits while there is an `obstacle`, and repeats the samples if their outcome is unknown, so limit it with
         `asyncio.timeout` if necessary. Failed attempts count in `lost_samples`, and so for `drained`.
@@ -184,12 +191,14 @@ class Publisher:
         refuse_single("samples", samples)
         attempts, rest = 1, list(samples)
         while rest:
-            before = await self._writer.settled(self.number), self.unmatched
+            lost = await self._writer.settled(self.number)
             await self._until_deliverable(durable=durable)
-            accepted = await self.write(rest)
-            if (await self._writer.settled(self.number), self.unmatched) == before:
-                rest = rest[accepted:]
-            else:
+            write = await self._write(rest)
+            accepted, taken = write.written + write.spilled, 0
+            if await self._writer.settled(self.number) == lost:
+                taken = min(accepted, self._writer.taken_from(self.number, write.position))
+            rest = rest[taken:]
+            if taken < accepted:
                 attempts += 1
                 await asyncio.sleep(POLL_INTERVAL)
         return attempts

@@ -2,7 +2,8 @@
 
 - Batches without an outcome are resent before new ones, and marked `again`, because they may have been published.
 - Samples that a lost attachment had accepted are not resent. Their outcome is unknown, so `drained` reports them.
-- `deliver` repeats its samples if the attachment has ended meanwhile, or any sample was lost or had no subscriber.
+- `deliver` repeats its samples if the attachment has ended meanwhile, or any sample was lost. Otherwise it repeats them
+  from the first that no subscriber took.
 - After a cut that a proxy's size limit may have caused, batches are resent one at a time. A batch that a proxy keeps
   refusing is given up, because it would block all later ones.
 """
@@ -43,12 +44,14 @@ log = LibraryLogger(__name__)
 class _PendingBatch:
     """A batch whose outcome has not arrived."""
 
-    __slots__ = ("again", "samples", "settled", "was_cut")
+    __slots__ = ("again", "position", "samples", "settled", "was_cut")
 
     def __init__(self, samples: Sequence[bytes]) -> None:
         self.samples = samples
         self.settled: asyncio.Future[PublishResult] = asyncio.get_running_loop().create_future()
         self.again = False
+        self.position = 0
+        """The node's position for its first sample, once it is settled."""
         self.was_cut = False
         """Whether a proxy may have cut a stream while this was the oldest batch."""
 
@@ -80,13 +83,15 @@ class Publisher:
         self.client = b""
         """Token of the attachment that it is declared under."""
         self.unmatched = 0
-        """Number of accepted samples that had no subscriber."""
+        """Number of accepted samples that no subscriber took. `drained` and `deliver` bring it up to date."""
         self.lost_samples = 0
         """Number of accepted samples that a subscribing peer had not acknowledged when its session ended."""
         self._lost_before = 0
         """The part of `lost_samples` from earlier attachments."""
         self._accepted = self._drained = self._unknown = self._reported = 0
         """Samples accepted, confirmed by `drained`, left unconfirmed by a lost service, and raised as lost."""
+        self._discarded = 0
+        """The part of `unmatched` that the current attachment has reported after the outcomes."""
         self._unmatched_warning = UnmatchedWarning()
         self._stub: ConduitServiceStub
         self._request = request
@@ -141,6 +146,9 @@ class Publisher:
         return outcome
 
     async def _send(self, samples: Sequence[bytes]) -> asyncio.Future[PublishResult]:
+        return (await self._send_batch(samples)).settled
+
+    async def _send_batch(self, samples: Sequence[bytes]) -> _PendingBatch:
         async with self._order_lock:
             await self._ready.wait()
             async with self._write_lock:
@@ -151,7 +159,7 @@ class Publisher:
                 batch = _PendingBatch(request.samples)
                 self._pending.append(batch)
                 await self._write(self._requests, request)
-        return batch.settled
+        return batch
 
     async def matched(self) -> bool:
         """Return whether samples would reach a subscriber now.
@@ -166,7 +174,7 @@ class Publisher:
             return (await self._stub.GetPublisher(request, timeout=TIMEOUT)).matched
 
     async def deliver(self, samples: Sequence[bytes], *, durable: bool = False) -> int:
-        """Publish samples until their subscribers have acknowledged them. They may arrive more than once.
+        """Publish samples until a subscription has taken each into its queue. They may arrive more than once.
 
         This waits while there is an `obstacle`, and repeats the samples if their outcome is unknown, so limit it with
         `asyncio.timeout` if necessary. Failed attempts count in `lost_samples`, and so for `drained`.
@@ -187,21 +195,35 @@ class Publisher:
         attempts, rest = 1, list(samples)
         while rest:
             # A node that has restarted meanwhile may have other subscribers, and gets the batch again.
-            before = self.client, self.lost_samples, self.unmatched
-            if await self._wait_for_subscribers(durable=durable) or self.client != before[0]:
+            client = self.client
+            if await self._wait_for_subscribers(durable=durable) or self.client != client:
                 continue
-            result = await self.publish(rest)
+            result, taken = await self.attempt(rest)
             if result.refused and result.reason != "WINDOW_FULL":
                 raise ValueError(result.problem)
-            await self._until_drained()
-            unchanged = (self.client, self.lost_samples, self.unmatched) == before
-            if unchanged:
-                rest = rest[result.accepted :]
+            rest = rest[taken:]
             # Samples that expired have reached the faster subscribers.
-            attempts += (not unchanged or result.expired > 0) + result.again
-            if not (unchanged and result.accepted):
+            attempts += (taken < result.accepted or result.expired > 0) + result.again
+            if not taken or taken < result.accepted:
                 await asyncio.sleep(POLL_INTERVAL)
         return attempts
+
+    async def attempt(self, samples: Sequence[bytes]) -> tuple[PublishResult, int]:
+        """Publish a batch, and return its outcome and how many leading samples are delivered. Internal."""
+        before, unmatched = (self.client, self.lost_samples), self.unmatched
+        if self._merger:
+            await self._merger.written()
+        batch = await self._send_batch(samples)
+        result = await batch.settled
+        if result.refused and result.reason != "WINDOW_FULL" and not result.accepted:
+            return result, 0
+        drained = await self._until_drained(batch.position)
+        if (self.client, self.lost_samples) != before:
+            return result, 0
+        if drained.HasField("taken"):
+            return result, min(result.accepted, drained.taken)
+        # A node before 0.9.0 does not say which samples were unmatched.
+        return result, result.accepted if self.unmatched == unmatched else 0
 
     async def obstacle(self, *, durable: bool = False) -> str:
         """Return why samples would not be delivered now, or "".
@@ -254,6 +276,7 @@ class Publisher:
         # A new attachment knows nothing about the samples that the previous one accepted.
         self._unknown += self._accepted - self._drained
         self._drained, self._lost_before = self._accepted, self.lost_samples
+        self._discarded = 0
         if not self._error:
             self._running = asyncio.ensure_future(self._run(client))
 
@@ -319,13 +342,14 @@ class Publisher:
             self.lost()
             self._on_stream_lost(client, error)
 
-    async def _until_drained(self) -> None:
+    async def _until_drained(self, position: int | None = None) -> pb.DrainPublisherResponse:
         if self._merger:
             await self._merger.written()
         if last := next((batch for batch in reversed(self._pending) if batch.samples), None):
             await self._until_settled(last)
-        while not await self._drain():
+        while (response := await self._drain(position)) is None:
             pass
+        return response
 
     async def _until_settled(self, batch: _PendingBatch) -> None:
         while batch in self._pending:
@@ -334,19 +358,26 @@ class Publisher:
                 batch.settled = asyncio.get_running_loop().create_future()
             await asyncio.wait([batch.settled])
 
-    async def _drain(self) -> bool:
-        """Wait for the node's confirmation, and return False if the call timed out or the attachment was lost."""
+    async def _drain(self, position: int | None) -> pb.DrainPublisherResponse | None:
+        """Return the node's confirmation, or None if the call timed out or the attachment was lost."""
         await self._until_ready()
         client, accepted = self.client, self._accepted
+        request = pb.DrainPublisherRequest(client=client, publisher=self.number, position=position)
         try:
-            response = await self._stub.DrainPublisher(pb.DrainPublisherRequest(client=client, publisher=self.number))
+            response = await self._stub.DrainPublisher(request)
         except AioRpcError as error:
             self._on_call_failed(client, error)
-            return False
+            return None
         if client == self.client:
             self._count_lost(response.lost)
+            self._count_discarded(response.discarded)
             self._drained = max(self._drained, accepted)
-        return True
+        return response
+
+    def _count_discarded(self, discarded: int) -> None:
+        if discarded > self._discarded:
+            self.unmatched += discarded - self._discarded
+            self._discarded = discarded
 
     def _count_lost(self, lost: int) -> None:
         if self._lost_before + lost > self.lost_samples:
@@ -450,11 +481,14 @@ class Publisher:
     def _settle(self, result: pb.BatchResult) -> None:
         self._accepted += result.accepted - result.unmatched
         self.unmatched += result.unmatched
+        position = result.position
         for _ in range(result.count):
             if not self._pending:
                 self.fail(ProtocolError("the service reported outcomes for batches that were not sent"))
                 return
             batch = self._pending.popleft()
+            batch.position = position
+            position += len(batch.samples)
             if not batch.settled.done():
                 batch.settled.set_result(_to_result(batch, result))
 

@@ -2,7 +2,8 @@
 
 import asyncio
 from collections import deque
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine
+from contextlib import suppress
 from typing import Any, Self
 
 from grpc.aio import AioRpcError
@@ -13,15 +14,27 @@ from forebay.client.errors import ClosedError
 from forebay.client.failures import explain
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
+from forebay.protocols.conduit.unmatched import UNREAD, UNREAD_REMEDY
 from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
+from forebay.util.library_log import LibraryLogger
+
+HANDOVER_SECONDS = 10.0
+"""Time to receive the rest of a stream whose attachment has ended. A node that stops waits this long by default."""
+CLOSE_SECONDS = 1.0
+"""Time to receive and count the rest of a stream after `close`."""
+MAX_KEPT_BYTES = 128 << 20
+"""Limit on the unread samples of earlier streams: twice a default queue."""
+
+log = LibraryLogger(__name__)
 
 
 class Subscription:
     """An async iterator of `Delivery` messages. Create it with `Attachment.subscribe`.
 
-    Iteration resumes after a reconnect, without the samples published in between. A warning and `interruptions`
-    report that. It stops when the subscription is closed, and raises `ServiceError` on a permanent failure.
+    Iteration continues after a reconnect with the samples that the node has handed over, but without those published
+    in between. A warning and `interruptions` report that.
+    It stops when the subscription is closed, and raises `ServiceError` on a permanent failure.
     """
 
     writes = False
@@ -47,8 +60,13 @@ class Subscription:
         self._on_stream_lost = cut
         self._stub: ConduitServiceStub
         self._call: Any = None
-        self._reading: asyncio.Future[Any] | None = None
-        self._ready = asyncio.Event()
+        """The current stream, or None while there is none."""
+        self._reading: asyncio.Task[None] | None = None
+        """Reads one response of the current stream, or the rest of an earlier one."""
+        self._changed = asyncio.Event()
+        self._is_closed = False
+        self._dropped = 0
+        """Samples that arrived after `close`."""
         self._waiting: deque[pb.Delivery] = deque()
         self._error: Exception | None = None
 
@@ -58,13 +76,21 @@ class Subscription:
     async def __anext__(self) -> pb.Delivery:
         """Wait for and return the next delivery."""
         while not self._waiting:
-            await self._ready.wait()
             if isinstance(self._error, ClosedError):
                 raise StopAsyncIteration
-            if self._error:
-                raise self._error
-            await self._read()
+            if self._reading is None or self._reading.done():
+                if self._error:
+                    raise self._error
+                if self._call:
+                    self._start(self._read_current(self._call, self.client))
+            self._changed.clear()
+            await self._changed.wait()
         return self._waiting.popleft()
+
+    @property
+    def unread(self) -> int:
+        """Number of samples that the client has received, but that the iteration has not returned."""
+        return self._dropped + sum(len(each.samples) for each in self._waiting)
 
     async def pull(self, limit: int = 0) -> None:
         """Request the samples that peers have buffered for a pull subscription. They arrive through the iterator.
@@ -80,28 +106,35 @@ class Subscription:
             await self._stub.Pull(request, timeout=TIMEOUT)
 
     async def close(self) -> None:
-        """Undeclare the subscriber and stop the iteration."""
+        """Undeclare the subscriber and stop the iteration. Samples that remain `unread` cause a warning."""
+        was_closed = self._is_closed
+        self._is_closed = True
         self.fail(ClosedError("the subscription was closed"))
-        if self._call:
-            self._call.cancel()
-        await self._forget(self)
+        try:
+            await self._forget(self)
+            task = asyncio.current_task()
+            if self._reading and not (task and task.cancelling()):
+                await asyncio.wait([self._reading], timeout=CLOSE_SECONDS)
+        finally:
+            if self._reading:
+                self._reading.cancel()
+            if self.unread and not was_closed:
+                self._warn_of_unread(self.unread)
 
     async def declare(self, stub: ConduitServiceStub, client: bytes) -> None:
         """Declare the subscriber and open its stream. Internal: called on each attach. Raises `AioRpcError`."""
         request = self._request()
         request.client = client
         self.number = (await stub.DeclareSubscriber(request, timeout=TIMEOUT)).declaration
+        self.interruptions += bool(self.client)
         self._stub, self.client = stub, client
-        if self._call:
-            self._call.cancel()
-            self._reading = None
-            self.interruptions += 1
+        self.lost()
         if self._error:
             return
         self._call = stub.Subscribe(
             pb.SubscribeRequest(client=client, subscriber=self.number, max_response_bytes=LARGE_MESSAGE_LIMIT)
         )
-        self._ready.set()
+        self._changed.set()
 
     @property
     def over(self) -> bool:
@@ -109,46 +142,76 @@ class Subscription:
         return self._error is not None
 
     def lost(self) -> None:
-        """Pause reading. Internal: called when the connection to the service is lost."""
-        if not self._error:
-            self._ready.clear()
+        """Receive the rest of the stream. Internal: called when the connection to the service is lost."""
+        if call := self._call:
+            self._call = None
+            reading = self._start(self._read_rest(call, self._reading))
+            reading.add_done_callback(lambda _: call.cancel())
 
     def fail(self, error: Exception) -> None:
         """End the subscription with an error. Internal: called by the attachment."""
         self._error = self._error or error
-        self._ready.set()
+        self.lost()
+        self._changed.set()
 
-    async def _read(self) -> None:
+    def _start(self, reading: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        """Read in a task, so that cancelling the caller does not cancel the stream."""
+        self._reading = asyncio.create_task(reading)
+        self._reading.add_done_callback(lambda _: self._changed.set())
+        return self._reading
+
+    async def _read_current(self, call: Any, client: bytes) -> None:
         """Read one response, or handle the end of the stream."""
-        call, client = self._call, self.client
         try:
-            with raise_if_interrupted(lambda: failed("the stream was cut off")):
-                response = await self._response(call)
-            if not isinstance(response, pb.SubscribeResponse):
-                raise failed("the service has ended the stream")
+            self._keep(await _next_response(call))
         except AioRpcError as error:
-            if not is_lost(error):
-                self.fail(explain(error, channel_of(self._stub)))
-            elif call is self._call:
-                self.lost()
+            if call is not self._call:
+                return
+            self._call = None
+            if is_lost(error):
                 self._on_stream_lost(client, error)
-            return
+            else:
+                self.fail(explain(error, channel_of(self._stub)))
+
+    async def _read_rest(self, call: Any, earlier: asyncio.Task[None] | None) -> None:
+        """Read a stream to its end without waiting for the application, because the node may be stopping."""
+        room, overflow = MAX_KEPT_BYTES - sum(each.ByteSize() for each in self._waiting), 0
+        with suppress(AioRpcError, TimeoutError):
+            async with asyncio.timeout(HANDOVER_SECONDS):
+                if earlier:
+                    await earlier
+                while True:
+                    response = await _next_response(call)
+                    if room > 0 or self._is_closed:
+                        self._keep(response)
+                    else:
+                        overflow += response.missed + _count(response)
+                    room -= response.ByteSize()
+        if overflow:
+            self.missed += overflow
+            self._warn_of_unread(overflow)
+
+    def _keep(self, response: pb.SubscribeResponse) -> None:
         self.missed += response.missed
-        self._waiting += response.deliveries
+        if self._is_closed:
+            self._dropped += _count(response)
+        else:
+            self._waiting += response.deliveries
+            self._changed.set()
 
-    async def _response(self, call: Any) -> Any:
-        """Wait for the next response. Cancelling the caller does not cancel the stream."""
-        if self._reading is None:
-            self._reading = asyncio.ensure_future(call.read())
-            self._reading.add_done_callback(_retrieve_exception)
-        reading = self._reading
-        await asyncio.wait([reading])
-        if self._reading is reading:
-            self._reading = None
-        return reading.result()
+    def _warn_of_unread(self, samples: int) -> None:
+        request = self._request()
+        log.warning(UNREAD, uri=request.uri or str(request.rid), samples=samples, remedy=UNREAD_REMEDY)
 
 
-def _retrieve_exception(reading: asyncio.Future[Any]) -> None:
-    """Mark a read's exception as retrieved, in case nobody awaits it any more."""
-    if not reading.cancelled():
-        reading.exception()
+async def _next_response(call: Any) -> pb.SubscribeResponse:
+    """Return the next response of a stream. Raises `AioRpcError` at its end."""
+    with raise_if_interrupted(lambda: failed("the stream was cut off")):
+        response = await call.read()
+    if not isinstance(response, pb.SubscribeResponse):
+        raise failed("the service has ended the stream")
+    return response
+
+
+def _count(response: pb.SubscribeResponse) -> int:
+    return sum(len(each.samples) for each in response.deliveries)

@@ -44,7 +44,7 @@ class PublisherHandle:
         self._runtime = runtime
         self._publisher = runtime.core.publisher(number)
         self._counters = counters
-        self._discarded = 0
+        self._too_large = 0
         self.removal = self._publisher.removal
         """Woken when the publisher is removed."""
 
@@ -56,7 +56,21 @@ class PublisherHandle:
     @property
     def lost(self) -> int:
         """Accepted samples that were not acknowledged, or that were spilled and then too large for a new peer."""
-        return self._publisher.lost + self._discarded
+        return self._publisher.lost + self._too_large
+
+    @property
+    def discarded(self) -> int:
+        """Samples that were accepted for a subscriber, but that none took."""
+        return self._publisher.discarded
+
+    @property
+    def position(self) -> int:
+        """The position of the next sample that leaves for the subscribers."""
+        return self._publisher.position
+
+    def taken_from(self, position: int) -> int:
+        """Return how many samples follow from a position before one that no subscriber took."""
+        return self._publisher.taken_from(position)
 
     @property
     def exists(self) -> bool:
@@ -90,7 +104,7 @@ class PublisherHandle:
         dropped = self._publisher.dropped
         written = self._runtime.core.unspill(self.number, samples, time.monotonic())
         self._counters.dropped += self._publisher.dropped - dropped
-        self._discarded += self._publisher.dropped - dropped
+        self._too_large += self._publisher.dropped - dropped
         self._runtime.advance()
         return written
 

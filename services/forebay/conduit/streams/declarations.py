@@ -13,6 +13,7 @@ from forebay.protocols.conduit.errors import UnknownDeclarationError
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from forebay.conduit.discards import DiscardReport
     from forebay.conduit.streams.subscriber_queue import SubscriberQueue
     from forebay.protocols.conduit.declarations.resource_definer import Definition
     from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
@@ -70,19 +71,45 @@ class Subscriber:
 
     quota = Quota.SUBSCRIBERS
 
-    def __init__(self, runtime: NodeRuntime, queue: SubscriberQueue) -> None:
+    def __init__(self, runtime: NodeRuntime, queue: SubscriberQueue, resource: str, discards: DiscardReport) -> None:
+        """`resource` names what it subscribes to, for the log."""
         self.number = -1
         """Number in the core."""
         self.queue = queue
         self.read = False
         """Whether a Subscribe stream is reading it."""
         self.forgotten = False
+        self.is_withdrawn = False
+        """Whether it has left the core, where its number may now belong to another."""
         self._runtime = runtime
+        self._resource = resource
+        self._discards = discards
+        queue.on_overrun = self._end_after_delivery
+
+    def withdraw(self) -> None:
+        """Stop being an audience. The queue can still be read."""
+        if not self.is_withdrawn:
+            self.is_withdrawn = True
+            with suppress(UnknownDeclarationError):
+                self._runtime.participant.forget_subscriber(self.number, time.monotonic())
+            self._runtime.advance()
 
     def forget(self) -> None:
         """Withdraw the declaration."""
         self.forgotten = True
-        with suppress(UnknownDeclarationError):
-            self._runtime.participant.forget_subscriber(self.number, time.monotonic())
-        self._runtime.advance()
+        self.withdraw()
         self.queue.wake()
+        self._report_if_abandoned()
+
+    def stop_reading(self) -> None:
+        """Note that its Subscribe stream has ended."""
+        self.read = False
+        self._report_if_abandoned()
+
+    def _end_after_delivery(self) -> None:
+        self._discards.record_overflow(self._resource)
+        asyncio.get_running_loop().call_soon(self.withdraw)
+
+    def _report_if_abandoned(self) -> None:
+        if self.forgotten and not self.read and (unread := self.queue.samples + self.queue.take_missed()):
+            self._discards.record_unread(self._resource, unread)

@@ -22,6 +22,8 @@ class BatchOutcome(NamedTuple):
     """Human-readable description of the refusal."""
     unmatched: int = 0
     """Accepted samples that had no subscriber."""
+    position: int = 0
+    """The position of the first accepted sample."""
 
     @property
     def all_accepted(self) -> bool:
@@ -46,6 +48,8 @@ class OutcomeBuffer:
         """Add the outcome of the next batch."""
         if outcome.all_accepted and self._open:
             last = self._results[-1]
+            if not last.accepted:
+                last.position = outcome.position
             last.count += 1
             last.accepted += outcome.accepted
             last.unmatched += outcome.unmatched

@@ -96,7 +96,8 @@ class Publisher:
                 return await self._spill(self._spill_queue, samples)
             outcome = await self._write(samples)
         except ConduitError as error:
-            return refusal(error, len(samples))
+            outcome = refusal(error, len(samples))
+            return outcome._replace(position=self.handle.position - outcome.accepted)
         if outcome.accepted and congestion is Congestion.BLOCK:
             await self._until_deadline(self._stored(self.handle.settings.rid))
         return outcome
@@ -115,8 +116,9 @@ class Publisher:
             outcome = await self._write(samples)
         else:
             self.handle.check(samples)
+            position = self.handle.position + spill_queue.waiting
             spill_queue.put(samples)
-            outcome = BatchOutcome(accepted=len(samples), spilled=len(samples))
+            outcome = BatchOutcome(accepted=len(samples), spilled=len(samples), position=position)
         if outcome.spilled:
             await spill_queue.until_stored()
         return outcome
@@ -125,7 +127,9 @@ class Publisher:
         write = self._runtime.write(self.handle.number, samples)
         await self._runtime.written(write)
         accepted = write.written + write.spilled
-        outcome = BatchOutcome(accepted, write.spilled, write.dropped, write.expired, unmatched=write.unmatched)
+        outcome = BatchOutcome(
+            accepted, write.spilled, write.dropped, write.expired, unmatched=write.unmatched, position=write.position
+        )
         if write.error:
             refused = refusal(write.error, write.failed)
             return outcome._replace(refused=write.failed, reason=refused.reason, problem=refused.problem)

@@ -24,7 +24,7 @@ class SampleCounters:
     delivered: int = 0
     """Samples delivered, counted once per subscriber."""
     missed: int = 0
-    """Samples dropped because a subscriber read too slowly."""
+    """Samples dropped because a subscriber read too slowly, or left before it had read them."""
 
     @property
     def undelivered(self) -> int:

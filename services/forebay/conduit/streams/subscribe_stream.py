@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
+from forebay.conduit.discards import OVERFLOW_REMEDY
 from forebay.conduit.errors import stopping
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime.errors import NotFoundError, ResourceExhaustedError
@@ -61,8 +62,7 @@ class SubscribeStream:
                 raise stopping()
             elif queue.overrun:
                 raise ResourceExhaustedError(
-                    "the subscriber's queue overflowed: read faster, raise queued_samples, or choose another "
-                    "slow policy",
+                    f"the subscriber's queue overflowed: {OVERFLOW_REMEDY}",
                     reason="TOO_SLOW",
                 )
             elif self._subscriber.forgotten:

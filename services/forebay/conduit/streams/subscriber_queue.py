@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import sys
+import time
 from bisect import bisect_left
 from collections import deque
 from enum import Enum
@@ -16,12 +18,17 @@ if TYPE_CHECKING:
 
     from forebay.protocols.conduit.subscribers import Delivery
 
+BURST_SAMPLES = 131_072
+"""Samples by which a default queue may exceed its limit: the largest batch, and the largest window of a peer."""
+STALL_SECONDS = 1.0
+"""A queue has no room for a burst while its stream has taken nothing for this long."""
+
 
 class Slow(Enum):
     """Policy for samples that arrive while the queue is full."""
 
     END = "end"
-    """Discard all further samples, and end the stream once the queue has been read."""
+    """Take no further samples, and end the stream once the queue has been read."""
     DROP = "drop"
     """Drop and count the oldest samples."""
     HOLD = "hold"
@@ -31,25 +38,48 @@ class Slow(Enum):
 class SubscriberQueue(BufferedHandler):
     """Deliveries in arrival order. It is the handler of its subscriber in the core."""
 
-    def __init__(self, limit: int, slow: Slow, max_bytes: float = inf) -> None:
-        """`limit` is the capacity in samples. The queue is also full once it holds `max_bytes`."""
+    def __init__(
+        self,
+        limit: int,
+        slow: Slow,
+        max_bytes: float = inf,
+        burst: int = 0,
+        now: Callable[[], float] = time.monotonic,
+    ) -> None:
+        """`limit` is the capacity in samples. The queue is also full once it holds `max_bytes`.
+
+        It takes `burst` samples more while it is being read.
+        """
         self.wake: Callable[[], None] = _noop
         """Called when there is something to read."""
+        self.on_overrun: Callable[[], None] = _noop
+        """Called, within a delivery, when `overrun` becomes true."""
         self.overrun = False
         """With END, whether the queue has overflowed."""
         self.missed = 0
         """With DROP, the samples dropped since the last `take_missed`."""
         self.samples = 0
         """Number of queued samples."""
-        self.may_overflow = slow is not Slow.HOLD
+        self.may_overflow = slow is not Slow.HOLD and not burst
         self._limit = limit
+        self._burst = burst
+        self._now = now
+        self._unread_since = 0.0
+        """The time of the last read, or at which the queue stopped being empty."""
         self._free_bytes = max_bytes
         self._slow = slow
         self._waiting: deque[Delivery] = deque()
 
+    @property
+    def has_ended(self) -> bool:
+        """Whether the queue takes nothing more."""
+        return self.overrun
+
     def capacity(self, payloads: list[bytes]) -> int:
-        """Return how many leading samples fit."""
-        fitting = payloads[: self._limit - self.samples]
+        """Return how many leading samples fit. A queue that has ended limits nobody."""
+        if self.overrun:
+            return len(payloads)
+        fitting = payloads[: self._room()]
         if sum(map(len, fitting)) < self._free_bytes:
             return len(fitting)
         # The sample that reaches the limit of bytes is still accepted.
@@ -63,8 +93,8 @@ class SubscriberQueue(BufferedHandler):
     def put(self, delivery: Delivery) -> int:
         """Queue a delivery and return how many samples were accepted."""
         if self.overrun:
-            return len(delivery.payloads)
-        over = self.samples + len(delivery.payloads) - self._limit
+            return 0
+        over = len(delivery.payloads) - self._room()
         while self._free_bytes <= 0 and self._slow is Slow.DROP:
             self._drop(1)
             over -= 1
@@ -77,6 +107,7 @@ class SubscriberQueue(BufferedHandler):
     def drain(self, samples: int, nbytes: int) -> list[Delivery]:
         """Remove the oldest deliveries, up to about `samples` and `nbytes`, but at least one sample."""
         taken: list[Delivery] = []
+        self._unread_since = self._now()
         while self._waiting and samples > 0 and nbytes > 0:
             if taken and len(self._waiting[0].payloads[0]) > nbytes:
                 break
@@ -103,8 +134,19 @@ class SubscriberQueue(BufferedHandler):
         missed, self.missed = self.missed, 0
         return missed
 
+    def lift_limits(self) -> None:
+        """Make room for the samples that the node still holds when it stops."""
+        self._limit = sys.maxsize
+        self._free_bytes = inf
+
+    def _room(self) -> int:
+        is_stalled = self.samples and self._now() - self._unread_since >= STALL_SECONDS
+        return max(0, self._limit + (0 if is_stalled else self._burst) - self.samples)
+
     def _add(self, delivery: Delivery) -> int:
         if delivery.payloads:
+            if not self.samples:
+                self._unread_since = self._now()
             self.samples += len(delivery.payloads)
             self._free_bytes -= sum(map(len, delivery.payloads))
             self._waiting.append(delivery)
@@ -124,7 +166,8 @@ class SubscriberQueue(BufferedHandler):
             case Slow.END:
                 self.overrun = True
                 self.wake()
-                return len(delivery.payloads)
+                self.on_overrun()
+                return self._add(delivery._replace(payloads=delivery.payloads[:-over]))
 
     def _drop(self, count: int) -> None:
         """Drop the oldest `count` samples."""
@@ -146,6 +189,11 @@ class GuardedQueue(BufferedHandler):
         self.may_overflow = queue.may_overflow
         self._queue = queue
         self._admits = admits
+
+    @property
+    def has_ended(self) -> bool:
+        """See `SubscriberQueue.has_ended`."""
+        return self._queue.has_ended
 
     def capacity(self, payloads: list[bytes]) -> int:
         """See `SubscriberQueue.capacity`."""

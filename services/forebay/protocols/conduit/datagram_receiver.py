@@ -16,6 +16,7 @@ from forebay.protocols.conduit.wire.messages import (
     AckNack,
     Close,
     Data,
+    DiscardAck,
     Fragment,
     Hello,
     KeepAlive,
@@ -177,7 +178,7 @@ class DatagramReceiver:
                 if type(message) is Pong and message.hash == 0:
                     peer.record_answer(now)
                 sent += self._handle_session(message, source, now)
-            elif isinstance(message, (AckNack, SelectiveAck)):
+            elif isinstance(message, (AckNack, SelectiveAck, DiscardAck)):
                 peer.record_answer(now)
                 sent += self._dispatch.outgoing(self._transmission.acknowledge(peer, message, now), now)
             elif isinstance(message, Synch):

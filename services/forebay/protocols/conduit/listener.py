@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from forebay.protocols.conduit.conduits.discards import Discard
     from forebay.protocols.conduit.conduits.reassembly import SampleLoss
     from forebay.protocols.conduit.conduits.receipts import DeliveryLoss
     from forebay.protocols.conduit.declarations.events import DeclarationEvent
@@ -31,6 +32,9 @@ class Listener:
 
     def delivery_failed(self, loss: DeliveryLoss) -> None:
         """Handle reliable samples that a subscriber had not acknowledged when its session ended."""
+
+    def samples_discarded(self, discard: Discard) -> None:
+        """Handle reliable samples that were accepted for a subscriber, but that no subscription took."""
 
     def spill(self, publisher: int, samples: Sequence[bytes]) -> None:
         """Append samples to a publisher's spill queue."""

@@ -5,8 +5,10 @@ from __future__ import annotations
 from math import inf
 from typing import TYPE_CHECKING
 
+from forebay.protocols.conduit.conduits.discards import LOCAL
+from forebay.protocols.conduit.conduits.receipts import Origin, OriginLog
 from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
-from forebay.protocols.conduit.subscribers import Delivery, deliver, offer
+from forebay.protocols.conduit.subscribers import Delivery, offer, take_or_discard
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Sequence
@@ -25,13 +27,16 @@ POLL_INTERVAL = 0.01
 class _Backlog:
     """The samples of one writer that local subscribers have not accepted yet."""
 
-    __slots__ = ("due", "nbytes", "payloads", "reliable", "rid", "taken", "targets", "waiters")
+    __slots__ = ("base", "due", "nbytes", "origins", "payloads", "reliable", "rid", "taken", "targets", "waiters")
 
     def __init__(self, rid: int, targets: Callable[[], SampleTargets], *, reliable: bool) -> None:
         self.rid = rid
         self.targets = targets
         self.reliable = reliable
         self.payloads: list[bytes] = []
+        self.base = 0
+        """Number of samples that have left the backlog."""
+        self.origins = OriginLog()
         self.nbytes = 0
         self.due = -inf
         self.taken: set[int] = set()
@@ -42,6 +47,8 @@ class _Backlog:
     def remove(self, count: int) -> None:
         self.nbytes -= sum(map(len, self.payloads[:count]))
         del self.payloads[:count]
+        self.base += count
+        self.origins.release(self.base)
 
 
 class Loopback:
@@ -80,6 +87,8 @@ class Loopback:
         rid: int,
         targets: Callable[[], SampleTargets],
         samples: Sequence[bytes],
+        origin: Origin | None = None,
+        position: int = 0,
         *,
         reliable: bool,
     ) -> None:
@@ -94,6 +103,9 @@ class Loopback:
             backlog = self._backlogs[writer] = _Backlog(rid, targets, reliable=reliable)
         # Writes by URI share a backlog, whatever their reliability.
         backlog.reliable |= reliable
+        if origin:
+            first = backlog.base + len(backlog.payloads)
+            backlog.origins.add(origin, first, first + len(samples), position)
         backlog.payloads += samples
         backlog.nbytes += sum(map(len, samples))
         self._wake()
@@ -114,6 +126,12 @@ class Loopback:
                     del self._backlogs[writer]
                     backlog.waiters.wake()
 
+    def flush(self, now: float) -> None:
+        """Like `housekeep`, but also offer the samples that were only just refused."""
+        for backlog in self._backlogs.values():
+            backlog.due = -inf
+        self.housekeep(now)
+
     def due(self) -> float:
         """Return the time at which `housekeep` next has work."""
         return min((backlog.due for backlog in self._backlogs.values()), default=inf)
@@ -121,10 +139,12 @@ class Loopback:
     def _serve(self, backlog: _Backlog) -> None:
         payloads, targets = backlog.payloads[:], backlog.targets()
         count, delivery = len(payloads), Delivery(self._own_id, backlog.rid, targets.uri, payloads)
-        if backlog.reliable and targets.own:
-            taken = deliver(delivery, targets.own, self._admits, backlog.taken)
-            backlog.remove(taken)
-            if taken < count:
+        if backlog.reliable:
+            taken, discarded = take_or_discard(delivery, targets.own, self._admits, backlog.taken)
+            if discarded:
+                backlog.origins.discard(LOCAL, backlog.base + taken, backlog.base + count)
+            backlog.remove(taken + discarded)
+            if taken + discarded < count:
                 return
         else:
             # Remove them first, so that nobody gets them twice if a handler raises.

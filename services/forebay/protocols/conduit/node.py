@@ -156,6 +156,9 @@ class Node:
         """Pass the losses that are not reported yet to the listener. Housekeeping does that too."""
         while self.transmission.losses:
             self._listener.delivery_failed(self.transmission.losses.popleft())
+        self._publisher_manager.report_discards()
+        while self.reception.discards:
+            self._listener.samples_discarded(self.reception.discards.popleft())
 
     def outgoing(self) -> list[AddressedDatagram]:
         """Remove and return the datagrams to send."""
@@ -231,6 +234,10 @@ class Node:
         """Return what to wait for while local samples of a resource are waiting for local subscribers."""
         return self._publisher_manager.loopback.obstacle(rid)
 
+    def deliver_locally(self, now: float) -> None:
+        """Offer the local subscribers all samples that wait for them, ahead of housekeeping."""
+        self._publisher_manager.loopback.flush(now)
+
     def spill_ended(self, publisher: int) -> None:
         """Resume direct writes for a publisher whose spill queue is empty."""
         self._publisher_manager.spill_ended(publisher)
@@ -256,6 +263,7 @@ class Node:
 
     def unsubscribe(self, subscription: int, now: float) -> None:
         """Remove a subscriber. Raises `KeyError` if it does not exist."""
+        self.reception.has_unsubscribed = True
         self.subscriber_manager.unsubscribe(subscription, now)
 
     def seek(self, addresses: Sequence[Hashable]) -> None:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import defaultdict, deque
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.audience import describe_absence
+from forebay.protocols.conduit.conduits.discards import Discard, DiscardTally
 from forebay.protocols.conduit.conduits.fan_out import FanOut
 from forebay.protocols.conduit.conduits.item_encoder import MESSAGE_ENCODER, SampleEncoder
 from forebay.protocols.conduit.conduits.publisher import Congestion, Publisher, Write
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.conduits.waiters import Obstacle
     from forebay.protocols.conduit.conduits.writer import ConduitWriter
     from forebay.protocols.conduit.declarations.declaration_registry import DeclarationRegistry
+    from forebay.protocols.conduit.declarations.routing_table import SampleTargets
     from forebay.protocols.conduit.listener import Listener
     from forebay.protocols.conduit.subscribers import Guard
 
@@ -66,6 +68,8 @@ class PublisherManager:
         self._routes: dict[Publisher, PublisherRoute] = {}
         self._spilling = CongestedPublishers(self._full_writer, self._has_local_room)
         self._holding: set[int] = set()
+        self._discards: deque[tuple[Publisher, str, int]] = deque()
+        """The publisher, URI and number of the discarded samples that are not reported yet."""
 
     @property
     def holding(self) -> bool:
@@ -185,7 +189,8 @@ class PublisherManager:
                 self._collect_all(fan_out, now)
             else:
                 written = len(samples)
-            self._accepted(publisher, samples[:written])
+            publisher.aside = max(0, publisher.aside - written)
+            self._accepted(publisher, samples[:written], fan_out)
         if written < len(samples):
             self._spilling.add(number)
         return written
@@ -199,7 +204,9 @@ class PublisherManager:
 
     def spill_ended(self, number: int) -> None:
         """See `Node.spill_ended`."""
-        self.publisher(number).spilling = False
+        publisher = self.publisher(number)
+        publisher.spilling = False
+        publisher.aside = 0
         self._spilling.discard(number)
 
     def admits(self, guard: Guard) -> bool:
@@ -240,6 +247,25 @@ class PublisherManager:
             self._listener.capacity_available(number)
         return bool(ready)
 
+    def report_discards(self) -> None:
+        """Pass the discards that are not reported yet to the listener."""
+        while self._discards:
+            publisher, uri, count = self._discards.popleft()
+            self._listener.samples_discarded(Discard(None if publisher.removed else publisher.number, uri, count))
+
+    def _origin(self, publisher: Publisher, targets: SampleTargets, peers: int) -> Origin:
+        """Return the origin of samples that go to this many peers, and to the local subscribers."""
+        if targets.buffered:  # A buffer takes every sample.
+            return Origin(publisher, targets.uri, targets.peers)
+        tally = DiscardTally(peers + bool(targets.own), partial(self._record_discard, publisher, targets.uri))
+        return Origin(publisher, targets.uri, targets.peers, tally)
+
+    def _record_discard(self, publisher: Publisher, uri: str, first: int, stop: int) -> None:
+        publisher.unmatched.add(first, stop)
+        publisher.discarded += stop - first
+        self._discards.append((publisher, uri, stop - first))
+        self._wake()
+
     def _full_writer(self, number: int) -> ConduitWriter | None:
         return next((each for each in self._writers(self.publisher(number)) if not each.has_room(1, 1)), None)
 
@@ -255,7 +281,14 @@ class PublisherManager:
         if targets.catching_up:
             return False
         conduit = self._declarations.route(publisher.settings)
-        key = conduit, targets.peers, targets.aliases, self._transmission.generation
+        key = (
+            conduit,
+            targets.peers,
+            targets.aliases,
+            not targets.own,
+            not targets.buffered,
+            self._transmission.generation,
+        )
         if conduit is None or key == route.key:
             return True
         writers = self._transmission.reaching(conduit, targets.peers)
@@ -264,7 +297,8 @@ class PublisherManager:
             for index, rid in targets.aliases
             for writer in self._transmission.reaching(conduit, [index])
         }
-        if route.switch(FanOut(conduit, writers, Origin(publisher, targets.uri, targets.peers), aliases), key):
+        origin = self._origin(publisher, targets, len(targets.peers) if conduit >= 0 else 1)
+        if route.switch(FanOut(conduit, writers, origin, aliases), key):
             return True
         if route.fan_out:
             # The samples whose acknowledgement is awaited may only just have been flushed.
@@ -285,6 +319,12 @@ class PublisherManager:
         return fan_out if subscribed else None
 
     def _write(self, publisher: Publisher, samples: Sequence[bytes], now: float) -> Write:
+        position, aside = publisher.position, publisher.aside
+        write = self._dispatch(publisher, samples, now)
+        write.position = position if write.written else position + aside
+        return write
+
+    def _dispatch(self, publisher: Publisher, samples: Sequence[bytes], now: float) -> Write:
         settings = publisher.settings
         if settings.reliable and not self.loopback.has_room(publisher):
             write = Write(samples)
@@ -296,7 +336,7 @@ class PublisherManager:
             self._declarations.keep(targets, settings.rid, samples, now)
         if fan_out:
             return self._publish(publisher, fan_out, samples, now)
-        self._accepted(publisher, samples)
+        self._accepted(publisher, samples, None)
         write = Write.completed(samples)
         write.unmatched = 0 if targets.matched else len(samples)
         return write
@@ -306,24 +346,28 @@ class PublisherManager:
         try:
             write = fan_out.publish(publisher, samples, now, partial(self._spill, publisher.number))
         except WindowFullError as error:
-            self._accepted(publisher, samples[: error.accepted])
+            self._accepted(publisher, samples[: error.accepted], fan_out)
             raise
         finally:
             self._collect_all(fan_out, now)
         route.used(write)
         # Local subscribers also get the samples still waiting for window space, so that peers do not delay them.
-        self._accepted(publisher, samples[: write.written + write.pending])
+        self._accepted(publisher, samples[: write.written + write.pending], fan_out)
         return write
 
     def _collect_all(self, fan_out: FanOut, now: float) -> None:
         for writer in fan_out.writers:
             self._collect(writer, now)
 
-    def _accepted(self, publisher: Publisher, samples: Sequence[bytes]) -> None:
+    def _accepted(self, publisher: Publisher, samples: Sequence[bytes], fan_out: FanOut | None) -> None:
         """Pass accepted samples to the history and to local subscribers, and report those that skip a peer."""
         settings, rid = publisher.settings, publisher.settings.rid
         self._declarations.histories.keep(rid, samples, requested=bool(settings.history and settings.reliable))
         targets = self._declarations.own.targets(rid)
+        position = publisher.position
+        publisher.position += len(samples)
+        if samples and not (fan_out or targets.matched):
+            publisher.unmatched.add(position, publisher.position)
         for peer in targets.skipped:
             if samples and settings.reliable and (settings.conduit >= 0 or settings.conduit == -peer.index - 1):
                 remote = self._declarations.remotes.get(peer.index)
@@ -336,8 +380,9 @@ class PublisherManager:
             self._wake()
         if targets.own:
             look_up = partial(self._declarations.own.targets, rid)
-            self.loopback.add(publisher, rid, look_up, samples, reliable=settings.reliable)
-            if settings.reliable and (fan_out := self._routes[publisher].fan_out):
+            origin = fan_out.origin if fan_out else self._origin(publisher, targets, 0)
+            self.loopback.add(publisher, rid, look_up, samples, origin, position, reliable=settings.reliable)
+            if settings.reliable and fan_out:
                 fan_out.note_local_subscribers()
 
     def _hold(self, publisher: Publisher, samples: Sequence[bytes], now: float) -> Write:
@@ -356,6 +401,7 @@ class PublisherManager:
         held = self._routes[publisher].held
         while held:
             write, samples = held.popleft()
+            write.position = publisher.position
             try:
                 write.follow(self._write(publisher, samples, now))
             except ConduitError as error:

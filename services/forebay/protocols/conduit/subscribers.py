@@ -78,6 +78,11 @@ class Subscription(NamedTuple):
         """Whether it is a durable subscription."""
         return isinstance(self.handler, DurableHandler)
 
+    @property
+    def has_ended(self) -> bool:
+        """Whether the handler says that it will never accept a sample again, so that nothing waits for it."""
+        return getattr(self.handler, "has_ended", False)
+
 
 class Recipients(NamedTuple):
     """The local subscriptions that match a sample, and its resource."""
@@ -89,10 +94,24 @@ class Recipients(NamedTuple):
     """The resource's URI; empty if it is undefined."""
 
 
+def take_or_discard(
+    delivery: Delivery, subscriptions: Sequence[Subscription], admits: Callable[[Guard], bool], taken: set[int]
+) -> tuple[int, int]:
+    """Deliver reliable samples. Return how many leading ones a subscription took, and how many after those none will.
+
+    Any others wait for a subscriber that has refused them. For `taken`, see `deliver`.
+    """
+    count = len(delivery.payloads)
+    accepted = deliver(delivery, subscriptions, admits, taken)
+    if accepted < count and all(each.has_ended for each in subscriptions):
+        return accepted, count - accepted
+    return accepted, 0
+
+
 def deliver(
     delivery: Delivery, subscriptions: Sequence[Subscription], admits: Callable[[Guard], bool], taken: set[int]
 ) -> int:
-    """Deliver samples and return how many leading ones every subscriber accepted.
+    """Deliver samples and return how many leading ones were accepted: by all subscribers that remain, and at least one.
 
     `taken` records who already has the next sample, so that nobody gets it twice because another subscriber refused it.
     No subscriber gets further ahead than that.
@@ -108,10 +127,11 @@ def deliver(
             rest = payloads[position:]
             count = max(1, min(each.capacity(rest) for each in buffers))
         part = payloads[position : position + count]
-        if not _give(delivery._replace(payloads=part), subscriptions, admits, taken):
+        given = _give(delivery._replace(payloads=part), subscriptions, admits, taken)
+        if not given:
             break
         taken.clear()
-        position += count
+        position += given
     return position
 
 
@@ -120,7 +140,7 @@ def offer(delivery: Delivery, subscriptions: Sequence[Subscription], admits: Cal
     refusals = 0
     for subscription in subscriptions:
         missed, rest = 0, delivery.payloads[:]
-        while count := len(rest):
+        while (count := len(rest)) and not subscription.has_ended:
             accepted = deliver(delivery._replace(payloads=rest), (subscription,), admits, set())
             missed += accepted < count
             rest = rest[accepted + 1 :]
@@ -144,11 +164,19 @@ def _holding_buffers(subscriptions: Sequence[Subscription]) -> list[BufferedHand
 
 def _give(
     delivery: Delivery, subscriptions: Sequence[Subscription], admits: Callable[[Guard], bool], taken: set[int]
-) -> bool:
+) -> int:
+    """Return the most samples that any subscriber took, or 0 if one has refused them."""
+    count = len(delivery.payloads)
+    most = 1 if taken else 0
     for subscription in subscriptions:
         if subscription.number in taken:
             continue
-        if (subscription.guard and not admits(subscription.guard)) or subscription.handler(delivery) == 0:
-            return False
-        taken.add(subscription.number)
-    return True
+        if subscription.guard and not admits(subscription.guard):
+            return 0
+        accepted = subscription.handler(delivery)
+        if accepted != 0:
+            taken.add(subscription.number)
+            most = max(most, min(accepted or count, count))
+        elif not subscription.has_ended:
+            return 0
+    return most

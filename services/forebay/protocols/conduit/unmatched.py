@@ -1,4 +1,4 @@
-"""Warns when `drained` has succeeded for samples that nobody received."""
+"""Warns of accepted samples that nobody received."""
 
 import time
 from math import inf
@@ -7,6 +7,10 @@ from forebay.util.library_log import LibraryLogger
 
 WARNING_INTERVAL = 60.0
 REMEDY = "if they must be stored, use deliver(samples, durable=True), `pub --durable`, or a Shovel's `durable: true`"
+DISCARDED = "samples were discarded, because their subscriber left or its queue overflowed"
+DISCARD_REMEDY = "publish with `deliver` of release 0.9.0 or later, which repeats them, or use a durable subscription"
+UNREAD = "a subscription ended with unread samples"
+UNREAD_REMEDY = "if samples must outlast their subscriber, use a durable subscription"
 
 log = LibraryLogger(__name__)
 
@@ -24,4 +28,20 @@ class UnmatchedWarning:
         if total > self._reported and now >= self._next_at:
             log.warning("samples had no subscriber and were discarded", samples=total - self._reported, remedy=REMEDY)
             self._reported = total
+            self._next_at = now + WARNING_INTERVAL
+
+
+class DiscardWarning:
+    """Logs at most one line per interval."""
+
+    def __init__(self) -> None:
+        self._total = 0
+        self._next_at = -inf
+
+    def record(self, uri: str, samples: int) -> None:
+        """Warn of samples that were accepted for a subscriber which did not take them."""
+        self._total += samples
+        now = time.monotonic()
+        if now >= self._next_at:
+            log.warning(DISCARDED, uri=uri, samples=samples, total=self._total, remedy=DISCARD_REMEDY)
             self._next_at = now + WARNING_INTERVAL

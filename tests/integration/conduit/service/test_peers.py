@@ -195,7 +195,15 @@ async def test_node_status_reports_identity_peers_and_declaration_counts(make_no
     assert peer.peer_id == edge.peer_id
     assert peer.lease.ToMilliseconds() == 60_000
     assert abs(peer.since.ToSeconds() - time.time()) < 60
-    assert set(peer.extras) == {"queries", "liveliness", "history", "fragments", "resumption", "selective_acks"}
+    assert set(peer.extras) == {
+        "queries",
+        "liveliness",
+        "history",
+        "fragments",
+        "resumption",
+        "selective_acks",
+        "discards",
+    }
     assert node.resources == 2
 
 

@@ -13,6 +13,20 @@ def read(queue, count):
     return [payload for each in queue.drain(count, 1 << 20) for payload in each.payloads]
 
 
+class Unbuffered:
+    """Hides that a queue can share batches."""
+
+    def __init__(self, queue):
+        self._queue = queue
+
+    @property
+    def has_ended(self):
+        return self._queue.has_ended
+
+    def __call__(self, delivery):
+        return self._queue(delivery)
+
+
 def history(seed, *, in_batches):
     """Return what random subscribers accept and read."""
     choices, queues, subscriptions, events = random.Random(seed), [], [], []
@@ -20,9 +34,10 @@ def history(seed, *, in_batches):
     for number in range(choices.randint(2, 4)):
         slow = choices.choice([*[Slow.HOLD] * 10, *Slow])
         max_bytes = choices.choice([inf, 30])
-        queues.append(SubscriberQueue(choices.randint(1, 60), slow, max_bytes))
+        burst = choices.choice([0, 5]) if slow is Slow.END else 0
+        queues.append(SubscriberQueue(choices.randint(1, 60), slow, max_bytes, burst, now=float))
         handler = choices.choice([queues[-1], queues[-1], GuardedQueue(queues[-1], lambda: guard["admits"])])
-        subscriptions.append(Subscription(number, 1, handler if in_batches else handler.__call__))
+        subscriptions.append(Subscription(number, 1, handler if in_batches else Unbuffered(handler)))
     rest, taken = [b"%d" % number * choices.randint(0, 3) for number in range(300)], set()
     for _ in range(40):
         guard["admits"] = choices.random() < 0.9

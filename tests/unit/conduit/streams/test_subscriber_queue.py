@@ -35,13 +35,13 @@ def test_drain_respects_the_byte_limit_but_returns_at_least_one_sample():
     assert queue.samples == 2
 
 
-def test_end_policy_flags_overrun_and_discards_later_samples():
+def test_end_policy_flags_overrun_and_takes_no_later_samples():
     queue = SubscriberQueue(4, Slow.END)
     queue.put(delivery(0, 4))
     assert not queue.overrun
-    assert queue.put(delivery(4, 1)) == 1
+    assert queue.put(delivery(4, 1)) == 0
     assert queue.overrun
-    assert queue.put(delivery(5, 2)) == 2
+    assert queue.put(delivery(5, 2)) == 0
     assert numbers(queue.drain(100, 1000)) == [0, 1, 2, 3]
     queue.put(delivery(7, 1))
     assert queue.drain(100, 1000) == []
@@ -76,7 +76,7 @@ def test_drop_policy_keeps_the_newest_samples_and_counts_the_dropped(put, left, 
 
 
 @pytest.mark.parametrize(
-    ("slow", "accepted", "retained"), [(Slow.HOLD, 2, b"ab"), (Slow.DROP, 4, b"cd"), (Slow.END, 4, b"ab")]
+    ("slow", "accepted", "retained"), [(Slow.HOLD, 2, b"ab"), (Slow.DROP, 4, b"cd"), (Slow.END, 2, b"ab")]
 )
 def test_slow_subscriber_policy_also_applies_at_the_byte_limit(slow, accepted, retained):
     queue = SubscriberQueue(100, slow, max_bytes=2000)
@@ -90,4 +90,24 @@ def test_burst_does_not_raise_the_limit(limit):
     queue = SubscriberQueue(limit, Slow.END)
     queue.put(Delivery(b"peer", 1, "/a", [b""] * (limit - 1)))
     queue.put(delivery(0, 2))
+    assert queue.overrun
+
+
+def test_queue_takes_a_burst_only_while_it_is_being_read():
+    now = 0.0
+    queue = SubscriberQueue(10, Slow.END, burst=100, now=lambda: now)
+    now += 60
+    assert queue.put(delivery(0, 50)) == 50
+    now += 0.9
+    queue.drain(5, 1000)
+    now += 0.9
+    assert queue.put(delivery(50, 1)) == 1
+    now += 0.2
+    assert queue.put(delivery(51, 1)) == 0
+    assert queue.overrun
+
+
+def test_burst_has_a_limit():
+    queue = SubscriberQueue(10, Slow.END, burst=100)
+    assert queue.put(delivery(0, 200)) == 110
     assert queue.overrun

@@ -338,21 +338,27 @@ class GetPublisherResponse(_message.Message):
     def __init__(self, matched: _Optional[bool] = ..., lost: _Optional[int] = ..., durable: _Optional[bool] = ..., absent_peer: _Optional[bytes] = ..., unreliable: _Optional[bool] = ..., skipped: _Optional[bool] = ..., isolated: _Optional[bool] = ...) -> None: ...
 
 class DrainPublisherRequest(_message.Message):
-    __slots__ = ("client", "publisher")
+    __slots__ = ("client", "publisher", "position")
     CLIENT_FIELD_NUMBER: _ClassVar[int]
     PUBLISHER_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
     client: bytes
     publisher: int
-    def __init__(self, client: _Optional[bytes] = ..., publisher: _Optional[int] = ...) -> None: ...
+    position: int
+    def __init__(self, client: _Optional[bytes] = ..., publisher: _Optional[int] = ..., position: _Optional[int] = ...) -> None: ...
 
 class DrainPublisherResponse(_message.Message):
-    __slots__ = ("lost",)
+    __slots__ = ("lost", "discarded", "taken")
     LOST_FIELD_NUMBER: _ClassVar[int]
+    DISCARDED_FIELD_NUMBER: _ClassVar[int]
+    TAKEN_FIELD_NUMBER: _ClassVar[int]
     lost: int
-    def __init__(self, lost: _Optional[int] = ...) -> None: ...
+    discarded: int
+    taken: int
+    def __init__(self, lost: _Optional[int] = ..., discarded: _Optional[int] = ..., taken: _Optional[int] = ...) -> None: ...
 
 class BatchResult(_message.Message):
-    __slots__ = ("first", "count", "accepted", "spilled", "dropped", "expired", "refused", "reason", "problem", "unmatched")
+    __slots__ = ("first", "count", "accepted", "spilled", "dropped", "expired", "refused", "reason", "problem", "unmatched", "position")
     FIRST_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     ACCEPTED_FIELD_NUMBER: _ClassVar[int]
@@ -363,6 +369,7 @@ class BatchResult(_message.Message):
     REASON_FIELD_NUMBER: _ClassVar[int]
     PROBLEM_FIELD_NUMBER: _ClassVar[int]
     UNMATCHED_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
     first: int
     count: int
     accepted: int
@@ -373,7 +380,8 @@ class BatchResult(_message.Message):
     reason: str
     problem: str
     unmatched: int
-    def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., accepted: _Optional[int] = ..., spilled: _Optional[int] = ..., dropped: _Optional[int] = ..., expired: _Optional[int] = ..., refused: _Optional[int] = ..., reason: _Optional[str] = ..., problem: _Optional[str] = ..., unmatched: _Optional[int] = ...) -> None: ...
+    position: int
+    def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., accepted: _Optional[int] = ..., spilled: _Optional[int] = ..., dropped: _Optional[int] = ..., expired: _Optional[int] = ..., refused: _Optional[int] = ..., reason: _Optional[str] = ..., problem: _Optional[str] = ..., unmatched: _Optional[int] = ..., position: _Optional[int] = ...) -> None: ...
 
 class SubscribeRequest(_message.Message):
     __slots__ = ("client", "subscriber", "max_response_bytes")

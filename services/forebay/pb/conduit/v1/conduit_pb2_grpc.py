@@ -226,15 +226,18 @@ class ConduitServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def DrainPublisher(self, request, context):
-        """Waits until every sample that a publisher has had accepted is acknowledged by its subscribers or counted as lost.
+        """Waits until every sample that a publisher has had accepted is in the queue of a subscriber, unmatched or lost.
+        To deliver a batch, pass its `position`, and publish it again from the first sample that was not `taken`. Publish
+        all of it again if `lost` has risen.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Subscribe(self, request, context):
-        """Streams a subscriber's samples. Only one stream may read a subscriber at a time; a later one continues where the
-        previous one ended.
+        """Streams a subscriber's samples. Only one stream may read a subscriber at a time. A later one gets the samples that are
+        still queued, but not those that were sent on an earlier one. To leave without a loss, call `Undeclare`, and read the
+        stream until it ends with NOT_FOUND. A node that stops also sends the queued samples before it ends the stream.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -56,7 +56,7 @@ class FanOut:
             return self.write(encoder, samples, now, now + settings.deadline, reliable=settings.reliable)
         large, write = self.check(encoder, samples), Write(samples)
         if not publisher.spilling:
-            write.written = self._put(encoder, samples, now, large=large)
+            write.written = self._put(encoder, samples, now, publisher.position, large=large)
             publisher.written += write.written
         if write.pending:
             publisher.congested(write, samples[write.written :], self.conduit, spill)
@@ -71,8 +71,11 @@ class FanOut:
             for writer in writers:
                 if writer.waiting >= MAX_BLOCKED:
                     raise WindowFullError(self.conduit, 0, len(items))
+            position = publisher.position if publisher else 0
             parts = [
-                writer.write(self._aliases.get(writer, encoder), items, now, deadline, self.origin, large=large)
+                writer.write(
+                    self._aliases.get(writer, encoder), items, now, deadline, self.origin, position, large=large
+                )
                 for writer in writers
             ]
             for part in parts:
@@ -96,7 +99,7 @@ class FanOut:
         encoder, fitting = publisher.encoder, samples
         if not self._accepts(encoder, samples):
             fitting = samples[: next(at for at, each in enumerate(samples) if not self._accepts(encoder, [each]))]
-        written = self._put(encoder, fitting, now, large=self.check(encoder, fitting))
+        written = self._put(encoder, fitting, now, publisher.position, large=self.check(encoder, fitting))
         publisher.written += written
         if written < len(fitting) or len(fitting) == len(samples):
             return written
@@ -106,12 +109,12 @@ class FanOut:
     def _accepts(self, encoder: ItemEncoder[T], items: Sequence[T]) -> bool:
         return all(writer.accepts(self._aliases.get(writer, encoder), items) for writer in self.writers)
 
-    def _put(self, encoder: ItemEncoder[T], items: Sequence[T], now: float, *, large: bool) -> int:
+    def _put(self, encoder: ItemEncoder[T], items: Sequence[T], now: float, position: int, *, large: bool) -> int:
         """Write the leading items that fit into every window, and return their number."""
         writers, written = self.writers, 0
         if len(writers) == 1:
             encoder = self._aliases.get(writers[0], encoder)
-            return 0 if writers[0].blocked else writers[0].put(encoder, items, now, self.origin, large=large)
+            return 0 if writers[0].blocked else writers[0].put(encoder, items, now, self.origin, position, large=large)
         while rest := items[written:]:
             capacities = [
                 writer.capacity_for(self._aliases.get(writer, encoder), rest, large=large) for writer in writers
@@ -121,7 +124,8 @@ class FanOut:
                 self._note_full()
                 break
             for writer in writers:
-                writer.put(self._aliases.get(writer, encoder), rest[:count], now, self.origin, large=large)
+                aliased = self._aliases.get(writer, encoder)
+                writer.put(aliased, rest[:count], now, self.origin, position + written, large=large)
             written += count
         return written
 

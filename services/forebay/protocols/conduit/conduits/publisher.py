@@ -7,6 +7,7 @@ from enum import Enum
 from math import inf
 from typing import TYPE_CHECKING
 
+from forebay.protocols.conduit.conduits.discards import RangeSet
 from forebay.protocols.conduit.conduits.item_encoder import SampleEncoder
 from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
 from forebay.protocols.conduit.errors import WindowFullError
@@ -67,17 +68,21 @@ class Publisher:
     """A publisher's settings and counters."""
 
     __slots__ = (
+        "aside",
+        "discarded",
         "dropped",
         "encoder",
         "expired",
         "lost",
         "named",
         "number",
+        "position",
         "removal",
         "removed",
         "settings",
         "spilled",
         "spilling",
+        "unmatched",
         "written",
     )
 
@@ -99,6 +104,14 @@ class Publisher:
         """Samples whose deadline passed, with BLOCK."""
         self.lost = 0
         """Samples that a subscriber had not acknowledged when its session ended, once per subscriber."""
+        self.position = 0
+        """The position of the next sample. Samples are numbered as they leave for their subscribers."""
+        self.aside = 0
+        """Samples that were spilled, and have no position yet."""
+        self.unmatched = RangeSet()
+        """The positions of the samples that no subscription took."""
+        self.discarded = 0
+        """How many of those had a subscriber when they were written."""
         self.removed = False
         """Whether the publisher was removed, so that its number may belong to another."""
         self.removal = Waiters()
@@ -109,6 +122,12 @@ class Publisher:
         self.settings = replace(self.settings, rid=rid)
         self.encoder = SampleEncoder(rid, reliable=self.settings.reliable)
 
+    def taken_from(self, position: int) -> int:
+        """Return how many samples follow from a position before an unmatched one. Call it once they are settled."""
+        unmatched = self.unmatched.within(position, self.position)
+        stop = unmatched[0][0] if unmatched else self.position
+        return max(0, stop - position)
+
     def congested(
         self, write: Write, rest: Sequence[bytes], conduit: int, spill: Callable[[Sequence[bytes]], None]
     ) -> None:
@@ -117,6 +136,7 @@ class Publisher:
             case Congestion.SPILL:
                 write.spilled = len(rest)
                 self.spilled += len(rest)
+                self.aside += len(rest)
                 self.spilling = True
                 spill(rest)
             case Congestion.DROP:
@@ -138,6 +158,7 @@ class Write:
         "error",
         "expired",
         "failed",
+        "position",
         "progressed",
         "spilled",
         "unmatched",
@@ -152,6 +173,8 @@ class Write:
         self.done: Callable[[Write], None] = ignore
         self.progressed: Callable[[Write], None] = ignore
         """Called when some items were written while others still wait."""
+        self.position = 0
+        """The position of the first item among the samples of its publisher."""
         self.unmatched = 0
         """Written items that had no subscriber."""
         self.written = 0
@@ -195,6 +218,7 @@ class Write:
         self.spilled, self.expired = other.spilled, other.expired
         self.failed, self.error = other.failed, other.error
         self.unmatched = other.unmatched
+        self.position = other.position
         if other.pending:
             other.done = self.follow
         else:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, NamedTuple
 
+from forebay.protocols.conduit.conduits.barrier import Barrier
 from forebay.protocols.conduit.conduits.waiters import Obstacle
 
 if TYPE_CHECKING:
@@ -42,11 +43,13 @@ class PublisherRoute:
     subscriber to another conduit only after it has acknowledged everything sent on the previous one.
     """
 
-    __slots__ = ("_marks", "fan_out", "held", "key", "last")
+    __slots__ = ("_marks", "fan_out", "former", "held", "key", "last")
 
     def __init__(self) -> None:
         self.fan_out: FanOut | None = None
         """The writers last used."""
+        self.former: list[Barrier] = []
+        """The samples in flight to peers that no longer subscribe. Their acknowledgements say which were taken."""
         self.key: object = None
         """What `fan_out` was derived from."""
         self.held: deque[HeldWrite] = deque()
@@ -71,8 +74,12 @@ class PublisherRoute:
         old = self.fan_out
         if old:
             staying = set(old.origin.peers).intersection(new.origin.peers)
-            if not all(self._acknowledged(writer, staying) for writer in set(old.writers).difference(new.writers)):
+            unused = set(old.writers).difference(new.writers)
+            if not all(self._acknowledged(writer, staying) for writer in unused):
                 return False
+            is_waiting = self.last is not None and self.last.pending
+            carrying = [each for each in unused if is_waiting or each.conduit.origins.includes(old.origin.publisher)]
+            self.former = [each for each in (*self.former, Barrier(carrying)) if not each.passed()]
         self.fan_out, self.key = new, key
         self._marks.clear()
         return True
@@ -118,6 +125,9 @@ class Receipt:
         for conduit, end in positions:
             if conduit.window.base < end and conduit.members:
                 return Obstacle(conduit.waiters, end)
+        for barrier in self._route.former:
+            if obstacle := barrier.obstacle():
+                return obstacle
         return None
 
     @property

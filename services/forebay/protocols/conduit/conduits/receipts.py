@@ -6,7 +6,10 @@ from collections import Counter, deque
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
+from forebay.protocols.conduit.conduits.discards import LOCAL
+
 if TYPE_CHECKING:
+    from forebay.protocols.conduit.conduits.discards import DiscardTally
     from forebay.protocols.conduit.conduits.publisher import Publisher
 
 MAX_FORFEITS = 256
@@ -32,6 +35,8 @@ class Origin(NamedTuple):
     uri: str
     peers: tuple[int, ...]
     """Slot indexes of the subscribers."""
+    tally: DiscardTally | None = None
+    """None if no discard can make the samples unmatched."""
 
 
 @dataclass(slots=True)
@@ -41,6 +46,8 @@ class _Run:
     origin: Origin
     fragmented: bool
     """Whether the sequence numbers are the fragments of one sample, rather than one sample each."""
+    position: int
+    """The position of the first sample among those of its publisher."""
 
 
 class OriginLog:
@@ -53,13 +60,37 @@ class OriginLog:
         """The slot index of each subscriber that left, and the range of numbers that it did not acknowledge."""
         self._runs: deque[_Run] = deque()
 
-    def add(self, origin: Origin, first: int, stop: int, *, fragmented: bool = False) -> None:
-        """Record the origin of a range of sequence numbers."""
+    def add(self, origin: Origin, first: int, stop: int, position: int = 0, *, fragmented: bool = False) -> None:
+        """Record the origin of a range of sequence numbers, and the position of its first sample."""
         last = self._runs[-1] if self._runs else None
-        if last and last.origin is origin and last.stop == first and not (fragmented or last.fragmented):
+        if (
+            last
+            and last.origin is origin
+            and last.stop == first
+            and position - last.position == first - last.first
+            and not (fragmented or last.fragmented)
+        ):
             last.stop = stop
         else:
-            self._runs.append(_Run(first, stop, origin, fragmented))
+            self._runs.append(_Run(first, stop, origin, fragmented, position))
+
+    def discard(self, peer: int, first: int, stop: int) -> None:
+        """Record that a peer, or `LOCAL`, had no subscriber for a range of sequence numbers."""
+        for run in self._runs:
+            if run.first >= stop:
+                break
+            tally = run.origin.tally
+            if run.stop <= first or tally is None or not (peer == LOCAL or peer in run.origin.peers):
+                continue
+            if not run.fragmented:
+                offset = run.position - run.first
+                tally.add(peer, offset + max(first, run.first), offset + min(stop, run.stop))
+            elif run.stop <= stop:
+                tally.add(peer, run.position, run.position + 1)
+
+    def includes(self, publisher: Publisher | None) -> bool:
+        """Return whether any of the samples is from a publisher."""
+        return any(run.origin.publisher is publisher for run in tuple(self._runs))
 
     def release(self, base: int) -> None:
         """Forget the samples before `base`."""

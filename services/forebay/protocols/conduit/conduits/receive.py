@@ -6,14 +6,23 @@ from math import inf
 from threading import Lock
 from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
 
+from forebay.protocols.conduit.conduits.discards import RangeSet
 from forebay.protocols.conduit.conduits.held_ranges import HeldRanges
 from forebay.protocols.conduit.conduits.settings import DEFAULT_REORDER_SAMPLES, GROWN_WINDOW_BYTES
-from forebay.protocols.conduit.wire.messages import BatchData, Declare, SelectiveAck
+from forebay.protocols.conduit.wire.messages import (
+    MAX_DISCARDED_RANGES,
+    AckNack,
+    BatchData,
+    Declare,
+    DiscardAck,
+    SelectiveAck,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from forebay.protocols.conduit.conduits.sequence_space import SequenceSpace
+    from forebay.protocols.conduit.wire.messages import Acknowledgement
 
 MASK_BITS = 32
 """Maximum samples that one retransmission request names in addition to the first."""
@@ -55,6 +64,7 @@ class ReceiveConduit:
     """
 
     __slots__ = (
+        "_accepted",
         "_answered",
         "_answered_number",
         "_held",
@@ -71,6 +81,7 @@ class ReceiveConduit:
         "_unreliable",
         "busy",
         "closed",
+        "discarded",
         "expected",
         "known",
         "lost",
@@ -107,6 +118,10 @@ class ReceiveConduit:
         """Whether the sender has closed the conduit."""
         self.nack_due = inf
         """Time at which to send a delayed retransmission request."""
+        self.discarded: RangeSet | None = None
+        """The samples that no subscriber took, numbered like `_accepted`, until the sender is known to have heard."""
+        self._accepted = 0
+        """Number of samples before the expected one. It does not wrap."""
         self._numbers = numbers
         self._max_held = max_held
         self._round_trip = round_trip
@@ -184,7 +199,33 @@ class ReceiveConduit:
                 self._held_bytes -= _size(self._held.pop(number & mask, None))
             self._ranges.advance(accepted)
         self.expected = (expected + accepted) & mask
+        self._accepted += accepted
         self.refused = accepted < ready
+
+    def discard(self, first: int, stop: int) -> None:
+        """Before `accept`, record samples that no subscriber took, as offsets from the expected one."""
+        self.discarded = self.discarded or RangeSet()
+        self.discarded.add(self._accepted + first, self._accepted + stop)
+
+    def with_discards(self, ack: AckNack | SelectiveAck) -> Acknowledgement:
+        """Add the discarded samples to an acknowledgement. If not all fit, it ends before the first that does not."""
+        # No window reaches further back.
+        self._forget_discards(self._numbers.half)
+        if self.discarded is None:
+            return ack
+        end = self._accepted
+        ranges = self.discarded.within(0, end)
+        if len(ranges) > MAX_DISCARDED_RANGES:
+            end = ranges[MAX_DISCARDED_RANGES][0]
+            ack = AckNack(ack.conduit, (self.expected + end - self._accepted) & self.mask)
+        return DiscardAck(ack, tuple((first - end, stop - end) for first, stop in ranges[:MAX_DISCARDED_RANGES]))
+
+    def _forget_discards(self, unacknowledged: int) -> None:
+        """Keep only those among this many samples before the expected one."""
+        if self.discarded:
+            self.discarded.forget_before(self._accepted - unacknowledged)
+            if not self.discarded.ranges:
+                self.discarded = None
 
     def hold(self, refused: Sequence[Numbered]) -> None:
         """Buffer the samples from the expected one onwards, so that they can be offered again without a resend."""
@@ -218,6 +259,7 @@ class ReceiveConduit:
         agrees = ahead >= 0 >= numbers.distance(base, self.expected)
         if agrees:
             self._mismatches = 0
+            self._forget_discards(numbers.distance(self.expected, base))
         else:
             self._on_mismatch(number, base, now)
         if ahead > numbers.distance(self.known, self.expected):
@@ -333,6 +375,7 @@ class ReceiveConduit:
                 self.lost += gap
             self._held, self._held_bytes, self._ranges = {}, 0, HeldRanges()
             self.taken.clear()
+            self.discarded = None
             self.part = 0
             self.refused = False
 

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections import deque
 from itertools import islice
 from math import inf
 from typing import TYPE_CHECKING, Protocol, cast
 
 from forebay.protocols.conduit.conduits.ack_holds import AckHolds
+from forebay.protocols.conduit.conduits.discards import Discard
 from forebay.protocols.conduit.conduits.reassembly import ReassemblyManager
 from forebay.protocols.conduit.conduits.receive import ReceiveConduit
 from forebay.protocols.conduit.conduits.sequence_space import SequenceSpace
@@ -17,7 +19,8 @@ from forebay.protocols.conduit.conduits.settings import (
 )
 from forebay.protocols.conduit.session.identity import session_incarnation
 from forebay.protocols.conduit.session.problems import ProblemKind, Report
-from forebay.protocols.conduit.subscribers import Delivery, deliver, may_overflow, offer
+from forebay.protocols.conduit.subscribers import Delivery, may_overflow, offer, take_or_discard
+from forebay.protocols.conduit.wire.extras import Extra
 from forebay.protocols.conduit.wire.messages import (
     AckNack,
     BatchData,
@@ -37,7 +40,7 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.session.peer import Peer
     from forebay.protocols.conduit.settings import NodeSettings
     from forebay.protocols.conduit.subscribers import Guard, Recipients
-    from forebay.protocols.conduit.wire.messages import Acknowledgement, NumberedMessage, Synch
+    from forebay.protocols.conduit.wire.messages import Acknowledgement, NumberedMessage, SelectiveAck, Synch
 
 
 class MessageSink(Protocol):
@@ -73,6 +76,10 @@ class ReceiveManager:
         """Samples that subscribers refused."""
         self.reassembly = ReassemblyManager(settings)
         self.holds = AckHolds()
+        self.has_unsubscribed = False
+        """Whether any subscriber has left. Until then, a sample without one was not meant for this node."""
+        self.discards: deque[Discard] = deque()
+        """Discards of which the sender cannot be notified, and which housekeeping has not reported yet."""
         self._settings = settings
         self._declarations = declarations
         self._admits = admits
@@ -171,6 +178,8 @@ class ReceiveManager:
 
     def due(self) -> float:
         """Return the time at which `housekeep` next has work."""
+        if self.discards:
+            return -inf
         late = min(each.nack_due for each in conduits) if (conduits := list(self._late.values())) else inf
         return min(late, self.reassembly.due())
 
@@ -231,7 +240,7 @@ class ReceiveManager:
     def _answer(
         self, peer: Peer, number: int, conduit: ReceiveConduit, now: float, *, asked: bool = False, synch: bool = False
     ) -> list[Acknowledgement]:
-        answer: Acknowledgement | None
+        answer: AckNack | SelectiveAck | None
         if peer.acknowledges_selectively(number):
             answer = conduit.selective_answer(number, asked=asked, synch=synch)
         else:
@@ -239,7 +248,10 @@ class ReceiveManager:
             answer = None if reply is None else AckNack(number, reply.number, reply.mask)
             if conduit.nack_due < inf:
                 self._late[peer, number] = conduit
-        return [] if answer is None or self.holds.withhold(peer, answer) else [answer]
+        if answer is None:
+            return []
+        complete = conduit.with_discards(answer) if conduit.discarded else answer
+        return [] if self.holds.withhold(peer, complete) else [complete]
 
     def _deliver(self, peer: Peer, conduit: ReceiveConduit, ready: Sequence[NumberedMessage], now: float) -> None:
         position = 0
@@ -273,7 +285,7 @@ class ReceiveManager:
                 count += 1
                 asked |= asks
                 conduit.arrive_in_order(len(payloads))
-                accepted = self._deliver_samples(peer, previous, payloads[:], conduit.taken)
+                accepted = self._deliver_samples(peer, conduit, previous, payloads[:], conduit.taken)
                 conduit.accept(len(payloads), accepted)
                 if conduit.refused:
                     rest = enumerate(payloads[accepted:], conduit.expected)
@@ -323,19 +335,27 @@ class ReceiveManager:
         if not isinstance(first, (Data, WriteData)):
             return self._deliver_other(peer, conduit, first, taken, now)
         payloads = [sample.payload for sample in cast("Sequence[Data | WriteData]", run)]
-        return self._deliver_samples(peer, first, payloads, taken)
+        return self._deliver_samples(peer, conduit, first, payloads, taken)
 
-    def _deliver_samples(self, peer: Peer, like: Data | WriteData, payloads: list[bytes], taken: set[int]) -> int:
+    def _deliver_samples(
+        self, peer: Peer, conduit: ReceiveConduit, like: Data | WriteData, payloads: list[bytes], taken: set[int]
+    ) -> int:
         """Deliver payloads that have the resource and the channel of the sample `like`."""
         subscriptions, rid, uri = self._declarations.recipients(peer, like)
         count = len(payloads)
-        if not subscriptions:
-            return count
         delivery = Delivery(peer.peer_id, rid, uri, payloads)
-        if like.reliable:
-            return deliver(delivery, subscriptions, self._admits, taken)
-        self.refused += offer(delivery, subscriptions, self._admits)
-        return count
+        if not like.reliable:
+            self.refused += offer(delivery, subscriptions, self._admits)
+            return count
+        accepted, discarded = take_or_discard(delivery, subscriptions, self._admits, taken)
+        # Samples with a second ID come from a history or a pull buffer, and no publisher waits for them.
+        is_live = not isinstance(like, Data) or like.prid is None
+        if discarded and is_live and (subscriptions or self.has_unsubscribed):
+            if Extra.DISCARDS in peer.extras.offered:
+                conduit.discard(accepted, count)
+            elif subscriptions or not peer.in_group:
+                self.discards.append(Discard(None, uri, discarded))
+        return accepted + discarded
 
     def _deliver_other(
         self, peer: Peer, conduit: ReceiveConduit, message: NumberedMessage, taken: set[int], now: float
@@ -347,7 +367,7 @@ class ReceiveManager:
             return 0
         match message:
             case Fragment():
-                return self._deliver_fragment(peer, message, taken, now)
+                return self._deliver_fragment(peer, conduit, message, taken, now)
             case BatchData():
                 return self._deliver_batch(peer, conduit, message, taken, now)
             case ConduitClose():
@@ -372,11 +392,13 @@ class ReceiveManager:
             conduit.part = 0
         return 1
 
-    def _deliver_fragment(self, peer: Peer, fragment: Fragment, taken: set[int], now: float) -> int:
+    def _deliver_fragment(
+        self, peer: Peer, conduit: ReceiveConduit, fragment: Fragment, taken: set[int], now: float
+    ) -> int:
         has_space, sample = self.reassembly.add(peer, fragment, now)
         if sample is None:
             return int(has_space)
-        accepted = self._deliver_samples(peer, sample, [sample.payload], taken)
+        accepted = self._deliver_samples(peer, conduit, sample, [sample.payload], taken)
         if accepted:
             self.reassembly.delivered(peer, fragment)
         return accepted

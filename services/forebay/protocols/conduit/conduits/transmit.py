@@ -24,7 +24,7 @@ from forebay.protocols.conduit.conduits.settings import GROWN_WINDOW_SAMPLES, SA
 from forebay.protocols.conduit.conduits.transmit_window import TransmitWindow
 from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
 from forebay.protocols.conduit.wire.encoder import conduit_marker, encode_synch
-from forebay.protocols.conduit.wire.messages import AckNack, SelectiveAck, Synch
+from forebay.protocols.conduit.wire.messages import AckNack, DiscardAck, SelectiveAck, Synch
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable, Iterator, Sequence
@@ -45,6 +45,8 @@ MAX_LEAD = 1024
 """Samples in flight beyond which a nearby peer lags. A node of 0.7.0 passes on 4,096 for each socket read."""
 NEARBY_RTT = 0.010
 """Round trip below which a peer is nearby. A longer path needs more samples in flight."""
+MAX_REPEATED_DISCARDS = 4
+"""Ranges that a peer may keep repeating. Beyond that, a SYNCH tells it that they have arrived."""
 SYNCH = -1
 """Key of a SYNCH among the recently requested sequence numbers."""
 
@@ -239,6 +241,7 @@ class TransmitConduit:
         items: Sequence[T],
         now: float,
         origin: Origin | None = None,
+        position: int = 0,
         *,
         eager: bool = False,
     ) -> int:
@@ -264,25 +267,32 @@ class TransmitConduit:
             if written:
                 self._start_budget(now)
                 if origin:
-                    self.origins.add(origin, first, window.next)
+                    self.origins.add(origin, first, window.next, position)
         if written < len(items):
             self.drain()
         return written
 
     def write_one(
-        self, encoder: ItemEncoder[T], item: T, now: float, origin: Origin | None = None, *, eager: bool = False
+        self,
+        encoder: ItemEncoder[T],
+        item: T,
+        now: float,
+        origin: Origin | None = None,
+        position: int = 0,
+        *,
+        eager: bool = False,
     ) -> bool:
         """Add one reliable item, fragmenting it if needed. Return whether it was accepted, which is all or nothing."""
         message = None if self.fragmenter.fits(encoder, item) else encoder.message(item)
         if message is None or not self.members:
-            return bool(self.write(encoder, [item], now, origin, eager=eager))
+            return bool(self.write(encoder, [item], now, origin, position, eager=eager))
         if not self.window.free_samples:
             self.drain()
             return False
         with self._lock:
             self.fragmenter.begin(message, self.window.next)
             if origin:
-                self.origins.add(origin, self.window.next, self.fragmenter.end, fragmented=True)
+                self.origins.add(origin, self.window.next, self.fragmenter.end, position, fragmented=True)
             self._is_series_eager = eager
             self.proceed(now)
         return True
@@ -404,6 +414,8 @@ class TransmitConduit:
         with self._lock:
             if peer not in self.members:
                 return []
+            if isinstance(message, DiscardAck):
+                return self._on_discards(peer, message, now)
             number, acked = self.numbers.after(message.number, self.window.base), self.members.acked(peer)
             if number > max(self.window.sent, acked):
                 return self._inform(peer, now)
@@ -422,6 +434,18 @@ class TransmitConduit:
             self._polls.answered(now)
             mask = message.mask if isinstance(message, AckNack) else None
             return [] if mask is None else self._on_request(peer, number, mask, now)
+
+    def _on_discards(self, peer: int, message: DiscardAck, now: float) -> list[OutgoingDatagram]:
+        number, acked = self.numbers.after(message.ack.number, self.window.base), self.members.acked(peer)
+        is_progress = acked < number <= self.window.sent
+        if is_progress:
+            for first, stop in message.ranges:
+                if number + stop > acked:
+                    self.origins.discard(peer, max(acked, number + first), number + stop)
+        found = self.acknowledge(peer, message.ack, now)
+        if len(message.ranges) > MAX_REPEATED_DISCARDS:
+            found += [self._synch_for(peer)] if is_progress else self._inform(peer, now)
+        return found
 
     def _on_selective(self, number: int, message: SelectiveAck, now: float) -> None:
         self._paused = message.paused

@@ -119,20 +119,22 @@ class ConduitWriter:
         items: Sequence[T],
         now: float,
         origin: Origin | None,
+        position: int = 0,
         *,
         large: bool,
         eager: bool = False,
     ) -> int:
         """Add items to the window, ahead of any that wait, and return how many fit.
 
+        `position` is that of the first item in its publisher's samples.
         `large` is from `check`. For `eager`, see `TransmitConduit.write`.
         """
         conduit = self.conduit
         if not large:
-            return conduit.write(encoder, items, now, origin, eager=eager)
-        for position, item in enumerate(items):
-            if conduit.fragmenter.unfinished or not conduit.write_one(encoder, item, now, origin, eager=eager):
-                return position
+            return conduit.write(encoder, items, now, origin, position, eager=eager)
+        for at, item in enumerate(items, position):
+            if conduit.fragmenter.unfinished or not conduit.write_one(encoder, item, now, origin, at, eager=eager):
+                return at - position
         return len(items)
 
     def write(
@@ -142,6 +144,7 @@ class ConduitWriter:
         now: float,
         deadline: float = inf,
         origin: Origin | None = None,
+        position: int = 0,
         *,
         large: bool,
     ) -> Write:
@@ -149,7 +152,7 @@ class ConduitWriter:
         write, eager = Write(items, deadline), deadline == inf
         if not self.blocked:
             self._tried_base = self.conduit.window.base
-            write.written = self.put(encoder, items, now, origin, large=large, eager=eager)
+            write.written = self.put(encoder, items, now, origin, position, large=large, eager=eager)
             if write.written < len(items):
                 self._full_at = self.conduit.window.free_bytes
         if write.written < len(items):
@@ -157,7 +160,8 @@ class ConduitWriter:
             def resume(later: float) -> int:
                 rest = items[write.written :]
                 # A peer that has joined since may have a lower size limit.
-                return self.put(encoder, rest, later, origin, large=large and self.check(encoder, rest), eager=eager)
+                is_large = large and self.check(encoder, rest)
+                return self.put(encoder, rest, later, origin, position + write.written, large=is_large, eager=eager)
 
             self._blocked.append(_Blocked(write, resume, origin))
         return write

@@ -54,6 +54,10 @@ class _LocalReplay:
         self.subscription = subscription
         self.deliveries = deliveries
 
+    @property
+    def has_ended(self) -> bool:
+        return self.subscription.has_ended
+
     def __call__(self, delivery: Delivery) -> int | None:
         return 0 if self.deliveries else self.subscription.handler(delivery)
 

@@ -23,6 +23,7 @@ from forebay.protocols.conduit.wire.header import (
     CONDUIT,
     CONDUIT_CLOSE,
     DECLARE,
+    DISCARD,
     FRAGMENT,
     HELLO,
     ID_MASK,
@@ -50,6 +51,7 @@ from forebay.protocols.conduit.wire.header import (
     Z,
 )
 from forebay.protocols.conduit.wire.messages import (
+    MAX_DISCARDED_RANGES,
     MAX_NACK_BITS,
     MAX_PEER_ID,
     Accept,
@@ -57,6 +59,7 @@ from forebay.protocols.conduit.wire.messages import (
     Close,
     Data,
     Declare,
+    DiscardAck,
     Fragment,
     Hello,
     KeepAlive,
@@ -199,6 +202,24 @@ def _read_fragment(reader: Reader, head: int, conduit: int) -> Fragment:
     raise UnreadableError(f"a message with ID {head & ID_MASK} cannot be fragmented")
 
 
+def _read_discard(reader: Reader, _head: int, conduit: int) -> DiscardAck:
+    """Read a DISCARD marker and the acknowledgement that follows it."""
+    ranges: list[tuple[int, int]] = []
+    first = 0
+    for _ in range(reader.vle("the count of ranges", MAX_DISCARDED_RANGES + 1)):
+        stop = first - reader.vle("the gap after a range", reader.numbers)
+        first = stop - reader.vle("the length of a range", reader.numbers)
+        if first == stop:
+            raise UnreadableError("a range of discarded samples is empty")
+        ranges.insert(0, (first, stop))
+    head = reader.octet("the message after the discard marker")
+    if head & ID_MASK == ACKNACK:
+        return DiscardAck(_read_acknack(reader, head, conduit), tuple(ranges))
+    if head & ID_MASK == SACK:
+        return DiscardAck(read_selective_ack(reader, head, conduit), tuple(ranges))
+    raise UnreadableError(f"the message after the discard marker has ID {head & ID_MASK}, and is no acknowledgement")
+
+
 _READERS: dict[int, Callable[[Reader, int, int], Message]] = {
     SCOUT: _read_scout,
     HELLO: _read_hello,
@@ -221,4 +242,5 @@ _READERS: dict[int, Callable[[Reader, int, int], Message]] = {
     MIGRATE: read_migrate,
     REPLY: read_reply,
     SACK: read_selective_ack,
+    DISCARD: _read_discard,
 }

@@ -25,6 +25,7 @@ from forebay.protocols.conduit.wire.header import (
     CLOSE,
     CONDUIT,
     DECLARE,
+    DISCARD,
     HELLO,
     KEEPALIVE,
     OPEN,
@@ -51,6 +52,7 @@ from forebay.protocols.conduit.wire.messages import (
     ConduitClose,
     Data,
     Declare,
+    DiscardAck,
     Fragment,
     Hello,
     KeepAlive,
@@ -215,6 +217,16 @@ def _write_locators(out: bytearray, locators: tuple[str, ...]) -> None:
         _write_octets(out, locator.encode("latin-1"))
 
 
+def _encode_discard(out: bytearray, message: DiscardAck) -> None:
+    out.append(DISCARD)
+    out += vle(len(message.ranges))
+    following = 0
+    for first, stop in reversed(message.ranges):
+        out += vle(following - stop) + vle(stop - first)
+        following = first
+    encode(out, message.ack)
+
+
 _ENCODERS: dict[type, Callable[[bytearray, Any], None]] = {
     Scout: encode_scout,
     Hello: encode_hello,
@@ -227,6 +239,7 @@ _ENCODERS: dict[type, Callable[[bytearray, Any], None]] = {
     Synch: encode_synch,
     AckNack: encode_acknack,
     SelectiveAck: encode_selective_ack,
+    DiscardAck: _encode_discard,
     Data: encode_data,
     WriteData: encode_write_data,
     Declare: encode_declare,

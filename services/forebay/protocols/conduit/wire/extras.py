@@ -22,6 +22,7 @@ from forebay.protocols.conduit.wire.messages import (
     ConduitClose,
     Data,
     Declare,
+    DiscardAck,
     ForgetSelection,
     ForgetToken,
     Fragment,
@@ -74,6 +75,8 @@ class Extra(IntFlag):
     """SACK messages and growing windows, on conduits to a single peer."""
     RESUMPTION = 64
     """Sessions that outlast an outage and follow an address change."""
+    DISCARDS = 128
+    """Acknowledgements that list the samples which no subscriber took."""
 
 
 _KNOWN = Extra(sum(Extra))
@@ -164,6 +167,7 @@ _EXTENSION_MESSAGES: dict[type, Extra] = {
     Migrate: Extra.QUERIES,
     Fragment: Extra.FRAGMENTS,
     SelectiveAck: Extra.SELECTIVE_ACKS,
+    DiscardAck: Extra.DISCARDS,
 }
 _EXTENSION_DECLARATIONS: dict[type, Extra] = {
     SelectionDeclaration: Extra.QUERIES,

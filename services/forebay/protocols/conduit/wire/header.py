@@ -63,6 +63,10 @@ AUTHENTICATED: Final = 26
 """Forebay extension: an authenticated datagram; see `authentication`."""
 SACK: Final = 27
 """Forebay extension: a selective acknowledgement."""
+DISCARD: Final = 28
+"""Forebay extension: lists the samples that the following acknowledgement covers, but that no subscriber took."""
 
-EXTENSION_IDS: Final = frozenset({BDATA, QUERY, PULL, CONDUIT_CLOSE, FRAGMENT, MIGRATE, REPLY, AUTHENTICATED, SACK})
+EXTENSION_IDS: Final = frozenset(
+    {BDATA, QUERY, PULL, CONDUIT_CLOSE, FRAGMENT, MIGRATE, REPLY, AUTHENTICATED, SACK, DISCARD}
+)
 """Messages that require negotiated extras. zhe resets the session on receiving one."""

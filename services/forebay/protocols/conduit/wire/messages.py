@@ -23,6 +23,8 @@ MAX_NACK_BITS = 32
 """Number of significant bits in an ACKNACK mask."""
 MAX_HELD_RANGES = 32
 """Maximum number of ranges in a SACK."""
+MAX_DISCARDED_RANGES = 32
+"""Maximum number of ranges in a DISCARD."""
 
 Properties: TypeAlias = tuple[tuple[int, bytes], ...]
 """Pairs of ID and value. Even IDs belong to the protocol, odd IDs to vendors."""
@@ -299,6 +301,19 @@ class SelectiveAck(NamedTuple):
     """Ascending ranges, each excluding its end, of the samples that the receiver has buffered."""
 
 
+class DiscardAck(NamedTuple):
+    """DISCARD: an acknowledgement, and the samples before it that no subscriber took. Forebay extension."""
+
+    ack: AckNack | SelectiveAck
+    ranges: tuple[tuple[int, int], ...]
+    """Ascending ranges, each excluding its end, as negative offsets from the number of the acknowledgement."""
+
+    @property
+    def conduit(self) -> int:
+        """The conduit of the acknowledgement."""
+        return self.ack.conduit
+
+
 class Data(NamedTuple):
     """SDATA: one sample of a declared resource or selection."""
 
@@ -498,7 +513,7 @@ SessionMessage: TypeAlias = Scout | Hello | Open | Accept | Close | KeepAlive | 
 """Messages that do not belong to a conduit."""
 NumberedMessage: TypeAlias = Data | WriteData | Declare | ExtensionMessage
 """Messages with a sequence number. Each has `conduit`, `reliable`, `s` and `number`."""
-Acknowledgement: TypeAlias = AckNack | SelectiveAck
+Acknowledgement: TypeAlias = AckNack | SelectiveAck | DiscardAck
 Message: TypeAlias = SessionMessage | Synch | Acknowledgement | NumberedMessage
 
 

@@ -33,6 +33,7 @@ NAMES = {
     "FRAGMENT": "Fragment",
     "MIGRATE": "Migrate",
     "SACK": "SelectiveAck",
+    "DISCARD": "DiscardAck",
 }
 DECLARATIONS = {
     "resource": "ResourceDeclaration",

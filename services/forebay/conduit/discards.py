@@ -1,0 +1,42 @@
+"""Counts and logs the samples that a node discards because a subscriber left or was too slow."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from forebay.protocols.conduit.unmatched import DISCARD_REMEDY, DISCARDED, UNREAD, UNREAD_REMEDY
+from forebay.runtime.monitoring.throttled_log import DETAILED, ThrottledLog
+
+if TYPE_CHECKING:
+    from forebay.conduit.streams.sample_counters import SampleCounters
+    from forebay.runtime.clock import Clock
+
+OVERFLOW_REMEDY = "read faster, raise queued_samples, or choose another slow policy"
+
+
+class DiscardReport:
+    """Subscribers leave all the time, so these discards do not degrade the node."""
+
+    def __init__(self, counters: SampleCounters, clock: Clock) -> None:
+        self._counters = counters
+        self._discarded = 0
+        self._discard_log = ThrottledLog(DISCARDED, clock.monotonic)
+        self._unread_log = ThrottledLog(UNREAD, clock.monotonic, DETAILED)
+        self._overflow_log = ThrottledLog(
+            "a subscriber was ended, because its queue overflowed", clock.monotonic, DETAILED
+        )
+
+    def record_unmatched(self, uri: str, samples: int) -> None:
+        """Count accepted samples that no subscriber took."""
+        self._counters.unmatched += samples
+        self._discarded += samples
+        self._discard_log.warn(uri=uri, samples=samples, total=self._discarded, remedy=DISCARD_REMEDY)
+
+    def record_unread(self, uri: str, samples: int) -> None:
+        """Count the samples that were left in the queue of a subscriber."""
+        self._counters.missed += samples
+        self._unread_log.warn(uri=uri, samples=samples, remedy=UNREAD_REMEDY)
+
+    def record_overflow(self, uri: str) -> None:
+        """Log that a subscriber takes nothing more."""
+        self._overflow_log.warn(uri=uri, remedy=OVERFLOW_REMEDY)

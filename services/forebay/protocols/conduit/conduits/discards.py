@@ -1,0 +1,89 @@
+"""Tracks the reliable samples that no subscription took, from the node that discards them back to their publisher."""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right
+from operator import itemgetter
+from typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+MAX_RANGES = 8192
+"""More than a window of the multicast group can have, in which every second sample may be for others."""
+LOCAL = -1
+"""Stands for the publisher's own node among the slot indexes of peers."""
+
+Range = tuple[int, int]
+"""The first number and the one after the last."""
+
+_FIRST, _STOP = itemgetter(0), itemgetter(1)
+
+
+class Discard(NamedTuple):
+    """Reliable samples that were accepted for a subscriber, which left or overflowed before it took them."""
+
+    publisher: int | None
+    """The publisher's number; None if it has been removed, or belongs to a peer that cannot be notified."""
+    uri: str
+    samples: int
+
+
+class RangeSet:
+    """Ascending, separate ranges of discarded samples.
+
+    Beyond `MAX_RANGES`, the oldest two become one. That may cause a duplicate, but never hides a discard.
+    """
+
+    __slots__ = ("ranges",)
+
+    def __init__(self) -> None:
+        self.ranges: list[Range] = []
+
+    def add(self, first: int, stop: int) -> None:
+        """Add a range, and join it with those that it touches."""
+        ranges = self.ranges
+        low = bisect_left(ranges, first, key=_STOP)
+        high = bisect_right(ranges, stop, key=_FIRST)
+        if low < high:
+            first = min(first, ranges[low][0])
+            stop = max(stop, ranges[high - 1][1])
+        ranges[low:high] = [(first, stop)]
+        if len(ranges) > MAX_RANGES:
+            ranges[:2] = [(ranges[0][0], ranges[1][1])]
+
+    def within(self, first: int, stop: int) -> list[Range]:
+        """Return the parts of the ranges that lie within one."""
+        low = bisect_right(self.ranges, first, key=_STOP)
+        high = bisect_left(self.ranges, stop, key=_FIRST)
+        return [(max(first, start), min(stop, end)) for start, end in self.ranges[low:high]]
+
+    def forget_before(self, number: int) -> None:
+        """Remove everything before a number."""
+        ranges = self.ranges
+        del ranges[: bisect_right(ranges, number, key=_STOP)]
+        if ranges and ranges[0][0] < number:
+            ranges[0] = number, ranges[0][1]
+
+
+class DiscardTally:
+    """Decides which samples are unmatched: those that all of their destinations have discarded."""
+
+    __slots__ = ("_destinations", "_discarded", "_on_unmatched")
+
+    def __init__(self, destinations: int, on_unmatched: Callable[[int, int], None]) -> None:
+        """`destinations` is the number of nodes that get each sample. `on_unmatched` gets a range of positions."""
+        self._destinations = destinations
+        self._on_unmatched = on_unmatched
+        self._discarded: dict[int, RangeSet] = {}
+
+    def add(self, destination: int, first: int, stop: int) -> None:
+        """Record that a peer, or `LOCAL`, has discarded the publisher's samples in a range of positions."""
+        self._discarded.setdefault(destination, RangeSet()).add(first, stop)
+        if len(self._discarded) < self._destinations:
+            return
+        common = [(first, stop)]
+        for discarded in self._discarded.values():
+            common = [part for each in common for part in discarded.within(*each)]
+        for each in common:
+            self._on_unmatched(*each)

@@ -1,0 +1,146 @@
+"""What a publisher was told is delivered reaches a subscriber's application, or is counted."""
+
+import asyncio
+from contextlib import suppress
+
+import pytest
+
+from forebay.client import ResourceExhaustedError
+from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
+from forebay.pb.store.v1.store_pb2 import Message
+from forebay.shovel.conduit import SampleWriter
+from forebay.shovel.endpoints import Envelope, Stream
+from integration.conduit.service.waiting import collect, numbered
+from support.common.direct import insecure_channel
+from support.common.eventually import eventually
+from support.conduit.calls import attached
+
+URI = "/plant/press/force"
+
+
+@pytest.fixture
+async def gateway(make_node):
+    gateway = make_node("gateway")
+    await gateway.start()
+    return gateway
+
+
+@pytest.fixture
+async def application(gateway, attach):
+    return await attach(gateway)
+
+
+@pytest.fixture(params=["same node", "merging", "linked node", "device"])
+async def publisher(request, gateway, make_node, attach, outside):
+    if request.param == "device":
+        return (await outside(gateway.locator)).publisher(URI)
+    node = gateway
+    if request.param == "linked node":
+        node = make_node(peers=[gateway.locator])
+        await node.start()
+    return await (await attach(node)).publisher(URI, merge=request.param == "merging")
+
+
+async def read_until_overflow(subscription):
+    samples = []
+    with pytest.raises(ResourceExhaustedError):  # noqa: PT012
+        async for delivery in subscription:
+            samples += delivery.samples
+    return samples
+
+
+async def test_concurrent_batches_above_an_explicit_limit_complete(application, publisher):
+    batches, seen = [numbered(25), numbered(25, 25)], set()
+    delivering = asyncio.gather(*map(publisher.deliver, batches))
+    while len(seen) < 50:
+        with suppress(ResourceExhaustedError):
+            async for delivery in await application.subscribe(URI, queued_samples=10):
+                seen.update(delivery.samples)
+                if len(seen) == 50:
+                    break
+    await application.subscribe(URI)  # for repeats
+    assert max(await delivering) > 1
+    assert seen == set(numbered(50))
+
+
+@pytest.mark.parametrize(
+    "publisher", [pytest.param("same node", marks=pytest.mark.quick), "linked node", "device"], indirect=True
+)
+async def test_successor_gets_only_the_rest_of_a_batch(application, publisher):
+    first = await application.subscribe(URI, queued_samples=10)
+    delivering = asyncio.create_task(publisher.deliver(numbered(25)))
+    assert await read_until_overflow(first) == numbered(10)
+    await eventually(lambda: publisher.unmatched == 15)
+    assert await collect(await application.subscribe(URI), 15) == numbered(15, 10)
+    await delivering
+
+
+async def test_overflow_beside_a_healthy_subscriber_causes_no_repeat(application, publisher):
+    healthy, small = await application.subscribe(URI), await application.subscribe(URI, queued_samples=10)
+    assert await publisher.deliver(numbered(25)) == 1
+    assert await collect(healthy, 25) == numbered(25)
+    assert await read_until_overflow(small) == numbered(10)
+    assert publisher.unmatched == 0
+
+
+async def test_largest_batch_and_the_next_sample_do_not_end_a_default_subscriber(application, publisher):
+    samples = numbered(65_537)
+    reading = asyncio.create_task(collect(await application.subscribe(URI), len(samples)))
+    assert [await publisher.deliver(samples[:-1]), await publisher.deliver(samples[-1:])] == [1, 1]
+    assert await reading == samples
+
+
+@pytest.mark.quick
+async def test_shovel_keeps_the_messages_that_no_subscriber_took(application):
+    await application.subscribe(URI, queued_samples=2)
+    content = Message(body=b"order").SerializeToString()
+    batch = [Envelope(content, "", Stream(b"", ordered=True), number, None) for number in range(5)]
+    outcome = await SampleWriter(await application.publisher(URI)).send(batch, print)
+    assert [each.number for each in outcome.retry] == [2, 3, 4]
+
+
+async def test_late_discard_is_counted_but_changes_no_outcome(gateway, application):
+    await application.subscribe(URI, queued_samples=10)
+    publisher = await application.publisher(URI)
+    assert (await publisher.publish(numbered(25))).accepted == 25
+    await publisher.drained()
+    assert (publisher.unmatched, publisher.lost_samples, await publisher.matched()) == (15, 0, False)
+    async with gateway.client() as client:
+        assert (await client.node()).unmatched == 15
+
+
+@pytest.mark.parametrize("slow", [pb.SLOW_END, pb.SLOW_HOLD])
+async def test_subscriber_that_is_behind_gets_its_queue_after_a_restart(gateway, application, slow):
+    subscription, publisher = await application.subscribe(URI, slow=slow), await application.publisher(URI)
+    await publisher.deliver([b"first"])
+    await anext(subscription)
+    # More than gRPC buffers, and with SLOW_HOLD more than the queue takes.
+    samples = [each * 100 for each in numbered(40_000)]
+    await publisher.publish(samples)
+    await gateway.stop()
+    await gateway.start()
+    await eventually(lambda: subscription.interruptions)
+    assert await collect(subscription, len(samples)) == samples
+
+
+async def test_client_counts_and_logs_the_samples_that_it_closes_unread(application, caplog):
+    subscription, publisher = await application.subscribe(URI), await application.publisher(URI)
+    for sample in numbered(5):
+        await publisher.deliver([sample])
+    read = len((await anext(subscription)).samples)
+    await subscription.close()
+    assert read + subscription.unread == 5
+    assert "unread samples" in caplog.text
+    assert URI in caplog.text
+
+
+async def test_node_counts_the_queue_of_a_stub_that_detaches(gateway, application):
+    async with insecure_channel(gateway.address) as channel, attached(channel) as client:
+        await ConduitServiceStub(channel).DeclareSubscriber(pb.DeclareSubscriberRequest(client=client.client, uri=URI))
+        await (await application.publisher(URI)).deliver(numbered(5))
+
+    async def is_counted():
+        return await gateway.metric("forebay_conduit_missed_total") == 5
+
+    await eventually(is_counted)

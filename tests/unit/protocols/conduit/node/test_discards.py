@@ -1,0 +1,131 @@
+"""A publisher learns exactly which of its reliable samples no subscription took."""
+
+from random import Random
+
+import pytest
+
+from forebay.protocols.conduit.conduits.discards import MAX_RANGES, Discard, RangeSet
+from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
+from forebay.protocols.conduit.wire.messages import SubscriptionMode
+from support.conduit.simulated_network import GROUP, Impairments, SimNet, numbered
+
+RID, OTHER = 1, 2
+EARLIER = Extra.SELECTIVE_ACKS | Extra.FRAGMENTS | Extra.QUERIES
+"""Extensions of a node before 0.9.0."""
+
+
+def start(net, name, group=None, offered=EARLIER | Extra.DISCARDS):
+    session = {"extras": Extras(offered, LONG_NUMBER_BITS, 1 << 20)}
+    return net.start(name, group=group, peers=() if name == "source" else ["source"], lease=60, session=session)
+
+
+def leave(node, subscription):
+    node.node.unsubscribe(subscription, node.net.now)
+    node.net.pump(node)
+
+
+def unmatched(node, publisher):
+    """Wait as `deliver` does, and return the positions of the samples that nobody took."""
+    receipt = node.node.receipt(publisher)
+    node.net.run_until(lambda: receipt.settled and not node.node.undelivered(RID), limit=300)
+    return {at for each in node.node.publisher(publisher).unmatched.ranges for at in range(*each)}
+
+
+@pytest.mark.parametrize("group", [None, GROUP])
+@pytest.mark.parametrize("seed", [0, *(pytest.param(each, marks=pytest.mark.slow) for each in range(1, 12))])
+def test_each_sample_is_either_taken_or_unmatched_while_subscribers_come_and_go(seed, group):
+    random = Random(seed)
+    net = SimNet(seed, Impairments(0.05, 0.02, (0.01, 0.03)))
+    nodes = [start(net, name, group) for name in ("source", "east", "west")]
+    source, subscriptions, count = nodes[0], {}, 0
+    net.run_until(lambda: len(source.peers) == 2)
+    publisher = source.publish(RID, switching=seed % 3 == 2)
+    for _ in range(80):
+        node = random.choice(nodes)
+        if node in subscriptions:
+            leave(node, subscriptions.pop(node))
+        elif random.random() < 0.5:
+            subscriptions[node] = node.subscribe(RID, lambda _: random.choice([None, None, None, 0, 1]))
+        size, number = random.choice([(8, 1), (8, 30), (400, 10), (4000, 1)])
+        source.write(publisher, *numbered(number, size, count))
+        count += number
+        net.run(random.choice([0, 0.02, 0.2]))
+    missing = unmatched(source, publisher)
+    taken = {int(sample) for node in nodes for sample in node.received[RID]}
+    assert missing | taken == set(range(count))
+    # In the group, a new subscriber also takes samples that were written before its node was known to subscribe.
+    assert group or not missing & taken
+    assert 0 < source.node.publisher(publisher).discarded <= len(missing)
+
+
+def test_sample_is_taken_although_its_subscriber_leaves_before_the_acknowledgement():
+    net = SimNet(impairments=Impairments(delay=(0.3, 0.3)))
+    source, hub = start(net, "source"), start(net, "hub")
+    publisher, subscription = source.publish(RID), hub.subscribe(RID)
+    net.run(5)
+    source.write(publisher, b"read")
+    net.run_until(lambda: hub.received[RID])
+    leave(hub, subscription)
+    source.write(publisher, b"late")
+    assert unmatched(source, publisher) == {1}
+    assert source.listener.discards == [Discard(publisher, "", 1)]
+
+
+def test_receipt_waits_for_a_peer_that_no_longer_subscribes():
+    net = SimNet()
+    source, east, west = (start(net, name) for name in ("source", "east", "west"))
+    publisher, subscription = source.publish(RID), east.subscribe(RID, lambda _: 0)
+    net.run(2)
+    source.write(publisher, b"refused")
+    net.run(5)
+    leave(east, subscription)
+    west.subscribe(RID)
+    net.run(0.01)
+    source.write(publisher, b"taken")
+    assert unmatched(source, publisher) == {0}
+
+
+def test_discards_between_the_samples_of_another_resource_are_all_reported():
+    net = SimNet(impairments=Impairments(delay=(0.05, 0.05)))
+    source, hub = start(net, "source"), start(net, "hub")
+    publisher, other = source.publish(RID), source.publish(OTHER)
+    subscription = hub.subscribe(RID)
+    hub.subscribe(OTHER)
+    net.run(2)
+    leave(hub, subscription)
+    for sample in numbered(200):
+        source.write(publisher, sample)
+        source.write(other, sample)
+    assert unmatched(source, publisher) == set(range(200))
+    assert unmatched(source, other) == set()
+    assert hub.received[OTHER] == numbered(200)
+
+
+def test_pull_buffer_counts_as_taken():
+    net = SimNet()
+    source, east, west = (start(net, name) for name in ("source", "east", "west"))
+    publisher, subscription = source.publish(RID), east.subscribe(RID)
+    west.subscribe(RID, mode=SubscriptionMode.PULL)
+    net.run(2)
+    leave(east, subscription)
+    source.write(publisher, b"buffered")
+    assert unmatched(source, publisher) == set()
+
+
+def test_receiver_reports_a_discard_itself_if_the_sender_lacks_the_extension():
+    net = SimNet()
+    source, hub = start(net, "source", offered=EARLIER), start(net, "hub")
+    publisher, subscription = source.publish(RID), hub.subscribe(RID)
+    net.run(2)
+    leave(hub, subscription)
+    source.write(publisher, b"late")
+    assert unmatched(source, publisher) == set()
+    assert hub.listener.discards == [Discard(None, "", 1)]
+
+
+def test_range_set_joins_its_oldest_ranges_at_its_limit():
+    discarded = RangeSet()
+    for number in range(MAX_RANGES + 1):
+        discarded.add(2 * number, 2 * number + 1)
+    assert discarded.within(0, 5) == [(0, 3), (4, 5)]
+    assert len(discarded.ranges) == MAX_RANGES
