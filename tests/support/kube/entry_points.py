@@ -17,6 +17,7 @@ def run_entry_point(command: list[str], environment: Mapping[str, str]) -> None:
     os.dup2(sys.stderr.fileno(), sys.stdout.fileno())
     os.environ.clear()
     os.environ.update(environment)
+    os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")  # as importing the command did
     tempfile.tempdir = None
     sys.argv = command
     resolve_name(ENTRY_POINTS[command[0]])()

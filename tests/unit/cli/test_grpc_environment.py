@@ -1,4 +1,4 @@
-"""gRPC reads its environment variables once, when it is imported."""
+"""gRPC reads its environment variables only once, so a command sets them before it imports gRPC."""
 
 import subprocess
 import sys
