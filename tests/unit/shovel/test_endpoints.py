@@ -8,7 +8,6 @@ import pytest
 
 from forebay.api.v1alpha1.shovel import RouterDestination
 from forebay.client import ArticleTooLargeError, router
-from forebay.client.conduitservice import SamplesLostError
 from forebay.client.store.target import Route
 from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -69,7 +68,7 @@ class FakeOutfeed(FakeService):
 
 
 class FakeConduitPublisher(FakeService):
-    unmatched = 0
+    lost_samples = 0
 
     def writer(self):
         return SampleWriter(self)
@@ -77,19 +76,16 @@ class FakeConduitPublisher(FakeService):
     async def obstacle(self, durable):
         return self.refusal if self.refusal == "no subscriber" else ""
 
-    async def publish(self, samples):
+    async def attempt(self, samples):
         at = samples.index(self.subject) if self.subject in samples else len(samples)
         if self.refusal == "too large" and at < len(samples):
-            return SimpleNamespace(accepted=0, reason="SAMPLE_TOO_LARGE", problem="too large")
-        self._in_flight, self._rest = samples[:at], samples[at:]
-        if self.refusal == "subscriber left":
-            self.unmatched += len(self._rest)
-        return SimpleNamespace(accepted=at if self.refusal == "window full" else len(samples), reason="", problem="")
-
-    async def drained(self):
-        self.stored += vars(self).pop("_in_flight", [])
+            return SimpleNamespace(accepted=0, reason="SAMPLE_TOO_LARGE", problem="too large"), 0
+        self.stored += samples[:at]
+        result = SimpleNamespace(accepted=at if self.refusal == "window full" else len(samples), reason="", problem="")
         if self.refusal == "session lost":
-            raise SamplesLostError(len(self._rest), "the session ended")
+            self.lost_samples += len(samples) - at
+            return result, 0
+        return result, at
 
 
 class FakeThread(FakeService):

@@ -8,6 +8,7 @@ from forebay.protocols.conduit.wire.header import AUTHENTICATED, EXTENSION_IDS, 
 from forebay.protocols.conduit.wire.messages import (
     Accept,
     AckNack,
+    Acknowledgement,
     Close,
     Data,
     Declare,
@@ -114,7 +115,7 @@ def test_every_extension_message_id_has_an_example():
     assert used == EXTENSION_IDS - {AUTHENTICATED}
 
 
-NUMBERED = {name: each for name, each in EXTENSIONS.items() if name != "selective acknowledgement"}
+NUMBERED = {name: each for name, each in EXTENSIONS.items() if not isinstance(each[1], Acknowledgement)}
 
 
 @pytest.mark.parametrize(
