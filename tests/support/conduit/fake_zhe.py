@@ -54,7 +54,7 @@ class FakeZhe:
         for _ in range(4):
             self.hub.net.run(0.015)
             sent, self._read = self.hub.sent[self._read :], len(self.hub.sent)
-            for address, datagram, _ in sent:
+            for address, datagram, *_ in sent:
                 for message in decode(datagram, 14)[0] if address == self.name else ():
                     self._handle(message)
 

@@ -23,6 +23,8 @@ class AddressedDatagram(NamedTuple):
     datagram: bytes
     unreliable: bool = False
     """Whether it holds unreliable samples."""
+    repeated: bool = False
+    """Whether it is a retransmission."""
 
 
 def group_into_bursts(batch: Sequence[AddressedDatagram]) -> list[tuple[Hashable, list[bytes]]]:
@@ -32,7 +34,7 @@ def group_into_bursts(batch: Sequence[AddressedDatagram]) -> list[tuple[Hashable
     """
     bursts: list[tuple[Hashable, list[bytes]]] = []
     may_share = False
-    for address, datagram, unreliable in batch:
+    for address, datagram, unreliable, _ in batch:
         if unreliable or not may_share or address != bursts[-1][0]:
             bursts.append((address, []))
         bursts[-1][1].append(datagram)
@@ -66,12 +68,13 @@ class DatagramDispatcher:
     def outgoing(self, outgoing: Sequence[OutgoingDatagram], now: float) -> list[AddressedDatagram]:
         """Address the datagrams of conduits."""
         found: list[AddressedDatagram] = []
-        for index, datagram, unreliable in outgoing:
+        for index, datagram, unreliable, repeated in outgoing:
             if index is None:
-                found.append(self._to_group(datagram, now, unreliable=unreliable))
+                found.append(self._to_group(datagram, now, unreliable=unreliable, repeated=repeated))
             elif (peer := self._peers.at(index)) is not None:
                 peer.sent = now
-                found.append(AddressedDatagram(peer.address, self._signed(datagram, peer.peer_id), unreliable))
+                signed = self._signed(datagram, peer.peer_id)
+                found.append(AddressedDatagram(peer.address, signed, unreliable, repeated))
         return found
 
     def answers(self, peer: Peer, answers: Iterable[Acknowledgement], now: float) -> list[AddressedDatagram]:
@@ -90,9 +93,11 @@ class DatagramDispatcher:
             peer.sent = now
         return AddressedDatagram(address, self._signed(datagram, receiver))
 
-    def _to_group(self, datagram: bytes, now: float, *, unreliable: bool = False) -> AddressedDatagram:
+    def _to_group(
+        self, datagram: bytes, now: float, *, unreliable: bool = False, repeated: bool = False
+    ) -> AddressedDatagram:
         self._peers.group_sent = now
-        return AddressedDatagram(self._group, self._signed(datagram, b""), unreliable)
+        return AddressedDatagram(self._group, self._signed(datagram, b""), unreliable, repeated)
 
     def _signed(self, datagram: bytes, receiver: bytes) -> bytes:
         return datagram if self._authenticator is None else self._authenticator.sign(datagram, receiver)

@@ -73,6 +73,8 @@ class OutgoingDatagram(NamedTuple):
     datagram: bytes
     unreliable: bool = False
     """Whether it holds unreliable samples."""
+    repeated: bool = False
+    """Whether it is a retransmission."""
 
 
 class ConduitMembers:
@@ -552,7 +554,7 @@ class TransmitConduit:
             while start < stop:
                 # In several datagrams if the path has turned out to drop large ones.
                 end = min(stop, self.window.fitting(self.datagram_size.limit - len(self._marker), start))
-                found += self._datagram(start, end, ask=end == stop)
+                found += [each._replace(repeated=True) for each in self._datagram(start, end, ask=end == stop)]
                 sizes.append(len(found[-1].datagram))
                 start = end
             self._flight.sent(*lost, sum(sizes), now)

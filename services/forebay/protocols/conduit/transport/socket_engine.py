@@ -226,6 +226,9 @@ class SocketEngine:
         udp, membership = self._udp, self._membership
         # Until the node has joined, the kernel would send to the group through an interface of its own choice.
         unjoined = membership.group if membership and membership.error else None
+        for each in batch:
+            if each.repeated and udp:
+                udp.segment_backoff.record_loss(each.address, time.monotonic())
         for address, datagrams in group_into_bursts(batch):
             if isinstance(address, Locator):
                 self._streams.send_all(datagrams, address)

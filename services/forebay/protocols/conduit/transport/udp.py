@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from forebay.protocols.conduit.transport.local_network import address_family, bind
 from forebay.protocols.conduit.transport.reply_addresses import ANCILLARY_BYTES, ReplyAddresses, request_destinations
+from forebay.protocols.conduit.transport.segment_backoff import SegmentBackoff
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Sequence
@@ -33,6 +34,7 @@ class UdpSocket:
         sock.setblocking(False)
         self._socket = sock
         self._can_segment = _supports_segments(sock)
+        self.segment_backoff = SegmentBackoff()
         self.lost = 0
         """Datagrams that could not be sent."""
         self.reply_addresses = ReplyAddresses() if request_destinations(sock) else None
@@ -93,7 +95,7 @@ class UdpSocket:
 
     def _send_segments(self, datagrams: Sequence[bytes], address: Any) -> bool:
         """Send datagrams of one size at once, and return whether the kernel took them. It takes all or none."""
-        if not self._can_segment:
+        if not self._can_segment or not self.segment_backoff.allows(address, time.monotonic()):
             return False
         source = self.reply_addresses.get(address) if self.reply_addresses else None
         size = socket.IPPROTO_UDP, UDP_SEGMENT, len(datagrams[0]).to_bytes(2, sys.byteorder)
@@ -102,6 +104,7 @@ class UdpSocket:
         except OSError:
             # The route decides: its MTU may be below the size, or it may use IPsec. Trying again costs little.
             return False
+        self.segment_backoff.record_segments(address, len(datagrams))
         return True
 
     def set_address_option(self, option: int, *addresses: str) -> None:

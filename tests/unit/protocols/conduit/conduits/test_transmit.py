@@ -35,17 +35,17 @@ class Sender:
         return self.conduit.write(RELIABLE, [b"x" * size] * count, self.now)
 
     def take(self):
-        return [(peer, *messages(datagram)) for peer, datagram, _ in self.conduit.take(self.now)]
+        return [(peer, *messages(datagram)) for peer, datagram, *_ in self.conduit.take(self.now)]
 
     def housekeep(self, after=0.0):
         self.now += after
-        return [(peer, *messages(datagram)) for peer, datagram, _ in self.conduit.housekeep(self.now)]
+        return [(peer, *messages(datagram)) for peer, datagram, *_ in self.conduit.housekeep(self.now)]
 
     def receive_ack(self, peer, number, mask=None, after=0.0):
         self.take()
         self.now += after
         answer = self.conduit.acknowledge(peer, AckNack(0, number, mask), self.now)
-        return [(peer, *messages(datagram)) for peer, datagram, _ in answer]
+        return [(peer, *messages(datagram)) for peer, datagram, *_ in answer]
 
 
 def messages(datagram):

@@ -37,7 +37,7 @@ def start(net, name, extras=ALL, group=GROUP, **options):
 def fragment_destinations(node, since=0):
     """Return the destinations of the node's datagrams that contain fragments."""
     found = []
-    for address, datagram, _ in node.sent[since:]:
+    for address, datagram, *_ in node.sent[since:]:
         messages, _ = decode(datagram, 28)
         if any(isinstance(message, Fragment) for message in messages):
             found.append(address)

@@ -32,7 +32,7 @@ class ZhePeer:
 
     def received_names(self, address="zhe"):
         self.messages = [
-            message for to, datagram, _ in self.hub.sent if to == address for message in decode(datagram, 14)[0]
+            message for to, datagram, *_ in self.hub.sent if to == address for message in decode(datagram, 14)[0]
         ]
         return [type(message).__name__ for message in self.messages]
 
