@@ -24,6 +24,8 @@ pytest_plugins = [
     f"support.suite.{name}"
     for name in (
         "selection",
+        "quick_cases",
+        "runner_overhead",
         "file_times",
         "scheduling",
         "continuation",

@@ -86,6 +86,7 @@ def test_table_files_are_read_from_s3_on_loopback():
     assert not proxied
 
 
+@pytest.mark.slow
 async def test_operator_reaches_the_api_server(route, tmp_path):
     from kubernetes.aio.client import CoreV1Api
 

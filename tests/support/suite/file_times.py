@@ -14,6 +14,12 @@ from support.suite.selection import is_long_part, is_quick_tier
 
 DURATIONS = Path(__file__).with_name("durations.json")
 """Elapsed seconds, for scheduling: of each directory in the quick tier, and of each file's slow and long tests."""
+SHARED_DIRECTORIES = {
+    "tests/integration/": "tests/integration",
+    "tests/compat/": "tests/integration",
+    "tests/unit/spark/": "tests/unit/spark",
+}
+"""Path prefixes that count as one directory, because each worker takes seconds to start servers or to import Spark."""
 
 
 @dataclass
@@ -28,7 +34,9 @@ def file_of(nodeid: str) -> str:
 
 
 def directory_of(file: str) -> str:
-    return file.rpartition("/")[0]
+    """Return the directory with whose files a quick test shares a worker."""
+    shared = (directory for prefix, directory in SHARED_DIRECTORIES.items() if file.startswith(prefix))
+    return next(shared, file.rpartition("/")[0])
 
 
 def read_durations() -> dict[str, dict[str, float]]:

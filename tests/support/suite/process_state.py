@@ -17,8 +17,6 @@ from pathlib import Path
 import pytest
 import structlog
 
-pytest_plugins = ["support.common.quick_cases", "support.common.runner_overhead"]
-
 SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 FORMATTERS = pytest.StashKey[dict[logging.Handler, logging.Formatter]]()
 settings_of = attrgetter("level", "propagate", "disabled", "handlers", "filters")
