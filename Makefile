@@ -115,7 +115,7 @@ test-slow: venv ## Run only the tests that `make test` leaves out
 
 .PHONY: test-long
 test-long: venv ## Run only the tests of `make test-all` that are marked `long`; AREA selects one area
-	$(ALL_TESTS) -m long
+	$(ALL_TESTS) -m long $(if $(AREA),|| { [[ $$? == 5 ]] && echo "This area has no such long tests"; })
 
 EXTENDED := test-explore test-threads test-schedules test-workloads fuzz conformance test-delta-spark soak test-released test-peers test-upgrades test-lockdown
 

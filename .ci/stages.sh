@@ -8,12 +8,12 @@ stage() {
   log=$(mktemp -p "$scratch")
   echo "=== $title starts after $SECONDS s"
   /usr/bin/python3 .ci/cpu_time.py "$log.cpu" "$@" 2>&1 | tee "$log" | sed -u "s/^/[$title] /" || result=" (failed)"
+  count=$(sed -n 's/^Ran \(.* collected tests.*\)$/: ran \1/p' "$log" | tail -n 1)
+  record_time $((SECONDS - began)) "$(cat "$log.cpu")" "$title$count$result"
   if [[ -n $result ]]; then
     # Repeated at the end, since the output of the other stages would bury them.
     { echo "[$title]"; grep -aE '^(FAILED|ERROR|SKIPPED|NOT RUN|REPEATED) ' "$log" || tail "$log"; } >> "$scratch/failures"
   fi
-  count=$(sed -n 's/^Ran \(.* collected tests.*\)$/: ran \1/p' "$log" | tail -n 1)
-  record_time $((SECONDS - began)) "$(cat "$log.cpu")" "$title$count$result"
   [[ -z $result ]]
 }
 

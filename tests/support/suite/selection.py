@@ -22,11 +22,12 @@ EXTERNAL_FIXTURES = {"apiserver", "inn_sender", "make_inn", "need_helm", "s3_ser
 """A test that uses one of these gets the marker `external`."""
 SLOW_MODULE = re.compile(r"^pytestmark = (\[.*)?pytest\.mark\.(slow|external|inn|long\(.*\))(,.*\]|\])?$", re.MULTILINE)
 AREA_PARTS = {
-    "store": ("msgstore", "storequeue", "broker", "amqp", "mqtt"),
+    "store": ("msgstore", "storequeue", "broker", "amqp", "mqtt", "rolling_upgrade"),
     "outfeed": ("feed_log", "peerfeed", "innfeed"),
-    "conduit": ("conduitnode",),
+    "conduit": ("conduitnode", "sample", "packed_subscription"),
     "operator": ("chart", "crds"),
     "spark": ("archive", "compaction"),
+    "spill": ("spool", "packed"),
 }
 """Further words that assign a test to an area."""
 
