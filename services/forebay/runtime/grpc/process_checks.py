@@ -2,6 +2,7 @@
 
 import os
 import sys
+import threading
 from collections.abc import Sized
 
 from forebay.runtime.errors import ClientError
@@ -11,6 +12,8 @@ FORK_SUPPORT = "GRPC_ENABLE_FORK_SUPPORT"
 _FORK_SUPPORT_AT_IMPORT = os.environ.get(FORK_SUPPORT, "")
 """gRPC reads the variable once, when it is first used. That can be earlier than a client's first call."""
 _FALSE = ("0", "f", "false", "n", "no")
+LOG_SECONDS = 1.0
+"""Time to wait for the warning, so that the next child does not inherit a locked stream."""
 
 log = LibraryLogger(__name__)
 
@@ -50,12 +53,19 @@ def warn_at_first_fork(channels: Sized) -> None:
         nonlocal has_warned
         if channels and not has_warned:
             has_warned = True
-            log.warning(
-                "this process has forked after a Forebay client made a call, so gRPC may crash the child: start "
-                "processes with the spawn method and without preexec_fn, or, if no forked child uses gRPC, start the "
-                f"program with {FORK_SUPPORT}=false"
-            )
+            # A log handler may need a lock that this thread holds until a later fork hook releases it.
+            logging_thread = threading.Thread(target=_log_fork)
+            logging_thread.start()
+            logging_thread.join(LOG_SECONDS)
 
     is_off = os.environ.get(FORK_SUPPORT, _FORK_SUPPORT_AT_IMPORT).strip().lower() in _FALSE
     if not is_off and hasattr(os, "register_at_fork"):
         os.register_at_fork(after_in_parent=warn)
+
+
+def _log_fork() -> None:
+    log.warning(
+        "this process has forked after a Forebay client made a call, so gRPC may crash the child: start "
+        "processes with the spawn method and without preexec_fn, or, if no forked child uses gRPC, start the "
+        f"program with {FORK_SUPPORT}=false"
+    )
