@@ -274,7 +274,7 @@ class Attachment:
         Args:
             uri: The URI or pattern to answer for.
             answer: A coroutine function that takes a `PeerQuery` and returns pairs of URI and payload. If it raises,
-                the error is logged and the reply is empty.
+                the error is logged, and the query lists this node in `unanswered`.
 
         Returns:
             The responder. Close it to stop answering.

@@ -45,7 +45,7 @@ class QueryResponder:
         self._running: asyncio.Task[None] | None = None
 
     async def close(self) -> None:
-        """Stop answering. Open queries get an empty reply."""
+        """Stop answering. Open queries list this node in `unanswered`."""
         self.over = True
         self._forget(self)
         await self._stop()
@@ -106,13 +106,13 @@ class QueryResponder:
         return response
 
     async def _answer_query(self, query: pb.PeerQuery) -> pb.QueryAnswer:
-        """Return the replies to one query. If the handler raises, log the error and reply with nothing."""
+        """Return the replies to one query. If the handler raises, log the error and report a failure."""
         try:
             found = await self._answer(query)
             replies = [pb.Reply(uri=uri, payload=refuse_text("a reply", payload)) for uri, payload in found]
         except Exception:
             log.exception("a query could not be answered", uri=query.uri)
-            replies = []
+            return pb.QueryAnswer(query=query.query, failed=True)
         return pb.QueryAnswer(query=query.query, replies=replies)
 
 

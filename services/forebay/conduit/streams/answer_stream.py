@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 
 MAX_OPEN_QUERIES = 1024
-"""Maximum unanswered queries. Beyond it the oldest get an empty reply."""
+"""Maximum unanswered queries. Beyond it the oldest fail."""
 
 
 class AnswerStream:
@@ -56,12 +56,12 @@ class AnswerStream:
         self._changed.set()
 
     def forget(self) -> None:
-        """Stop receiving queries, and send an empty reply to the open ones."""
+        """Stop receiving queries, and fail the open ones."""
         self._forgotten = True
         with suppress(UnknownDeclarationError):
             self._runtime.participant.forget_queryable(self._number)
         for number in list(self._open_queries):
-            self._answer(number, ())
+            self._fail(number)
         self._runtime.advance()
         self._changed.set()
 
@@ -86,13 +86,16 @@ class AnswerStream:
                     await self._changed.wait()
                     self._changed.clear()
             await reading
+            if self._next_response.faults:
+                for part in split(self._next_response):
+                    yield part
         finally:
             reading.cancel()
 
     def _on_query(self, asked: IncomingQuery) -> None:
         """Queue a peer's query for the client, deferring the reply."""
         if len(self._open_queries) >= MAX_OPEN_QUERIES:
-            self._answer(next(iter(self._open_queries)), ())
+            self._fail(next(iter(self._open_queries)))
         number = next(self._numbers)
         self._open_queries[number] = asked
         query = pb.PeerQuery(query=number, peer_id=asked.peer.peer_id, uri=asked.uri, payload=asked.payload)
@@ -102,20 +105,31 @@ class AnswerStream:
     async def _read(self, requests: AsyncIterator[pb.AnswerRequest]) -> None:
         async for request in requests:
             for answer in request.answers:
-                self._answer(answer.query, [(reply.uri, reply.payload) for reply in answer.replies])
+                if answer.failed:
+                    self._fail(answer.query)
+                else:
+                    self._answer(answer.query, [(reply.uri, reply.payload) for reply in answer.replies])
             self._runtime.advance()
 
     def _answer(self, number: int, answers: Iterable[tuple[str, bytes]]) -> None:
         asked = self._open_queries.pop(number, None)
         if asked is None:
             return
-        now, participant = time.monotonic(), self._runtime.participant
         try:
-            participant.answer_later(asked, answers, now)
+            self._runtime.participant.answer_later(asked, answers, time.monotonic())
         except SampleTooLargeError as error:
-            participant.answer_later(asked, (), now)
-            self._next_response.faults.append(pb.AnswerFault(query=number, problem=str(error)))
-            self._changed.set()
+            self._refuse_answer(number, asked, str(error))
+        except UnicodeEncodeError:
+            self._refuse_answer(number, asked, "the URI of a reply cannot be encoded: use only ASCII characters")
+
+    def _refuse_answer(self, number: int, asked: IncomingQuery, problem: str) -> None:
+        self._runtime.participant.fail_query(asked, time.monotonic())
+        self._next_response.faults.append(pb.AnswerFault(query=number, problem=problem))
+        self._changed.set()
+
+    def _fail(self, number: int) -> None:
+        if asked := self._open_queries.pop(number, None):
+            self._runtime.participant.fail_query(asked, time.monotonic())
 
     def _response(self) -> pb.AnswerResponse | None:
         due, self._next_response = self._next_response, pb.AnswerResponse()

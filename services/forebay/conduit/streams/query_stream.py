@@ -24,7 +24,7 @@ DEADLINE = 10.0
 """Default deadline in seconds."""
 MAX_DEADLINE = 300.0
 MAX_BYTES = 16 * 1024 * 1024
-"""Size of the unread replies above which the query fails."""
+"""Size of the unread replies above which further ones are dropped."""
 RESPONSE_BYTES = 1024 * 1024
 """Approximate size of one response."""
 
@@ -37,6 +37,9 @@ class QueryStream:
         self._changed = asyncio.Event()
         self._waiting: deque[pb.Reply] = deque()
         self._nbytes = 0
+        self._incomplete: dict[bytes, None] = {}
+        """The peers of which a reply was dropped."""
+        self._has_oversized_reply = False
         self._last: QueryReply | None = None
         self._ended = False
 
@@ -64,22 +67,23 @@ class QueryStream:
                     yield part
             if self._ended:
                 raise stopping()
-            if self._nbytes > MAX_BYTES:
-                raise ResourceExhaustedError(
-                    "replies arrive faster than they are read: read faster or narrow the query"
-                )
+            if self._has_oversized_reply:
+                raise ResourceExhaustedError(f"a reply exceeds {MAX_BYTES} bytes: answer with smaller replies")
             if self._last:
-                yield pb.QueryResponse(end=True, unanswered=self._last.unanswered)
+                unanswered = dict.fromkeys(self._last.unanswered) | self._incomplete
+                yield pb.QueryResponse(end=True, unanswered=list(unanswered))
                 return
 
     def _answered(self, answered: QueryReply) -> None:
+        size = len(answered.payload) + len(answered.uri)
         if answered.final:
             self._last = answered
-        elif self._nbytes <= MAX_BYTES:
-            reply = pb.Reply(peer_id=answered.peer_id, uri=answered.uri, payload=answered.payload)
-            self._nbytes += len(answered.payload) + len(answered.uri)
-            if self._nbytes <= MAX_BYTES:
-                self._waiting.append(reply)
+        elif self._nbytes + size <= MAX_BYTES:
+            self._nbytes += size
+            self._waiting.append(pb.Reply(peer_id=answered.peer_id, uri=answered.uri, payload=answered.payload))
+        else:
+            self._incomplete[answered.peer_id] = None
+            self._has_oversized_reply |= size > MAX_BYTES
         self._changed.set()
 
     def _response(self) -> pb.QueryResponse:

@@ -180,7 +180,8 @@ class Participant:
     def declare_queryable(self, uri: str, answer: Callable[[IncomingQuery], Iterable[tuple[str, bytes]] | None]) -> int:
         """Register a query handler for a URI or pattern and return its number.
 
-        `answer` may return None and reply through `answer_later`. Raises `InvalidUriError`.
+        `answer` may return None and call `answer_later` or `fail_query`. If it raises, the query fails. Raises
+        `InvalidUriError`.
         """
         check_uri(uri, self.node.settings.max_uri)
         queryable = self._queryables.add(lambda number: Queryable(number, uri, answer))
@@ -190,6 +191,11 @@ class Participant:
     def answer_later(self, asked: IncomingQuery, answers: Iterable[tuple[str, bytes]], now: float) -> None:
         """Send deferred replies as pairs of URI and payload. On `SampleTooLargeError`, none is sent."""
         self._declarations.queries.answer(asked, answers)
+        self._declarations.actions.run(now)
+
+    def fail_query(self, asked: IncomingQuery, now: float) -> None:
+        """Give up deferred replies. The requester finds this node in `unanswered`."""
+        self._declarations.queries.fail(asked)
         self._declarations.actions.run(now)
 
     def forget_queryable(self, number: int) -> None:

@@ -56,7 +56,7 @@ async def test_attached_clients_answer_queries_from_peers(node_pair, attach):
     assert await run_query(oven, "/other") == ([], [])
 
 
-async def test_query_ends_without_replies_when_the_handler_fails_or_detaches(node_pair, attach):
+async def test_query_is_unanswered_when_the_handler_fails_or_detaches(node_pair, attach):
     press, oven = node_pair
     attached = await attach(press)
     waiting = asyncio.Event()
@@ -69,24 +69,25 @@ async def test_query_ends_without_replies_when_the_handler_fails_or_detaches(nod
         raise RuntimeError("out of order")
 
     await (await attach(press)).answer("/broken", fail)
-    assert await run_query(oven, "/broken") == ([], [])
+    assert await run_query(oven, "/broken") == ([], [attached.peer_id])
     await attached.answer("/never", never)
     asking = asyncio.ensure_future(run_query(oven, "/never"))
     await waiting.wait()
     await attached.__aexit__(None, None, None)
-    assert await asking == ([], [])
+    assert await asking == ([], [attached.peer_id])
     attachments = press.service.node.attachments
     await eventually(lambda: attachments.usage(Quota.RESOURCES) == 1)
 
 
-async def test_oversized_answer_is_logged_and_the_query_ends(node_pair, attach, caplog):
+@pytest.mark.parametrize(("uri", "size"), [("/large", 8 << 20), ("/price/€", 1)])
+async def test_answer_that_cannot_be_sent_is_logged_and_unanswered(node_pair, attach, caplog, uri, size):
     press, oven = node_pair
 
     async def answer(query):
-        return [("/large", bytes(8 << 20))]
+        return [(uri, bytes(size))]
 
     await (await attach(press)).answer("/large", answer)
-    assert await run_query(oven, "/large") == ([], [])
+    assert await run_query(oven, "/large") == ([], [press.service.node.peer_id])
     await eventually(lambda: "an answer could not be sent" in caplog.text)
 
 
@@ -103,3 +104,14 @@ async def test_queryable_with_an_invalid_uri_or_over_the_limit_is_rejected(make_
     await attached.answer("/recipe", nothing)
     with pytest.raises(ResourceExhaustedError, match=r"limits\.resources is 1"):
         await attached.answer("/other", nothing)
+
+
+async def test_peer_is_unanswered_if_its_replies_overflow_the_buffer(node_pair, attach, monkeypatch):
+    monkeypatch.setattr("forebay.conduit.streams.query_stream.MAX_BYTES", 10)
+    press, oven = node_pair
+
+    async def answer(query):
+        return [("/a", b"123")] * 3
+
+    await (await attach(press)).answer("/a", answer)
+    assert await run_query(oven, "/a") == ([("/a", b"123")] * 2, [press.service.node.peer_id])

@@ -10,6 +10,7 @@ from forebay.protocols.conduit.errors import SampleTooLargeError
 from forebay.runtime import NotFoundError, UnavailableError
 
 MAX_PAYLOAD = 100
+FAILED = "failed"
 
 
 class FakeParticipant:
@@ -30,6 +31,9 @@ class FakeParticipant:
         if any(len(payload) > MAX_PAYLOAD for _, payload in answers):
             raise SampleTooLargeError(1000, MAX_PAYLOAD, "largest_sample")
         self.answered.setdefault(asked.query, []).append(list(answers))
+
+    def fail_query(self, asked, now):
+        self.answered.setdefault(asked.query, []).append(FAILED)
 
     def ask(self, *queries):
         for query in queries:
@@ -89,19 +93,20 @@ async def test_queries_reach_the_client_and_only_the_first_answer_is_forwarded(p
     assert participant.answered == {8: [[("/a", b"two")]]}
 
 
-async def test_oversized_answer_is_reported_and_replaced_by_an_empty_answer(participant, running):
+async def test_oversized_answer_fails_its_query_and_is_reported_before_the_stream_ends(participant, running):
     responses, requests = running
     participant.ask(7)
     await anext(responses)
     requests.answer(1, ("/a", bytes(MAX_PAYLOAD + 1)))
+    requests.queue.put_nowait(None)
     response = await anext(responses)
     assert [each.query for each in response.faults] == [1]
-    assert participant.answered == {7: [[]]}
+    assert participant.answered == {7: [FAILED]}
 
 
-async def test_oldest_queries_get_empty_answers_when_too_many_are_open(participant, running):
+async def test_oldest_queries_fail_when_too_many_are_open(participant, running):
     participant.ask(*range(MAX_OPEN_QUERIES + 3))
-    assert participant.answered == {0: [[]], 1: [[]], 2: [[]]}
+    assert participant.answered == {0: [FAILED], 1: [FAILED], 2: [FAILED]}
     response = await anext(running[0])
     assert [each.query for each in response.queries] == list(range(4, MAX_OPEN_QUERIES + 4))
 
@@ -113,8 +118,8 @@ async def test_answer_stream_raises_when_it_is_undeclared_or_ended(stream, runni
         await anext(running[0])
 
 
-async def test_pending_queries_get_empty_answers_when_the_stream_is_undeclared(stream, participant):
+async def test_pending_queries_fail_when_the_stream_is_undeclared(stream, participant):
     participant.ask(7, 8)
     stream.forget()
-    assert participant.answered == {7: [[]], 8: [[]]}
+    assert participant.answered == {7: [FAILED], 8: [FAILED]}
     assert participant.queryables == {}

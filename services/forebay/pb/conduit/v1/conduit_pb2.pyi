@@ -472,12 +472,14 @@ class AnswerRequest(_message.Message):
     def __init__(self, client: _Optional[bytes] = ..., uri: _Optional[str] = ..., answers: _Optional[_Iterable[_Union[QueryAnswer, _Mapping]]] = ...) -> None: ...
 
 class QueryAnswer(_message.Message):
-    __slots__ = ("query", "replies")
+    __slots__ = ("query", "replies", "failed")
     QUERY_FIELD_NUMBER: _ClassVar[int]
     REPLIES_FIELD_NUMBER: _ClassVar[int]
+    FAILED_FIELD_NUMBER: _ClassVar[int]
     query: int
     replies: _containers.RepeatedCompositeFieldContainer[Reply]
-    def __init__(self, query: _Optional[int] = ..., replies: _Optional[_Iterable[_Union[Reply, _Mapping]]] = ...) -> None: ...
+    failed: bool
+    def __init__(self, query: _Optional[int] = ..., replies: _Optional[_Iterable[_Union[Reply, _Mapping]]] = ..., failed: _Optional[bool] = ...) -> None: ...
 
 class AnswerResponse(_message.Message):
     __slots__ = ("queries", "faults")

@@ -259,7 +259,7 @@ class ConduitServiceServicer:
 
     def Answer(self, request_iterator, context):
         """Answers the queries of peers for the life of the stream. The first request names the URI or pattern, and an empty
-        first response confirms it. Queries that are still open when the stream ends get an empty reply.
+        first response confirms it. Queries that are still open when the stream ends list this node in `unanswered`.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -6,9 +6,10 @@ from itertools import count
 from math import inf
 from typing import TYPE_CHECKING, NamedTuple
 
-from forebay.protocols.conduit.errors import NotAgreedError, SampleTooLargeError, TooManyQueriesError
+from forebay.protocols.conduit.errors import NotAgreedError, TooManyQueriesError
 from forebay.protocols.conduit.uri.index import UriIndex
 from forebay.protocols.conduit.wire.messages import Query, Reply
+from forebay.util.library_log import LibraryLogger
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -16,6 +17,11 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.declarations.deferred_actions import DeferredActions
     from forebay.protocols.conduit.declarations.peer_declarations import PeerDeclarations
     from forebay.protocols.conduit.session.peer import Peer
+
+HANDLER_FAILED = "a handler failed"
+"""The error in a final reply. It is short, so that it fits into any datagram."""
+
+log = LibraryLogger(__name__)
 
 
 class IncomingQuery(NamedTuple):
@@ -39,7 +45,7 @@ class QueryReply(NamedTuple):
     final: bool = False
     """Whether this is the end marker."""
     unanswered: tuple[bytes, ...] = ()
-    """In the end marker, the peers that timed out, disconnected or reported an error."""
+    """In the end marker, the peers that timed out, disconnected, are suspended, or had a handler that failed."""
 
 
 Answers = tuple[tuple[str, bytes], ...]
@@ -56,6 +62,16 @@ class _OpenQuery:
         self.deadline = deadline
         self.awaited: dict[int, bytes] = {}
         self.silent: list[bytes] = []
+
+
+class _OpenAnswer:
+    """A peer's query that is waiting for local handlers."""
+
+    __slots__ = ("handlers", "problem")
+
+    def __init__(self, handlers: int, problem: str) -> None:
+        self.handlers = handlers
+        self.problem = problem
 
 
 class Queryable:
@@ -82,8 +98,8 @@ class QueryManager:
         self._open: dict[int, _OpenQuery] = {}
         self._numbers = count(1)
         self._queryables: UriIndex[Queryable] = UriIndex()
-        self._unfinished: dict[Peer, dict[int, int]] = {}
-        """Number of handlers that have yet to reply, by peer and query ID."""
+        self._unfinished: dict[Peer, dict[int, _OpenAnswer]] = {}
+        """By peer and query ID."""
 
     def add(self, queryable: Queryable) -> None:
         """Register a query handler."""
@@ -111,6 +127,8 @@ class QueryManager:
                 entry.awaited[peer.index] = peer.peer_id
         if peers and not entry.awaited:
             raise NotAgreedError("Query", "queries")
+        suspended = (remote.peer for remote in self._remotes.values() if remote.peer.suspended)
+        entry.silent += [peer.peer_id for peer in suspended if self._actions.agrees(peer, query)]
         self._open[number] = entry
         self._conclude(number, entry)
         return number
@@ -137,12 +155,11 @@ class QueryManager:
     def answer(self, asked: IncomingQuery, answers: Iterable[tuple[str, bytes]]) -> None:
         """Send the replies of a handler that deferred them. Raises `SampleTooLargeError`."""
         self._send_replies(asked, tuple(answers))
-        of_peer = self._unfinished.get(asked.peer, {})
-        left = of_peer.get(asked.query, 0) - 1
-        if left > 0:
-            of_peer[asked.query] = left
-        elif of_peer.pop(asked.query, None):
-            self._end(asked)
+        self._finish_handler(asked)
+
+    def fail(self, asked: IncomingQuery) -> None:
+        """Record that a handler which deferred its replies cannot send them."""
+        self._finish_handler(asked, HANDLER_FAILED)
 
     def remove_peer(self, peer: Peer) -> None:
         """Stop waiting for a peer's replies and discard its open queries."""
@@ -180,18 +197,29 @@ class QueryManager:
             return
         later, problem = 0, ""
         for queryable in self._queryables.matching(asked.uri):
-            answers = queryable.answer(asked)
-            if answers is None:
-                later += 1
-                continue
             try:
-                self._send_replies(asked, tuple(answers))
-            except SampleTooLargeError as error:
-                problem = str(error)
+                answers = queryable.answer(asked)
+                if answers is None:
+                    later += 1
+                else:
+                    self._send_replies(asked, tuple(answers))
+            except Exception:
+                log.exception("a query could not be answered", uri=asked.uri)
+                problem = HANDLER_FAILED
         if later:
-            self._unfinished.setdefault(asked.peer, {})[asked.query] = later
+            self._unfinished.setdefault(asked.peer, {})[asked.query] = _OpenAnswer(later, problem)
         else:
             self._end(asked, problem)
+
+    def _finish_handler(self, asked: IncomingQuery, problem: str = "") -> None:
+        entry = self._unfinished.get(asked.peer, {}).get(asked.query)
+        if entry is None:
+            return
+        entry.handlers -= 1
+        entry.problem = entry.problem or problem
+        if not entry.handlers:
+            del self._unfinished[asked.peer][asked.query]
+            self._end(asked, entry.problem)
 
     def _send_replies(self, asked: IncomingQuery, answers: Answers) -> None:
         replies = [Reply(0, False, False, 0, asked.query, uri, payload) for uri, payload in answers]

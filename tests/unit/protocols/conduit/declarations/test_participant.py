@@ -521,3 +521,17 @@ def test_write_awaiting_a_route_expires_at_its_deadline(net, pair):
     assert write.pending == 2
     net.run(0.2)
     assert write.expired == 2
+
+
+@pytest.mark.parametrize("failing", [lambda _: 1 / 0, lambda _: [("/a", bytes(100_000))]], ids=["raises", "too large"])
+def test_failed_handler_is_reported_beside_one_that_answers_later(net, pair, failing, caplog):
+    source, sink = pair
+    asked, answers = [], []
+    source.participant.declare_queryable("/a", failing)
+    source.participant.declare_queryable("/a", asked.append)
+    sink.call("query", "/a", b"", on_reply=answers.append)
+    net.run(0.1)
+    source.call("answer_later", asked[0], [("/a", b"1")])
+    net.run(0.1)
+    assert [(each.payload, each.unanswered) for each in answers] == [(b"1", ()), (b"", (source.sim.peer_id,))]
+    assert "a query could not be answered" in caplog.text
