@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
-from forebay.protocols.conduit.declarations.events import DeclarationKind
+from forebay.protocols.conduit.declarations.events import DeclarationChange, DeclarationKind
 from forebay.protocols.conduit.listener import Listener
 from forebay.protocols.conduit.transport.notifier import Notifier
 from forebay.protocols.conduit.unmatched import DiscardWarning
@@ -64,7 +64,9 @@ class NodeListener(Listener):
         )
 
     def declaration_changed(self, event: DeclarationEvent) -> None:
-        """Report a declaration event."""
+        """Report a declaration event, and log the refusal of one of this node's declarations."""
+        if not event.peer_id and event.change in {DeclarationChange.REFUSED, DeclarationChange.CONFLICT}:
+            log.warning("a declaration was refused", uri=event.uri or str(event.rid), reason=event.reason)
         if self._on_declaration:
             self._on_declaration(event)
         if event.kind is DeclarationKind.SUBSCRIBER and any(each.aside for each in self._publishers.values()):

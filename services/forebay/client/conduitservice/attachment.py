@@ -8,6 +8,7 @@ from datetime import timedelta
 from itertools import count
 from types import TracebackType
 from typing import Any, Self
+from weakref import WeakKeyDictionary
 
 from google.protobuf.duration_pb2 import Duration
 
@@ -41,6 +42,9 @@ class Attachment:
         self._stub = stub
         self._stream = AttachmentStream(stub, program, retry_timeout)
         self._stream.on_reattached = self._warn_of_gap
+        self._stream.on_event = self._warn_of_refusal
+        self._resources: WeakKeyDictionary[Publisher | Subscription, int | str] = WeakKeyDictionary()
+        """Filled before declaring, because a refusal can overtake the response."""
         self._handles = count(1)
         self._rids: dict[int, int] = {}
         """Current selection and binding IDs, by the ID first returned to the application."""
@@ -68,7 +72,7 @@ class Attachment:
         return self._stream.attachments
 
     def events(self) -> AsyncIterator[pb.DeclarationEvent]:
-        """Iterate over refusals and conflicts of declarations.
+        """Iterate over refusals and conflicts of declarations. Beyond 1,000 unread ones, it skips some and logs that.
 
         Returns:
             An async iterator of the unread events, followed by new ones as they arrive.
@@ -220,6 +224,7 @@ class Attachment:
             )
 
         publisher = Publisher(request, self._forget, self._stream.cut, merge=merge)
+        self._resources[publisher] = resource
         await self._declare(publisher)
         return publisher
 
@@ -265,6 +270,7 @@ class Attachment:
             )
 
         subscription = Subscription(request, self._forget, self._stream.cut)
+        self._resources[subscription] = resource
         await self._declare(subscription)
         return subscription
 
@@ -345,6 +351,14 @@ class Attachment:
     def _warn_of_gap(self, hint: dict[str, str]) -> None:
         if subscriptions := sum(isinstance(each, Subscription) for each in self._stream.declarations.values()):
             log.warning("samples may have been missed while reconnecting", subscriptions=subscriptions, **hint)
+
+    def _warn_of_refusal(self, event: pb.DeclarationEvent) -> None:
+        """Log an event that may explain a lack of samples. It does not say which client made the declaration."""
+        refused = event.declaration
+        names = ({"uri": refused.uri}, {"rid": refused.rid})
+        used = (self._resource(resource) for each, resource in self._resources.items() if not each.over)
+        if refused.peer_id == self.peer_id and any(each in names for each in used):
+            log.warning("a declaration was refused", uri=refused.uri or str(refused.rid), reason=event.reason)
 
     def _resource(self, resource: int | str) -> dict[str, Any]:
         return {"uri": resource} if isinstance(resource, str) else {"rid": self._rids.get(resource, resource)}

@@ -80,6 +80,8 @@ class AttachmentStream:
         """Number of successful attaches."""
         self.on_reattached: Callable[[dict[str, str]], None] = lambda _: None
         """Called with `StreamAges.hint` after the declarations have been repeated."""
+        self.on_event: Callable[[pb.DeclarationEvent], None] = lambda _: None
+        """Called when an event arrives, whether or not the application reads it."""
         self._stub = stub
         self._program = program
         self._retrying = StreamRetry("attaching", BACKOFF, retry_timeout, SystemClock(), channel_of(stub))
@@ -88,6 +90,8 @@ class AttachmentStream:
         """The error for which the call was cancelled."""
         self._attached = asyncio.Event()
         self._events: deque[pb.DeclarationEvent] = deque(maxlen=MAX_EVENTS)
+        self._missed = 0
+        """Events that the node or this queue has dropped since the last warning."""
         self._changed = asyncio.Event()
         self._error: Exception | None = None
         self._running: asyncio.Task[None] | None = None
@@ -144,6 +148,9 @@ class AttachmentStream:
         """Yield declaration events. Raises `ServiceError` or `ClosedError` when the attachment ends."""
         while True:
             while self._events:
+                if self._missed:
+                    log.warning("declaration events were dropped, because they were read too late", events=self._missed)
+                    self._missed = 0
                 yield self._events.popleft()
             if self._error:
                 raise self._error
@@ -181,7 +188,11 @@ class AttachmentStream:
     async def _follow(self) -> None:
         """Queue events until the stream fails."""
         while True:
-            self._events.extend((await self._read()).events)
+            response = await self._read()
+            self._missed += response.missed + max(0, len(self._events) + len(response.events) - MAX_EVENTS)
+            self._events.extend(response.events)
+            for event in response.events:
+                self.on_event(event)
             self._changed.set()
 
     async def _reattach(self, error: AioRpcError) -> None:

@@ -265,16 +265,23 @@ class Participant:
     def pull(self, subscriber: int, now: float, limit: int | None = None) -> None:
         """Request up to `limit` buffered samples from each peer for a subscriber.
 
-        Raises `UnknownDeclarationError`, and `NotAgreedError` if no peer supports pulls.
+        Raises `UnknownDeclarationError`, also if it was refused, and `NotAgreedError` if no peer supports pulls.
         """
-        rid = self._subscriber(subscriber).rid
-        pull = Pull(0, False, False, 0, rid, limit)
+        found = self._subscriber(subscriber)
+        if found.number is None:
+            raise UnknownDeclarationError("the subscriber was refused: see the declaration events")
+        pull = Pull(0, False, False, 0, found.rid, limit)
         with self._declarations.lock:
-            remotes = list(self._declarations.remotes.values())
-            taken = [self._declarations.actions.send(remote.peer, pull) for remote in remotes]
-        self._declarations.actions.run(now)
-        if remotes and not any(taken):
+            agreed = [
+                self._declarations.actions.agrees(each.peer, pull) for each in self._declarations.remotes.values()
+            ]
+        if agreed and not any(agreed):
             raise NotAgreedError("Pull", "queries")
+        if found.definition and found.definition.status is None:
+            # Peers ignore a pull for a subscriber that they do not know yet.
+            self._when_settled(found.definition, partial(self._send_pull, found, limit))
+        else:
+            self._send_pull(found, limit, now)
 
     def known(self) -> list[KnownDeclaration]:
         """Return all declarations, the local ones first."""
@@ -286,6 +293,15 @@ class Participant:
         if found is None:
             raise UnknownDeclarationError(f"subscriber {number} is not declared")
         return found
+
+    def _send_pull(self, subscriber: _Subscriber, limit: int | None, now: float) -> None:
+        if self._subscribers.get(subscriber.handle) is not subscriber or subscriber.number is None:
+            return
+        pull = Pull(0, False, False, 0, subscriber.rid, limit)
+        with self._declarations.lock:
+            for remote in self._declarations.remotes.values():
+                self._declarations.actions.send(remote.peer, pull)
+        self._declarations.actions.run(now)
 
     def _settle(self, subscriber: _Subscriber, definition: Definition, now: float) -> None:
         """Activate or remove a subscriber after its resource was defined or refused."""

@@ -535,3 +535,21 @@ def test_failed_handler_is_reported_beside_one_that_answers_later(net, pair, fai
     net.run(0.1)
     assert [(each.payload, each.unanswered) for each in answers] == [(b"1", ()), (b"", (source.sim.peer_id,))]
     assert "a query could not be answered" in caplog.text
+
+
+def test_pull_waits_until_its_resource_is_defined(net, pair):
+    source, sink = pair
+    sink.call("pull", sink.subscribe("/a", mode=SubscriptionMode.PERIODIC_PULL, period=Period(1000, 2000, 100)))
+    net.run(0.2)
+    source.write(source.publish("/a"), b"1")
+    net.run(1.0)
+    assert sink.received["/a"] == [b"1"]
+
+
+def test_pull_of_a_refused_subscriber_fails(net, pair):
+    _, sink = pair
+    sink.subscribe("/a")
+    refused = sink.subscribe("/a", mode=SubscriptionMode.PULL)
+    net.run(0.2)
+    with pytest.raises(UnknownDeclarationError, match="was refused"):
+        sink.call("pull", refused)
