@@ -1,5 +1,6 @@
 """Implements `pub` and `sub` with `--join`, which run an embedded node instead of calling a service."""
 
+import asyncio
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import contextmanager
 from ipaddress import IPv4Address
@@ -11,9 +12,11 @@ from forebay.cli.conduit.publish import PublishCounts, PublishOptions, wait_for_
 from forebay.cli.conduit.subscribe import SamplePrinter, SubscribeOptions
 from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.options import Output
+from forebay.cli.terminal import echo
 from forebay.client.conduit import ConduitNodeSettings, Congestion, ExpiredError, Node, Publisher
 from forebay.client.conduitservice import PublishResult
 from forebay.protocols.conduit.errors import ConduitError, WindowFullError
+from forebay.protocols.conduit.session.events import PeerChange, PeerEvent
 
 
 def edge_settings(listen: str, join: Sequence[str], keys: Sequence[str]) -> ConduitNodeSettings:
@@ -53,12 +56,28 @@ async def subscribe_embedded(options: SubscribeOptions, settings: ConduitNodeSet
     if options.mode is ModeChoice.PULL:
         raise InputError("--mode pull needs a service", "Omit --join or --mode.")
     printer = SamplePrinter(options, output)
-    with _edge_errors():
-        async with Node(settings) as node:
-            async for delivery in node.subscribe(options.pattern, history=options.history):
-                printer.show(delivery.uri, delivery.rid, delivery.peer_id, delivery.payloads)
-                if printer.finished:
-                    return
+    is_reading = True
+
+    def report_gap(event: PeerEvent) -> None:
+        if is_reading and event.change is not PeerChange.CONNECTED:
+            echo(f"(samples may be missing: peer {event.peer_id.hex()} {event.change.value})", err=True)
+
+    with _edge_errors(), printer.reporting_surplus():
+        async with Node(settings, on_peer=report_gap) as node:
+            timer = asyncio.get_running_loop().call_later(settings.discovery_timeout, _report_if_alone, node)
+            try:
+                async for delivery in node.subscribe(options.pattern, history=options.history):
+                    printer.show(delivery.uri, delivery.rid, delivery.peer_id, delivery.payloads)
+                    if printer.finished:
+                        return
+            finally:
+                is_reading = False
+                timer.cancel()
+
+
+def _report_if_alone(node: Node) -> None:
+    if not node.peers:
+        echo("(no peer is connected yet: check --join and --key)", err=True)
 
 
 async def publish_embedded(
@@ -85,8 +104,8 @@ async def publish_embedded(
             await _wait_for_subscriber(node, publisher, options)
             async for sample in source:
                 counts.add(await _write_sample(publisher, sample))
-            counts.unmatched = publisher.unmatched
             await counts.confirm(node.drained())
+    counts.add_totals(publisher.unmatched, publisher.lost_samples, durable=options.durable)
     counts.show(output)
 
 

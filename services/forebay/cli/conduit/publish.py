@@ -72,6 +72,15 @@ class PublishCounts:
         self.refused += published.refused
         self.problem = self.problem or published.problem
 
+    def add_totals(self, unmatched: int, lost: int, *, durable: bool) -> None:
+        """Take the publisher's counters. Call it last, because they rise while samples are in flight."""
+        self.unmatched = unmatched
+        self.lost = max(self.lost, lost)
+        if lost and not self.problem:
+            self.problem = str(SamplesLostError(lost, "a subscriber was away"))
+        if durable and unmatched and not self.problem:
+            self.problem = f"{Count(unmatched, 'sample was', 'samples were')} not stored: the subscription is gone"
+
     def show(self, output: Output) -> None:
         """Print the counts. Raises `IncompleteError` if any sample was not accepted or may not have arrived."""
         counts = {name: value for name, value in vars(self).items() if name != "problem"}
@@ -130,9 +139,9 @@ async def publish_by_service(
             raise IncompleteError(f"nothing was published, because {obstacle}")
         async for sample in source:
             counts.add(await publisher.publish([sample]))
-        counts.unmatched = publisher.unmatched
         # Spilled samples are safe without this process. A node of an earlier release cannot confirm any.
         if options.durable or not counts.spilled:
             with suppress(UnimplementedError):
                 await counts.confirm(publisher.drained())
+        counts.add_totals(publisher.unmatched, publisher.lost_samples, durable=options.durable)
     counts.show(output)

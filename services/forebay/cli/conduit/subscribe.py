@@ -1,7 +1,9 @@
 """Implements `forebay conduit sub`, through a service or an embedded node."""
 
+import logging
 from base64 import b64encode
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -12,12 +14,16 @@ from forebay.cli.output import print_json_line
 from forebay.cli.terminal import echo, echo_body
 from forebay.client.conduitservice import ConduitClient
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.protocols.conduit.unmatched import UNREAD
+from forebay.util.library_log import ENTRY
 from forebay.util.plurals import Count
 
 MODES = {ModeChoice.PUSH: pb.SUBSCRIPTION_MODE_PUSH, ModeChoice.PULL: pb.SUBSCRIPTION_MODE_PULL}
 SLOW = {SlowChoice.DROP: pb.SLOW_DROP, SlowChoice.HOLD: pb.SLOW_HOLD, SlowChoice.END: pb.SLOW_END}
 SHORT_ID_BYTES = 8
 """Number of peer ID bytes shown in text output."""
+DURABLE_DROP_CAUSE = "the subscription was full or Redis lost them"
+UNREAD_LOGGERS = ("forebay.client.conduit.node", "forebay.client.conduitservice.subscription")
 
 
 @dataclass(frozen=True)
@@ -42,6 +48,7 @@ class SamplePrinter:
         self._raw = options.raw
         self._output = output
         self._missed = 0
+        self._surplus = 0
 
     @property
     def finished(self) -> bool:
@@ -55,7 +62,22 @@ class SamplePrinter:
             self._print(uri or f"#{rid}", peer_id, sample, position and position + offset)
         if self._left is not None:
             self._left -= len(shown)
+        self._surplus += len(samples) - len(shown)
         return len(shown)
+
+    @contextmanager
+    def reporting_surplus(self) -> Iterator[None]:
+        """Report the samples beyond the limit in one notice, instead of the client's warning about unread samples."""
+        loggers = [logging.getLogger(name) for name in UNREAD_LOGGERS]
+        for logger in loggers:
+            logger.addFilter(self._filter_unread)
+        try:
+            yield
+        finally:
+            for logger in loggers:
+                logger.removeFilter(self._filter_unread)
+        if self._surplus:
+            echo(f"({Count(self._surplus, 'sample')} beyond --limit not printed)", err=True)
 
     def report_missed(self, missed: int, cause: str) -> None:
         """Print a notice if the total of dropped samples has increased. It stays out of machine-readable output."""
@@ -65,6 +87,13 @@ class SamplePrinter:
                 err=self._raw or self._output is Output.JSON,
             )
         self._missed = missed
+
+    def _filter_unread(self, record: logging.LogRecord) -> bool:
+        entry = getattr(record, ENTRY, {})
+        if self.finished and entry.get("event") == UNREAD:
+            self._surplus += entry["samples"]
+            return False
+        return True
 
     def _print(self, uri: str, peer_id: bytes, sample: bytes, position: int) -> None:
         if self._raw:
@@ -87,6 +116,13 @@ def sample_to_json(sample: bytes) -> dict[str, str]:
 async def subscribe_by_service(options: SubscribeOptions, address: str, tls: Path | None, output: Output) -> None:
     """Subscribe through a running service. Raises `ServiceError`."""
     printer = SamplePrinter(options, output)
+    with printer.reporting_surplus():
+        await _print_subscription(printer, options, address, tls)
+
+
+async def _print_subscription(
+    printer: SamplePrinter, options: SubscribeOptions, address: str, tls: Path | None
+) -> None:
     async with (
         ConduitClient.connect(address, tls) as client,
         client.attach("forebay conduit sub", retry_timeout=0) as attachment,
@@ -116,9 +152,11 @@ async def subscribe_durable(
     async with ConduitClient.connect(address, tls) as client:
         await client.create_subscription(name, options.pattern)
         async with client.consume(name, timeout=0) as consumer:
+            # If all samples were lost, no delivery would report it.
+            printer.report_missed(consumer.dropped, DURABLE_DROP_CAUSE)
             while not printer.finished:
                 deliveries = await consumer.read()
-                printer.report_missed(consumer.dropped, "the subscription was full or Redis lost them")
+                printer.report_missed(consumer.dropped, DURABLE_DROP_CAUSE)
                 for delivery in deliveries:
                     count = printer.show(
                         delivery.uri, delivery.rid, delivery.peer_id, delivery.samples, delivery.position

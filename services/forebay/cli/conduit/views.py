@@ -1,5 +1,6 @@
 """Implements the `peers`, `declarations`, `query` and `close` commands of `forebay conduit`."""
 
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +12,7 @@ from forebay.cli.output import enum_name, message_to_dict, print_json, print_jso
 from forebay.cli.terminal import echo
 from forebay.client.conduitservice import ConduitClient
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.runtime.errors import ServiceError
 from forebay.util.plurals import Count
 
 _CHANGE = pb.PeerEvent.DESCRIPTOR.fields_by_name["change"]
@@ -94,8 +96,11 @@ async def show_declarations(
     peer_id = parse_peer_id("--peer", peer)
     wanted = KINDS[kind] if kind else None
     async with ConduitClient.connect(address, tls) as client:
-        own = (await client.node()).peer_id
+        node = await client.node()
         found = [each async for each in client.declarations(prefix, peer_id=peer_id, kind=wanted)]
+    own = node.peer_id
+    if not found and peer_id not in {b"", own, *(each.peer_id for each in node.peers)}:
+        echo(f"Peer {peer} is not connected. `forebay conduit peers` shows the full IDs.", err=True)
     if output is Output.JSON:
         print_json([hex_ids(message_to_dict(each)) for each in found])
     else:
@@ -114,11 +119,16 @@ async def run_query(
 ) -> None:
     """Send a query and print the replies. Raises `IncompleteError` if a peer did not reply in full."""
     silent: list[str] = []
+    has_replies = False
     async with ConduitClient.connect(address, tls) as client:
         async for response in client.query(pattern, payload.encode(), deadline=deadline):
             for reply in response.replies:
                 print_reply(reply, output)
+                has_replies = True
             silent += [peer_id.hex() for peer_id in response.unanswered]
+        with suppress(ServiceError):  # The caller may be allowed only to query.
+            if not (has_replies or silent or (await client.node()).peers):
+                echo("No peer is connected, and a query does not reach the node's own clients.", err=True)
     if silent:
         raise IncompleteError(f"{Count(len(silent), 'peer')} did not reply in full: {', '.join(silent)}")
 

@@ -86,6 +86,8 @@ class Bridge:
 
     def __init__(self, settings: BridgeSettings, node: ConduitNodeSettings, session: ZenohSettings) -> None:
         self.counters = BridgeCounters()
+        self._stranded = 0
+        """Samples that were unmatched because no conduit peer was connected."""
         self._settings = settings
         self._mapper = KeyMapper(settings.prefix)
         self._tag = blake2b(f"forebay bridge {settings.network}".encode(), digest_size=NETWORK_TAG_BYTES).digest()
@@ -154,12 +156,17 @@ class Bridge:
             except SampleTooLargeError:
                 await self._write_individually(uri, payloads)
                 return
+        # `write.unmatched` does not apply: the bridge's own subscriptions match the samples, but ignore them.
+        targets = node.participant.node.declarations.routing.targets_for_uri(uri)
         node.advance()
         if write.pending:
             await node.written(write)
         self.counters.refused += write.failed
         self.counters.lost += write.expired + write.dropped
-        self.counters.unmatched += write.unmatched
+        if not (targets.peers or targets.buffered):
+            self.counters.unmatched += write.written
+            if not node.peers:
+                self._stranded += write.written
         self.counters.inward += write.written
 
     async def _write_individually(self, uri: str, payloads: Sequence[bytes]) -> None:
@@ -190,7 +197,7 @@ class Bridge:
         reported = 0
         while True:
             await asyncio.sleep(CHECK_INTERVAL)
-            if self.counters.dropped > reported:
-                reported = self.counters.dropped
+            if (dropped := self.counters.dropped + self._stranded) > reported:
+                reported = dropped
                 log.warning("samples were dropped", **vars(self.counters))
                 await asyncio.sleep(LOG_INTERVAL)

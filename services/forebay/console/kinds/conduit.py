@@ -136,7 +136,9 @@ async def publish(call: Call) -> str:
             await publisher.drained()
         except SamplesLostError as error:
             raise ConsoleError(str(error)) from error
-    return f"Published the sample to the current subscribers of {uri}, if any."
+    if publisher.unmatched:
+        return f"No subscriber of {uri} took the sample."
+    return f"Published the sample to the subscribers of {uri}."
 
 
 async def delete(call: Call) -> str:

@@ -118,6 +118,7 @@ async def test_bridge_forwards_samples_in_both_directions_in_order(stack, device
         other.session.put("lab/lamp", b"%d" % number)
     assert [await take(received) for _ in range(500)] == [("/lab/lamp", b"%d" % each) for each in range(500)]
     await eventually(lambda: (bridge.counters.outward, bridge.counters.inward) == (500, 500))
+    assert bridge.counters.unmatched == 0
     assert received.empty()
 
 
@@ -265,3 +266,18 @@ async def test_bridge_with_small_buffers_loses_no_samples_from_zenoh(stack, sess
     assert [await take(received) for _ in range(count)] == [("/a/b", b"%d" % each) for each in range(count)]
     await put
     await eventually(lambda: bridge.counters.inward == count)
+
+
+async def test_samples_from_zenoh_are_logged_while_no_conduit_peer_is_connected(
+    stack, session, endpoint, caplog, monkeypatch
+):
+    monkeypatch.setattr("forebay.client.bridge.bridge.CHECK_INTERVAL", 0.01)
+    router = await stack.enter_async_context(program(endpoint))
+    bridge = await start_bridge(stack, session)
+
+    def is_logged():
+        router.session.put("a", b"1")
+        return "samples were dropped" in caplog.text
+
+    await eventually(is_logged)
+    assert bridge.counters.unmatched == bridge.counters.inward
