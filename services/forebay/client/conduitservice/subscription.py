@@ -25,6 +25,7 @@ CLOSE_SECONDS = 1.0
 """Time to receive and count the rest of a stream after `close`."""
 MAX_KEPT_BYTES = 128 << 20
 """Limit on the unread samples of earlier streams: twice a default queue."""
+UNCOUNTED = "a subscription closed before its stream ended, and may have more unread samples than it counted"
 
 log = LibraryLogger(__name__)
 
@@ -107,7 +108,7 @@ class Subscription:
 
     async def close(self) -> None:
         """Undeclare the subscriber and stop the iteration. Samples that remain `unread` cause a warning."""
-        was_closed = self._is_closed
+        was_closed, is_cut_short = self._is_closed, False
         self._is_closed = True
         self.fail(ClosedError("the subscription was closed"))
         try:
@@ -115,11 +116,12 @@ class Subscription:
             task = asyncio.current_task()
             if self._reading and not (task and task.cancelling()):
                 await asyncio.wait([self._reading], timeout=CLOSE_SECONDS)
+                is_cut_short = not self._reading.done()
         finally:
             if self._reading:
                 self._reading.cancel()
-            if self.unread and not was_closed:
-                self._warn_of_unread(self.unread)
+            if (self.unread or is_cut_short) and not was_closed:
+                self._warn_of_unread(self.unread, UNCOUNTED if is_cut_short else UNREAD)
 
     async def declare(self, stub: ConduitServiceStub, client: bytes) -> None:
         """Declare the subscriber and open its stream. Internal: called on each attach. Raises `AioRpcError`."""
@@ -199,9 +201,9 @@ class Subscription:
             self._waiting += response.deliveries
             self._changed.set()
 
-    def _warn_of_unread(self, samples: int) -> None:
+    def _warn_of_unread(self, samples: int, event: str = UNREAD) -> None:
         request = self._request()
-        log.warning(UNREAD, uri=request.uri or str(request.rid), samples=samples, remedy=UNREAD_REMEDY)
+        log.warning(event, uri=request.uri or str(request.rid), samples=samples, remedy=UNREAD_REMEDY)
 
 
 async def _next_response(call: Any) -> pb.SubscribeResponse:

@@ -6,6 +6,7 @@ from contextlib import suppress
 import pytest
 
 from forebay.client import ResourceExhaustedError
+from forebay.conduit.streams.subscribe_stream import SubscribeStream
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.pb.store.v1.store_pb2 import Message
@@ -132,6 +133,25 @@ async def test_client_counts_and_logs_the_samples_that_it_closes_unread(applicat
     await subscription.close()
     assert read + subscription.unread == 5
     assert "unread samples" in caplog.text
+    assert URI in caplog.text
+
+
+async def test_client_warns_if_it_closes_before_it_can_count_the_samples_in_transit(application, caplog, monkeypatch):
+    run, in_transit = SubscribeStream.run, asyncio.Event()
+
+    async def stall(stream):
+        async for response in run(stream):
+            if response.deliveries:
+                in_transit.set()
+                await asyncio.Event().wait()
+            yield response
+
+    monkeypatch.setattr(SubscribeStream, "run", stall)
+    subscription = await application.subscribe(URI)
+    await (await application.publisher(URI)).deliver(numbered(5))
+    await in_transit.wait()
+    await subscription.close()
+    assert "more unread samples than it counted" in caplog.text
     assert URI in caplog.text
 
 
