@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+from itertools import product
 
 import pytest
 
@@ -10,6 +11,8 @@ from support.common.environment import CHECKOUT
 from support.common.prerequisites import missing
 from support.common.processes import die_with_parent
 from support.suite.cases import long_except
+from support.workload.conduit_apps import plan as conduit_plan
+from support.workload.conduit_apps.ledger import Batch, Ledger
 from support.workload.system import bulk, plan
 from support.workload.system.archive import ArchiveWithoutJvm
 from support.workload.system.ordering import OrderingKeys
@@ -19,6 +22,8 @@ SYSTEM_SEEDS = (1, 7, 12, 15, 28)
 """Together they have every feature and action that needs no JVM. The rollout includes a handover."""
 FAILED_SEEDS = (15, 95)
 """Seeds that have failed before, which every run of CI repeats."""
+CONDUIT_SEEDS = (17, 2, 9, 69)
+"""Every run of CI has the first."""
 
 
 def run_workload(module, *arguments):
@@ -35,6 +40,34 @@ def test_a_service_with_default_settings_works_through_bursts_and_faults(service
     if os.geteuid():
         missing("mounting a tmpfs needs root")
     run_workload("support.workload", service)
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("seed", long_except(CONDUIT_SEEDS[:1], CONDUIT_SEEDS, "a further seed"))
+def test_conduit_applications_handle_or_count_every_confirmed_sample(seed):
+    run_workload("support.workload.conduit_apps", seed, 1)
+
+
+def test_the_first_conduit_seed_covers_every_sender_slow_option_and_exit():
+    flows = [flow for step in conduit_plan.make_plan(CONDUIT_SEEDS[0]) for flow in step.flows]
+    readers = [reader for flow in flows for reader in flow.readers]
+    senders = {(flow.client, flow.method) for flow in flows}
+    assert senders == {*product(conduit_plan.CLIENTS, conduit_plan.METHODS), ("shovel", "deliver")}
+    assert {each.slow for each in readers if each.client != "device"} == set(conduit_plan.SLOW_OPTIONS)
+    for client, exits in conduit_plan.EXITS.items():
+        assert {visit.exit for each in readers if each.client == client for visit in each.visits} == set(exits)
+
+
+def test_conduit_ledger_accepts_a_count_only_at_its_own_gap():
+    ledger = Ledger(6, subscribers=1)
+    ledger.batches += [Batch(range(3), unmatched=3), Batch(range(3, 6))]
+    [inbox] = ledger.inboxes
+    inbox.handled += [1, 3, 5]
+    inbox.report("unread", 10)
+    with pytest.raises(AssertionError, match="from 4 to 4"):
+        ledger.assert_complete()
+    inbox.report("missed", 1, behind=1)
+    ledger.assert_complete()
 
 
 @pytest.mark.timeout(1200)

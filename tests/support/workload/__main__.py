@@ -1,6 +1,7 @@
 """Runs workloads, as root: `python -m support.workload SERVICE [FIRST COUNT]`. Without seeds, it runs CI's plan."""
 
 import os
+import subprocess
 import sys
 from importlib import import_module
 
@@ -21,4 +22,8 @@ if __name__ == "__main__":
     workload = getattr(module, f"{service.capitalize()}Workload")
     make_plan = workload.make_plan if seeds else lambda _: workload.fixed_plan
     first, count = seeds or (0, 1)
-    sys.exit(uvloop.run(run_seeds(make_plan, workload.run, int(first), int(count))))
+    failed = uvloop.run(run_seeds(make_plan, workload.run, int(first), int(count)))
+    if service == "conduit" and seeds:
+        command = [sys.executable, "-m", "support.workload.conduit_apps", *seeds]
+        failed |= subprocess.call(command, preexec_fn=processes.die_with_parent) != 0
+    sys.exit(failed)
