@@ -41,7 +41,7 @@ def service_metrics(node: ServiceNode) -> Iterable[Metric]:
     yield published
     yield _counter("delivered", "Samples delivered to client subscribers.", counters.delivered)
     yield _counter("missed", "Samples dropped because a client subscriber read too slowly or left.", counters.missed)
-    yield _counter("unmatched", "Accepted samples that had no subscriber.", counters.unmatched)
+    yield _counter("unmatched", "Accepted samples that no subscriber took.", counters.unmatched)
     yield from _durable(node)
     yield from _sessions(node)
     yield from _network(node)

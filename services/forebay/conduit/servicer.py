@@ -128,8 +128,9 @@ class ConduitServicer(GeneratedServicer):
     async def Undeclare(self, request: pb.UndeclareRequest, context: Context) -> pb.UndeclareResponse:
         """Withdraw a declaration."""
         node, client = self._client(request.client, context)
+        declared = client.declared.get(request.declaration)
         node.attachments.undeclare(client, request.declaration)
-        return pb.UndeclareResponse()
+        return pb.UndeclareResponse(taken=declared.queue.taken if isinstance(declared, Subscriber) else None)
 
     async def Publish(
         self, request_iterator: AsyncIterator[pb.PublishRequest], context: Context
@@ -172,14 +173,15 @@ class ConduitServicer(GeneratedServicer):
         """Wait until a publisher's samples are acknowledged or lost."""
         node, client = self._client(request.client, context)
         publisher = node.attachments.get(client, request.publisher, Publisher)
+        position = request.position if request.HasField("position") else None
         with translate_errors("publisher"):
             try:
-                await self._unless_ending(publisher.drained())
+                await self._unless_ending(publisher.drained(position))
             except UnknownPublisherError:
                 self._client(request.client, context)  # Raises the cause if the whole attachment has ended.
                 raise
         handle = publisher.handle
-        taken = handle.taken_from(request.position) if request.HasField("position") else None
+        taken = None if position is None else handle.taken_from(position)
         return pb.DrainPublisherResponse(lost=handle.lost, discarded=handle.discarded, taken=taken)
 
     async def Subscribe(self, request: pb.SubscribeRequest, context: Context) -> AsyncIterator[pb.SubscribeResponse]:

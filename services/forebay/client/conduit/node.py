@@ -10,6 +10,7 @@ from datetime import timedelta
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any, Self
+from weakref import WeakKeyDictionary
 
 from forebay.client.conduit.declaration import Declaration
 from forebay.client.conduit.errors import NodeClosedError, ResourceRefusedError
@@ -97,8 +98,8 @@ class Node:
         self.gatherer = Gatherer(self._runtime)
         """Internal: used by `Publisher`."""
         self._runtime.engine.prepare = self._runtime.participant.prepare = self.gatherer.flush
-        self._subscriptions: dict[Subscription, int | str] = {}
-        """The open subscriptions, and what each subscribes to."""
+        self._subscriptions: WeakKeyDictionary[Subscription, int | str] = WeakKeyDictionary()
+        """What each subscription subscribes to. One that is closed can still have unread samples."""
         self._tasks: set[asyncio.Task[None]] = set()
         self._open = False
 
@@ -141,6 +142,8 @@ class Node:
         self._listener.changes.wake()
         for publisher in self._publishers.values():
             self._report_spilled(publisher, "the node closed")
+        self._runtime.core.deliver_locally(time.monotonic())
+        self._runtime.core.discard_local_samples()
         for subscription, resource in list(self._subscriptions.items()):
             if subscription.unread:
                 log.warning(UNREAD, uri=str(resource), samples=subscription.unread, remedy=UNREAD_REMEDY)
@@ -457,13 +460,13 @@ class Node:
         """Return whether a publisher's samples are acknowledged. Internal: used by `Publisher`."""
         return self._runtime.core.publisher(number).settings.reliable
 
-    async def settled(self, number: int) -> int:
+    async def settled(self, number: int, position: int | None = None) -> int:
         """Wait for the outcome of a publisher's samples, and return all that it has lost. Internal."""
         self._check_open()
         counters, publisher = self._runtime.core.publisher(number), self._publishers[number]
         await self.until(lambda: not (self._open and publisher.aside))
         if not counters.removed:
-            await self._runtime.engine.settled(self._runtime.core.receipt(number))
+            await self._runtime.engine.settled(self._runtime.core.receipt(number, position))
         self._check_open()
         # Closing the publisher gives up its spilled samples.
         if counters.removed:
@@ -530,7 +533,6 @@ class Node:
         return Declaration(number, withdraw)
 
     def _forget(self, subscription: Subscription) -> None:
-        del self._subscriptions[subscription]
         if self._open:
             self.participant.forget_subscriber(subscription.number, time.monotonic())
             self.advance()

@@ -8,7 +8,7 @@ from math import inf
 from typing import TYPE_CHECKING, Protocol
 
 from forebay.client.conduit.errors import ExpiredError, SpillFullError
-from forebay.protocols.conduit.audience import POLL_INTERVAL, UNRELIABLE
+from forebay.protocols.conduit.audience import POLL_INTERVAL, UNRELIABLE, next_attempt_size
 from forebay.protocols.conduit.conduits.publisher import Congestion, waits_forever
 from forebay.protocols.conduit.errors import SettingError
 from forebay.util.aliases import renamed
@@ -64,7 +64,7 @@ class Writer(Protocol):
     def is_reliable(self, number: int) -> bool:
         """Return whether a publisher's samples are acknowledged."""
 
-    async def settled(self, number: int) -> int:
+    async def settled(self, number: int, position: int | None = None) -> int:
         """Wait until a publisher's samples are acknowledged or lost, and return how many it has lost so far."""
 
     def taken_from(self, number: int, position: int) -> int:
@@ -190,14 +190,16 @@ class Publisher:
             raise SettingError(UNRELIABLE)
         refuse_single("samples", samples)
         attempts, rest = 1, list(samples)
+        size = len(rest)
         while rest:
             lost = await self._writer.settled(self.number)
             await self._until_deliverable(durable=durable)
-            write = await self._write(rest)
+            write = await self._write(rest[:size])
             accepted, taken = write.written + write.spilled, 0
-            if await self._writer.settled(self.number) == lost:
+            if await self._writer.settled(self.number, write.position) == lost:
                 taken = min(accepted, self._writer.taken_from(self.number, write.position))
             rest = rest[taken:]
+            size = next_attempt_size(size, accepted, taken)
             if taken < accepted:
                 attempts += 1
                 await asyncio.sleep(POLL_INTERVAL)

@@ -341,12 +341,13 @@ class Attachment:
 
         return await self._declare(UnaryDeclaration(label, declare)), first[0]
 
-    async def _forget(self, each: Publisher | Subscription) -> None:
+    async def _forget(self, each: Publisher | Subscription) -> pb.UndeclareResponse | None:
         declarations = self._stream.declarations
         for handle in [handle for handle, other in declarations.items() if other is each]:
             del declarations[handle]
             with suppress(ServiceError, asyncio.CancelledError), service_errors(channel_of(self._stub)):
-                await self._stream.undeclare(each)
+                return await self._stream.undeclare(each)
+        return None
 
     def _warn_of_gap(self, hint: dict[str, str]) -> None:
         if subscriptions := sum(isinstance(each, Subscription) for each in self._stream.declarations.values()):

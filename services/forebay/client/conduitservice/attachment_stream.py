@@ -131,18 +131,19 @@ class AttachmentStream:
             self._cause = self._cause or cause
             self._call.cancel()
 
-    async def undeclare(self, declared: Redeclarable) -> None:
+    async def undeclare(self, declared: Redeclarable) -> pb.UndeclareResponse | None:
         """Withdraw a declaration from the node, unless it ended with an earlier attachment. Raises `AioRpcError`."""
         if declared.client != self.client:
-            return
+            return None
         request = pb.UndeclareRequest(client=declared.client, declaration=declared.number)
         try:
             with cancellable():
-                await self._stub.Undeclare(request, timeout=TIMEOUT)
+                return await self._stub.Undeclare(request, timeout=TIMEOUT)
         except AioRpcError as error:
             # A declaration disappears anyway with the service or the attachment.
             if not is_lost(error):
                 raise
+        return None
 
     async def events(self) -> AsyncIterator[pb.DeclarationEvent]:
         """Yield declaration events. Raises `ServiceError` or `ClosedError` when the attachment ends."""
@@ -171,6 +172,8 @@ class AttachmentStream:
             self._fail(error)
 
     async def _attach(self) -> None:
+        if self._call:  # The streams of a half-finished attachment would otherwise stay open.
+            self._call.cancel()
         self._cause = None
         self._call = self._stub.Attach(pb.AttachRequest(program=self._program))
         async with handshake():

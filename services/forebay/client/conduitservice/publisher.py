@@ -26,7 +26,7 @@ from forebay.client.resending import Resending, may_be_cut, may_be_too_large
 from forebay.client.size_probe import probe_size
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
-from forebay.protocols.conduit.audience import POLL_INTERVAL, UNRELIABLE, Audience
+from forebay.protocols.conduit.audience import POLL_INTERVAL, UNRELIABLE, Audience, next_attempt_size
 from forebay.protocols.conduit.errors import SamplesLostError
 from forebay.protocols.conduit.unmatched import UnmatchedWarning
 from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
@@ -72,7 +72,7 @@ class Publisher:
     def __init__(
         self,
         request: Callable[[], pb.DeclarePublisherRequest],
-        forget: Callable[["Publisher"], Awaitable[None]],
+        forget: Callable[["Publisher"], Awaitable[object]],
         cut: StreamLostCallback,
         *,
         merge: bool = False,
@@ -193,15 +193,17 @@ class Publisher:
         """
         check_payloads("samples", samples)
         attempts, rest = 1, list(samples)
+        size = len(rest)
         while rest:
             # A node that has restarted meanwhile may have other subscribers, and gets the batch again.
             client = self.client
             if await self._wait_for_subscribers(durable=durable) or self.client != client:
                 continue
-            result, taken = await self.attempt(rest)
+            result, taken = await self.attempt(rest[:size])
             if result.refused and result.reason != "WINDOW_FULL":
                 raise ValueError(result.problem)
             rest = rest[taken:]
+            size = next_attempt_size(size, result.accepted, taken)
             # Samples that expired have reached the faster subscribers.
             attempts += (taken < result.accepted or result.expired > 0) + result.again
             if not taken or taken < result.accepted:

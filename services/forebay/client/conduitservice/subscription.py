@@ -3,7 +3,6 @@
 import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine
-from contextlib import suppress
 from typing import Any, Self
 
 from grpc.aio import AioRpcError
@@ -19,8 +18,8 @@ from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
 from forebay.util.library_log import LibraryLogger
 
-HANDOVER_SECONDS = 10.0
-"""Time to receive the rest of a stream whose attachment has ended. A node that stops waits this long by default."""
+SILENT_CHECKS, CHECK_SECONDS = 100, 0.1
+"""The rest of a stream is given up after this silence. A handler that blocks the event loop uses up only one check."""
 CLOSE_SECONDS = 1.0
 """Time to receive and count the rest of a stream after `close`."""
 MAX_KEPT_BYTES = 128 << 20
@@ -43,7 +42,7 @@ class Subscription:
     def __init__(
         self,
         request: Callable[[], pb.DeclareSubscriberRequest],
-        forget: Callable[["Subscription"], Awaitable[None]],
+        forget: Callable[["Subscription"], Awaitable[pb.UndeclareResponse | None]],
         cut: StreamLostCallback,
     ) -> None:
         """`request` builds the declaration; `cut` is called with the client token and cause if the stream is lost."""
@@ -65,6 +64,11 @@ class Subscription:
         self._reading: asyncio.Task[None] | None = None
         """Reads one response of the current stream, or the rest of an earlier one."""
         self._changed = asyncio.Event()
+        self._latest: Any = None
+        """The stream of the current declaration, even if it has ended."""
+        self._received = 0
+        """Samples that it has delivered or reported as missed."""
+        self._responses = 0
         self._is_closed = False
         self._dropped = 0
         """Samples that arrived after `close`."""
@@ -111,8 +115,9 @@ class Subscription:
         was_closed, is_cut_short = self._is_closed, False
         self._is_closed = True
         self.fail(ClosedError("the subscription was closed"))
+        response = None
         try:
-            await self._forget(self)
+            response = await self._forget(self)
             task = asyncio.current_task()
             if self._reading and not (task and task.cancelling()):
                 await asyncio.wait([self._reading], timeout=CLOSE_SECONDS)
@@ -120,6 +125,9 @@ class Subscription:
         finally:
             if self._reading:
                 self._reading.cancel()
+            if response and response.HasField("taken"):
+                self._dropped += max(0, response.taken - self._received)
+                is_cut_short = False
             if (self.unread or is_cut_short) and not was_closed:
                 self._warn_of_unread(self.unread, UNCOUNTED if is_cut_short else UNREAD)
 
@@ -133,7 +141,8 @@ class Subscription:
         self.lost()
         if self._error:
             return
-        self._call = stub.Subscribe(
+        self._received = 0
+        self._call = self._latest = stub.Subscribe(
             pb.SubscribeRequest(client=client, subscriber=self.number, max_response_bytes=LARGE_MESSAGE_LIMIT)
         )
         self._changed.set()
@@ -165,7 +174,7 @@ class Subscription:
     async def _read_current(self, call: Any, client: bytes) -> None:
         """Read one response, or handle the end of the stream."""
         try:
-            self._keep(await _next_response(call))
+            self._keep(await self._receive(call))
         except AioRpcError as error:
             if call is not self._call:
                 return
@@ -178,20 +187,44 @@ class Subscription:
     async def _read_rest(self, call: Any, earlier: asyncio.Task[None] | None) -> None:
         """Read a stream to its end without waiting for the application, because the node may be stopping."""
         room, overflow = MAX_KEPT_BYTES - sum(each.ByteSize() for each in self._waiting), 0
-        with suppress(AioRpcError, TimeoutError):
-            async with asyncio.timeout(HANDOVER_SECONDS):
-                if earlier:
-                    await earlier
-                while True:
-                    response = await _next_response(call)
-                    if room > 0 or self._is_closed:
-                        self._keep(response)
-                    else:
-                        overflow += response.missed + _count(response)
-                    room -= response.ByteSize()
+        watch = asyncio.create_task(self._cancel_when_silent(call))
+        try:
+            if earlier:
+                await earlier
+            while True:
+                response = await self._receive(call)
+                if room > 0 or self._is_closed:
+                    self._keep(response)
+                else:
+                    overflow += response.missed + _count(response)
+                room -= response.ByteSize()
+        except AioRpcError:
+            pass
+        finally:
+            watch.cancel()
         if overflow:
             self.missed += overflow
             self._warn_of_unread(overflow)
+
+    async def _cancel_when_silent(self, call: Any) -> None:
+        checks, responses = 0, self._responses
+        while checks < SILENT_CHECKS:
+            await asyncio.sleep(CHECK_SECONDS)
+            checks = checks + 1 if responses == self._responses else 0
+            responses = self._responses
+        log.warning("a subscription's stream fell silent before its end, so samples may be lost", uri=self._uri())
+        call.cancel()
+
+    async def _receive(self, call: Any) -> pb.SubscribeResponse:
+        """Return the next response of a stream. Raises `AioRpcError` at its end."""
+        with raise_if_interrupted(lambda: failed("the stream was cut off")):
+            response = await call.read()
+        if not isinstance(response, pb.SubscribeResponse):
+            raise failed("the service has ended the stream")
+        self._responses += 1
+        if call is self._latest:
+            self._received += response.missed + _count(response)
+        return response
 
     def _keep(self, response: pb.SubscribeResponse) -> None:
         self.missed += response.missed
@@ -202,17 +235,11 @@ class Subscription:
             self._changed.set()
 
     def _warn_of_unread(self, samples: int, event: str = UNREAD) -> None:
+        log.warning(event, uri=self._uri(), samples=samples, remedy=UNREAD_REMEDY)
+
+    def _uri(self) -> str:
         request = self._request()
-        log.warning(event, uri=request.uri or str(request.rid), samples=samples, remedy=UNREAD_REMEDY)
-
-
-async def _next_response(call: Any) -> pb.SubscribeResponse:
-    """Return the next response of a stream. Raises `AioRpcError` at its end."""
-    with raise_if_interrupted(lambda: failed("the stream was cut off")):
-        response = await call.read()
-    if not isinstance(response, pb.SubscribeResponse):
-        raise failed("the service has ended the stream")
-    return response
+        return request.uri or str(request.rid)
 
 
 def _count(response: pb.SubscribeResponse) -> int:

@@ -112,11 +112,11 @@ class PublisherHandle:
         """Return a receipt for the samples written so far."""
         return self._runtime.core.receipt(self.number)
 
-    def flush(self) -> Receipt:
+    def flush(self, position: int | None = None) -> Receipt:
         """Send the samples written so far without waiting for the latency budget, and return their receipt."""
         self._runtime.core.flush(time.monotonic())
         self._runtime.advance()
-        return self.receipt()
+        return self._runtime.core.receipt(self.number, position)
 
     def ended(self) -> None:
         """Resume direct writes, because the spill queue is empty."""

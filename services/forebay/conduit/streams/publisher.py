@@ -66,12 +66,12 @@ class Publisher:
         self._counters.add(outcome)
         return outcome
 
-    async def drained(self) -> None:
+    async def drained(self, position: int | None = None) -> None:
         """Wait until all accepted samples are acknowledged, stored or lost. Raises `UnknownPublisherError`."""
         if self._spill_queue:
             await self._until_clear(self._spill_queue.obstacle)
         self._check_exists()
-        receipt = self.handle.flush()
+        receipt = self.handle.flush(position)
         await self._until_clear(receipt.obstacle)
         await self._until_clear(lambda: self._runtime.core.local_obstacle(self.handle.settings.rid))
         await self._stored(self.handle.settings.rid)

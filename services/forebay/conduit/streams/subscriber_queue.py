@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 BURST_SAMPLES = 131_072
 """Samples by which a default queue may exceed its limit: the largest batch, and the largest window of a peer."""
 STALL_SECONDS = 1.0
-"""A queue has no room for a burst while its stream has taken nothing for this long."""
+"""Once its stream has read nothing for this long, a queue takes only as many further samples as its limit."""
 
 
 class Slow(Enum):
@@ -60,15 +60,24 @@ class SubscriberQueue(BufferedHandler):
         """With DROP, the samples dropped since the last `take_missed`."""
         self.samples = 0
         """Number of queued samples."""
-        self.may_overflow = slow is not Slow.HOLD and not burst
+        self.taken = 0
+        """Number of samples taken so far, including the dropped ones."""
         self._limit = limit
         self._burst = burst
         self._now = now
         self._unread_since = 0.0
         """The time of the last read, or at which the queue stopped being empty."""
-        self._free_bytes = max_bytes
+        self._granted = 0
+        """The queued samples that were taken before the stream stalled, and so count as a burst."""
+        self._free_bytes = self._max_bytes = max_bytes
         self._slow = slow
         self._waiting: deque[Delivery] = deque()
+
+    @property
+    def may_overflow(self) -> bool:
+        """Whether it has no room for a burst, and would not refuse one."""
+        has_room = self._burst and self.samples < self._limit and self._free_bytes >= self._max_bytes / 2
+        return self._slow is not Slow.HOLD and not has_room
 
     @property
     def has_ended(self) -> bool:
@@ -100,9 +109,9 @@ class SubscriberQueue(BufferedHandler):
             over -= 1
         if self._free_bytes <= 0:
             over = len(delivery.payloads)
-        if over > 0:
-            return self._handle_overflow(delivery, over)
-        return self._add(delivery)
+        taken = self._handle_overflow(delivery, over) if over > 0 else self._add(delivery)
+        self.taken += taken
+        return taken
 
     def drain(self, samples: int, nbytes: int) -> list[Delivery]:
         """Remove the oldest deliveries, up to about `samples` and `nbytes`, but at least one sample."""
@@ -122,6 +131,7 @@ class SubscriberQueue(BufferedHandler):
             size = sum(map(len, delivery.payloads))
             self._free_bytes += size
             nbytes -= size + len(delivery.uri)
+        self._granted = self.samples
         return taken
 
     @property
@@ -140,14 +150,19 @@ class SubscriberQueue(BufferedHandler):
         self._free_bytes = inf
 
     def _room(self) -> int:
-        is_stalled = self.samples and self._now() - self._unread_since >= STALL_SECONDS
-        return max(0, self._limit + (0 if is_stalled else self._burst) - self.samples)
+        burst = min(self._burst, self._granted) if self._burst and self._is_stalled() else self._burst
+        return max(0, self._limit + burst - self.samples)
+
+    def _is_stalled(self) -> bool:
+        return self.samples > 0 and self._now() - self._unread_since >= STALL_SECONDS
 
     def _add(self, delivery: Delivery) -> int:
         if delivery.payloads:
             if not self.samples:
                 self._unread_since = self._now()
             self.samples += len(delivery.payloads)
+            if self._burst and not self._is_stalled():
+                self._granted = self.samples
             self._free_bytes -= sum(map(len, delivery.payloads))
             self._waiting.append(delivery)
             self.wake()
@@ -186,9 +201,13 @@ class GuardedQueue(BufferedHandler):
     """A subscriber's queue that takes samples only while `admits` returns True."""
 
     def __init__(self, queue: SubscriberQueue, admits: Callable[[], bool]) -> None:
-        self.may_overflow = queue.may_overflow
         self._queue = queue
         self._admits = admits
+
+    @property
+    def may_overflow(self) -> bool:
+        """See `SubscriberQueue.may_overflow`."""
+        return self._queue.may_overflow
 
     @property
     def has_ended(self) -> bool:

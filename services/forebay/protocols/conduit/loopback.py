@@ -132,6 +132,14 @@ class Loopback:
             backlog.due = -inf
         self.housekeep(now)
 
+    def discard_all(self) -> None:
+        """Empty the backlogs, as if all subscribers had left."""
+        for backlog in self._backlogs.values():
+            count = len(backlog.payloads)
+            if backlog.reliable and count:
+                backlog.origins.discard(LOCAL, backlog.base, backlog.base + count)
+            backlog.remove(count)
+
     def due(self) -> float:
         """Return the time at which `housekeep` next has work."""
         return min((backlog.due for backlog in self._backlogs.values()), default=inf)

@@ -77,7 +77,7 @@ class Node:
             self.wake,
             self.authenticator,
         )
-        self.subscriber_manager = SubscriberManager(self.declarations)
+        self.subscriber_manager = SubscriberManager(self.declarations, self.reception.withdrawals)
         self._publisher_manager = PublisherManager(
             self.transmission, self.declarations, listener, self._collect, self.wake, settings.session.peer_id
         )
@@ -218,9 +218,12 @@ class Node:
         """Return what a publisher that always waits should pause for, so that it does not overrun a nearby peer."""
         return self._publisher_manager.lag(publisher)
 
-    def receipt(self, publisher: int) -> Receipt:
-        """Return a receipt for everything that a publisher has written so far. Raises `UnknownPublisherError`."""
-        return self._publisher_manager.receipt(publisher)
+    def receipt(self, publisher: int, position: int | None = None) -> Receipt:
+        """Return a receipt for everything that a publisher has written so far. Raises `UnknownPublisherError`.
+
+        For the samples from `position`, it also waits for the peers that have stopped subscribing.
+        """
+        return self._publisher_manager.receipt(publisher, position)
 
     def held_writes(self) -> list[Write]:
         """Return the writes that are waiting for their publisher's route, and so are on no conduit yet."""
@@ -237,6 +240,11 @@ class Node:
     def deliver_locally(self, now: float) -> None:
         """Offer the local subscribers all samples that wait for them, ahead of housekeeping."""
         self._publisher_manager.loopback.flush(now)
+
+    def discard_local_samples(self) -> None:
+        """Give up and report the samples that wait for local subscribers, because the node is closing."""
+        self._publisher_manager.loopback.discard_all()
+        self.report_losses()
 
     def spill_ended(self, publisher: int) -> None:
         """Resume direct writes for a publisher whose spill queue is empty."""
@@ -263,7 +271,6 @@ class Node:
 
     def unsubscribe(self, subscription: int, now: float) -> None:
         """Remove a subscriber. Raises `KeyError` if it does not exist."""
-        self.reception.has_unsubscribed = True
         self.subscriber_manager.unsubscribe(subscription, now)
 
     def seek(self, addresses: Sequence[Hashable]) -> None:

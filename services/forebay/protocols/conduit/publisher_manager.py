@@ -118,10 +118,10 @@ class PublisherManager:
             raise UnknownPublisherError(f"publisher {number} is not declared")
         return publisher
 
-    def receipt(self, number: int) -> Receipt:
+    def receipt(self, number: int, position: int | None) -> Receipt:
         """See `Node.receipt`."""
         publisher = self.publisher(number)
-        return Receipt(publisher, self._routes[publisher])
+        return Receipt(publisher, self._routes[publisher], position)
 
     def write(self, number: int, samples: Sequence[bytes], now: float) -> Write:
         """See `Node.write`."""

@@ -8,6 +8,7 @@ from forebay.protocols.conduit.slots import Slots
 from forebay.protocols.conduit.subscribers import Subscription
 
 if TYPE_CHECKING:
+    from forebay.protocols.conduit.conduits.withdrawals import Withdrawals
     from forebay.protocols.conduit.declarations.declaration_registry import DeclarationRegistry
     from forebay.protocols.conduit.subscribers import Guard, Handler
     from forebay.protocols.conduit.wire.messages import Period, SubscriptionMode
@@ -19,7 +20,8 @@ UNSETTLED = 0
 class SubscriberManager:
     """Assigns each subscriber a number that it keeps for life. Call it only on the housekeeping thread."""
 
-    def __init__(self, declarations: DeclarationRegistry) -> None:
+    def __init__(self, declarations: DeclarationRegistry, withdrawals: Withdrawals) -> None:
+        self._withdrawals = withdrawals
         self._declarations = declarations
         self._subscriptions: Slots[Subscription] = Slots()
         self._expected: set[int] = set()
@@ -74,6 +76,7 @@ class SubscriberManager:
             self._expected.discard(number)
             self._declarations.cancel_expected(subscription)
         else:
+            self._withdrawals.add(subscription.rid, self._declarations.own.uri(subscription.rid))
             self._declarations.unsubscribe(subscription, now)
 
     def _add(self, subscription: Subscription, uri: str) -> Subscription:

@@ -47,8 +47,10 @@ class CountsMissed(Protocol):
 class BufferedHandler(ABC):
     """A handler that knows beforehand what it accepts, so that it can get whole batches beside other subscribers."""
 
-    may_overflow = False
-    """Whether it loses samples rather than refuse them, so that only the cost of delivering paces its senders."""
+    @property
+    def may_overflow(self) -> bool:
+        """Whether it could now lose samples rather than refuse them, so that only the cost of delivering paces them."""
+        return False
 
     @abstractmethod
     def capacity(self, payloads: list[bytes]) -> int:

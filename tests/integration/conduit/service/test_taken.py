@@ -1,11 +1,13 @@
 """What a publisher was told is delivered reaches a subscriber's application, or is counted."""
 
 import asyncio
+import time
 from contextlib import suppress
 
 import pytest
 
 from forebay.client import ResourceExhaustedError
+from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.conduit.streams.subscribe_stream import SubscribeStream
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
@@ -136,7 +138,7 @@ async def test_client_counts_and_logs_the_samples_that_it_closes_unread(applicat
     assert URI in caplog.text
 
 
-async def test_client_warns_if_it_closes_before_it_can_count_the_samples_in_transit(application, caplog, monkeypatch):
+async def test_client_counts_the_samples_that_are_in_transit_when_it_closes(application, caplog, monkeypatch):
     run, in_transit = SubscribeStream.run, asyncio.Event()
 
     async def stall(stream):
@@ -151,8 +153,55 @@ async def test_client_warns_if_it_closes_before_it_can_count_the_samples_in_tran
     await (await application.publisher(URI)).deliver(numbered(5))
     await in_transit.wait()
     await subscription.close()
-    assert "more unread samples than it counted" in caplog.text
+    assert subscription.unread == 5
     assert URI in caplog.text
+
+
+async def test_cancelled_program_counts_all_its_unread_samples(application):
+    subscription, publisher = await application.subscribe(URI), await application.publisher(URI)
+    for sample in numbered(50):
+        await publisher.deliver([sample])
+    with suppress(TimeoutError):
+        async with asyncio.timeout(0):
+            try:
+                await asyncio.Event().wait()
+            finally:
+                await subscription.close()
+    assert subscription.unread == 50
+
+
+@pytest.mark.long("a handler that blocks for longer than the handover may be silent, in real time")
+async def test_blocking_handler_gets_its_queue_after_a_restart(gateway, application):
+    subscription, publisher = await application.subscribe(URI), await application.publisher(URI)
+    for sample in numbered(200):
+        await publisher.deliver([sample])
+    stopping = asyncio.create_task(gateway.stop())
+    await eventually(lambda: subscription.unread, every=0)
+    time.sleep(11)  # noqa: ASYNC251
+    assert await collect(subscription, 200) == numbered(200)
+    await stopping
+
+
+async def test_small_queue_does_not_get_the_whole_rest_of_a_batch_each_time(application):
+    publisher, seen = await application.publisher(URI), []
+    delivering = asyncio.create_task(publisher.deliver(numbered(100)))
+    while len(seen) < 100:
+        with suppress(ResourceExhaustedError):
+            async for delivery in await application.subscribe(URI, queued_samples=10):
+                seen += delivery.samples
+                if len(seen) == 100:
+                    break
+    await delivering
+    assert seen == numbered(100)
+    assert publisher.unmatched < 200
+
+
+async def test_embedded_node_counts_what_its_own_subscribers_have_not_taken(caplog):
+    async with Node(ConduitNodeSettings(listen="udp/127.0.0.1:0", queue_samples=10)) as node:
+        subscription, publisher = node.subscribe(URI), node.publisher(URI)
+        await publisher.deliver(numbered(25))
+    assert (subscription.unread, publisher.unmatched) == (10, 15)
+    assert "unread samples" in caplog.text
 
 
 async def test_node_counts_the_queue_of_a_stub_that_detaches(gateway, application):

@@ -129,7 +129,7 @@ class FakeWindow:
         self.room -= len(taken)
         return len(taken)
 
-    def receipt(self):
+    def receipt(self, position=None):
         return Receipt(self, len(self.sent))
 
     def ended(self):

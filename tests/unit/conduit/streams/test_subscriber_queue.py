@@ -103,8 +103,16 @@ def test_queue_takes_a_burst_only_while_it_is_being_read():
     now += 0.9
     assert queue.put(delivery(50, 1)) == 1
     now += 0.2
-    assert queue.put(delivery(51, 1)) == 0
+    assert queue.put(delivery(51, 20)) == 10
     assert queue.overrun
+
+
+def test_queue_asks_for_slower_deliveries_while_it_is_behind():
+    queue = SubscriberQueue(10, Slow.END, burst=100)
+    queue.put(delivery(0, 10))
+    assert queue.may_overflow
+    queue.drain(5, 1000)
+    assert not queue.may_overflow
 
 
 def test_burst_has_a_limit():

@@ -290,8 +290,10 @@ class UndeclareRequest(_message.Message):
     def __init__(self, client: _Optional[bytes] = ..., declaration: _Optional[int] = ...) -> None: ...
 
 class UndeclareResponse(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("taken",)
+    TAKEN_FIELD_NUMBER: _ClassVar[int]
+    taken: int
+    def __init__(self, taken: _Optional[int] = ...) -> None: ...
 
 class PublishRequest(_message.Message):
     __slots__ = ("client", "publisher", "samples")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
+from math import inf
 from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.protocols.conduit.conduits.barrier import Barrier
@@ -48,8 +49,8 @@ class PublisherRoute:
     def __init__(self) -> None:
         self.fan_out: FanOut | None = None
         """The writers last used."""
-        self.former: list[Barrier] = []
-        """The samples in flight to peers that no longer subscribe. Their acknowledgements say which were taken."""
+        self.former: dict[Barrier, int] = {}
+        """The samples in flight to peers that no longer subscribe, and the position at which they end."""
         self.key: object = None
         """What `fan_out` was derived from."""
         self.held: deque[HeldWrite] = deque()
@@ -77,12 +78,17 @@ class PublisherRoute:
             unused = set(old.writers).difference(new.writers)
             if not all(self._acknowledged(writer, staying) for writer in unused):
                 return False
-            is_waiting = self.last is not None and self.last.pending
-            carrying = [each for each in unused if is_waiting or each.conduit.origins.includes(old.origin.publisher)]
-            self.former = [each for each in (*self.former, Barrier(carrying)) if not each.passed()]
+            if old.origin.publisher:
+                self._retire(old.origin.publisher, unused)
         self.fan_out, self.key = new, key
         self._marks.clear()
         return True
+
+    def _retire(self, publisher: Publisher, writers: set[ConduitWriter]) -> None:
+        is_waiting = self.last is not None and self.last.pending
+        carrying = [each for each in writers if is_waiting or each.conduit.origins.includes(publisher)]
+        self.former[Barrier(carrying)] = publisher.position
+        self.former = {barrier: end for barrier, end in self.former.items() if not barrier.passed()}
 
     def _acknowledged(self, old: ConduitWriter, peers: set[int]) -> bool:
         members = old.conduit.members
@@ -100,9 +106,11 @@ class PublisherRoute:
 class Receipt:
     """The outcome of the samples that a publisher has written when the receipt is created."""
 
-    __slots__ = ("_lost_before", "_lost_waiting", "_peers", "_positions", "_publisher", "_route", "_waiting")
+    __slots__ = ("_lost_before", "_lost_waiting", "_peers", "_positions", "_publisher", "_route", "_since", "_waiting")
 
-    def __init__(self, publisher: Publisher, route: PublisherRoute) -> None:
+    def __init__(self, publisher: Publisher, route: PublisherRoute, since: int | None = None) -> None:
+        """From the position `since`, it also waits for former subscribers, who alone know what they took."""
+        self._since = inf if since is None else since
         self._publisher = publisher
         self._route = route
         self._waiting = route.waiting
@@ -125,8 +133,8 @@ class Receipt:
         for conduit, end in positions:
             if conduit.window.base < end and conduit.members:
                 return Obstacle(conduit.waiters, end)
-        for barrier in self._route.former:
-            if obstacle := barrier.obstacle():
+        for barrier, end in self._route.former.items():
+            if end > self._since and (obstacle := barrier.obstacle()):
                 return obstacle
         return None
 

@@ -88,7 +88,7 @@ class OriginLog:
             elif run.stop <= stop:
                 tally.add(peer, run.position, run.position + 1)
 
-    def includes(self, publisher: Publisher | None) -> bool:
+    def includes(self, publisher: Publisher) -> bool:
         """Return whether any of the samples is from a publisher."""
         return any(run.origin.publisher is publisher for run in tuple(self._runs))
 

@@ -17,6 +17,7 @@ from forebay.protocols.conduit.conduits.settings import (
     GROWN_WINDOW_BYTES,
     GROWN_WINDOW_SAMPLES,
 )
+from forebay.protocols.conduit.conduits.withdrawals import Withdrawals
 from forebay.protocols.conduit.session.identity import session_incarnation
 from forebay.protocols.conduit.session.problems import ProblemKind, Report
 from forebay.protocols.conduit.subscribers import Delivery, may_overflow, offer, take_or_discard
@@ -76,8 +77,7 @@ class ReceiveManager:
         """Samples that subscribers refused."""
         self.reassembly = ReassemblyManager(settings)
         self.holds = AckHolds()
-        self.has_unsubscribed = False
-        """Whether any subscriber has left. Until then, a sample without one was not meant for this node."""
+        self.withdrawals = Withdrawals()
         self.discards: deque[Discard] = deque()
         """Discards of which the sender cannot be notified, and which housekeeping has not reported yet."""
         self._settings = settings
@@ -350,12 +350,15 @@ class ReceiveManager:
         accepted, discarded = take_or_discard(delivery, subscriptions, self._admits, taken)
         # Samples with a second ID come from a history or a pull buffer, and no publisher waits for them.
         is_live = not isinstance(like, Data) or like.prid is None
-        if discarded and is_live and (subscriptions or self.has_unsubscribed):
-            if Extra.DISCARDS in peer.extras.offered:
+        if not (discarded and is_live):
+            return accepted + discarded
+        # The group also carries the samples for other nodes, and zhe sends some that nobody has asked for.
+        if Extra.DISCARDS in peer.extras.offered:
+            if subscriptions or not peer.in_group or self.withdrawals.may_include(rid, uri):
                 conduit.discard(accepted, count)
-            elif subscriptions or not peer.in_group:
-                self.discards.append(Discard(None, uri, discarded))
-        return accepted + discarded
+        elif subscriptions or (not peer.in_group and self.withdrawals.may_include(rid, uri)):
+            self.discards.append(Discard(None, uri, discarded))
+        return count
 
     def _deliver_other(
         self, peer: Peer, conduit: ReceiveConduit, message: NumberedMessage, taken: set[int], now: float

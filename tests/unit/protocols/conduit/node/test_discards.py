@@ -6,6 +6,7 @@ import pytest
 
 from forebay.protocols.conduit.conduits.discards import MAX_RANGES, Discard, RangeSet
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
+from forebay.protocols.conduit.wire.header import ACKNACK
 from forebay.protocols.conduit.wire.messages import SubscriptionMode
 from support.conduit.simulated_network import GROUP, Impairments, SimNet, numbered
 
@@ -24,9 +25,9 @@ def leave(node, subscription):
     node.net.pump(node)
 
 
-def unmatched(node, publisher):
+def unmatched(node, publisher, position=0):
     """Wait as `deliver` does, and return the positions of the samples that nobody took."""
-    receipt = node.node.receipt(publisher)
+    receipt = node.node.receipt(publisher, position)
     node.net.run_until(lambda: receipt.settled and not node.node.undelivered(RID), limit=300)
     return {at for each in node.node.publisher(publisher).unmatched.ranges for at in range(*each)}
 
@@ -83,6 +84,33 @@ def test_receipt_waits_for_a_peer_that_no_longer_subscribes():
     net.run(0.01)
     source.write(publisher, b"taken")
     assert unmatched(source, publisher) == {0}
+
+
+def test_later_samples_do_not_wait_for_a_peer_that_no_longer_subscribes():
+    net = SimNet()
+    source, east, west = (start(net, name) for name in ("source", "east", "west"))
+    publisher, subscription = source.publish(RID), east.subscribe(RID)
+    east.subscribe(OTHER, lambda _: 0)
+    west.subscribe(RID)
+    net.run(2)
+    source.write(source.publish(OTHER), b"refused forever")
+    source.write(publisher, b"behind it")
+    leave(east, subscription)
+    net.run(2)
+    assert unmatched(source, publisher, source.write(publisher, b"later").position) == set()
+
+
+def test_member_of_the_group_reports_no_samples_that_it_never_subscribed_to():
+    net = SimNet(record_sent=True)
+    source, east, west = (start(net, name, GROUP) for name in ("source", "east", "west"))
+    publisher = source.publish(RID)
+    west.subscribe(RID)
+    leave(east, east.subscribe(OTHER))
+    net.run(2)
+    east.sent.clear()
+    source.write(publisher, b"for west")
+    assert unmatched(source, publisher) == set()
+    assert {each.datagram[0] for each in east.sent} == {ACKNACK}
 
 
 def test_discards_between_the_samples_of_another_resource_are_all_reported():

@@ -1,0 +1,31 @@
+"""Remembers what a node has stopped subscribing to, because samples for those subscriptions may still arrive."""
+
+from forebay.protocols.conduit.uri.index import UriIndex
+from forebay.protocols.conduit.uri.syntax import uri_error
+
+MAX_WITHDRAWALS = 1024
+"""Beyond this many different ones, every sample counts as meant for one of them."""
+
+
+class Withdrawals:
+    """Tells samples whose subscriber has left from those that the multicast group carries for other nodes."""
+
+    def __init__(self) -> None:
+        self._rids: set[int] = set()
+        self._uris: UriIndex[None] = UriIndex()
+
+    def add(self, rid: int, uri: str) -> None:
+        """Record the end of a subscription. `uri` is empty if it is unknown."""
+        if len(self._rids) + len(self._uris) < MAX_WITHDRAWALS:
+            self._rids.add(rid)
+            if uri and not self._uris.exactly(uri):
+                self._uris.add(uri, None)
+
+    def may_include(self, rid: int, uri: str) -> bool:
+        """Return whether a former subscription may have matched a sample."""
+        if rid in self._rids or len(self._rids) + len(self._uris) >= MAX_WITHDRAWALS:
+            return True
+        if not self._uris:
+            return False
+        # The definition of a resource can be withdrawn before its samples arrive.
+        return not uri or bool(not uri_error(uri) and self._uris.matching(uri))
