@@ -190,14 +190,15 @@ class ConduitServicer(GeneratedServicer):
         subscriber = node.attachments.get(client, request.subscriber, Subscriber)
         if subscriber.read:
             raise FailedPreconditionError(f"another stream is reading subscriber {request.subscriber}: close it first")
+        stream = SubscribeStream(subscriber, node.counters, request.max_response_bytes)
         subscriber.read = True
         send_heartbeats(context, pb.SubscribeResponse)
         try:
-            with self._running(SubscribeStream(subscriber, node.counters, request.max_response_bytes)) as stream:
+            with self._running(stream):
                 async for response in stream.run():
                     yield response
         finally:
-            subscriber.stop_reading()
+            subscriber.stop_reading(stream.cut_off)
             if subscriber.queue.overrun:
                 with suppress(NotFoundError):
                     node.attachments.undeclare(client, request.subscriber)

@@ -28,10 +28,9 @@ from forebay.protocols.conduit.settings import NodeSettings
 from forebay.protocols.conduit.transport.discovery import Discovery
 from forebay.protocols.conduit.transport.incarnation_counter import INCARNATIONS
 from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
-from forebay.protocols.conduit.unmatched import UNREAD, UNREAD_REMEDY, UnmatchedWarning
+from forebay.protocols.conduit.unmatched import UnmatchedWarning
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.protocols.conduit.wire.properties import DEFAULT_NUMBER_BITS
-from forebay.util.library_log import LibraryLogger
 from forebay.util.misuse import MisuseError
 
 if TYPE_CHECKING:
@@ -50,8 +49,6 @@ if TYPE_CHECKING:
 PEER_ID_BYTES = 16
 REASSEMBLY_BYTES = 8 << 20
 """Minimum reassembly memory per peer."""
-
-log = LibraryLogger(__name__)
 
 
 class Node:
@@ -98,8 +95,8 @@ class Node:
         self.gatherer = Gatherer(self._runtime)
         """Internal: used by `Publisher`."""
         self._runtime.engine.prepare = self._runtime.participant.prepare = self.gatherer.flush
-        self._subscriptions: WeakKeyDictionary[Subscription, int | str] = WeakKeyDictionary()
-        """What each subscription subscribes to. One that is closed can still have unread samples."""
+        self._subscriptions: WeakKeyDictionary[Subscription, Callable[[], object]] = WeakKeyDictionary()
+        """The subscriptions, also closed ones, each with the function that warns of its unread samples."""
         self._tasks: set[asyncio.Task[None]] = set()
         self._open = False
 
@@ -144,9 +141,8 @@ class Node:
             self._report_spilled(publisher, "the node closed")
         self._runtime.core.deliver_locally(time.monotonic())
         self._runtime.core.discard_local_samples()
-        for subscription, resource in list(self._subscriptions.items()):
-            if subscription.unread:
-                log.warning(UNREAD, uri=str(resource), samples=subscription.unread, remedy=UNREAD_REMEDY)
+        for subscription, warn_of_unread in list(self._subscriptions.items()):
+            warn_of_unread()
             subscription.close()
         for task in self._tasks:
             task.cancel()
@@ -400,7 +396,7 @@ class Node:
         subscription.number = self._runtime.participant.declare_subscriber(
             resource, subscription.take, now, history=history
         )
-        self._subscriptions[subscription] = resource
+        self._subscriptions[subscription] = subscription.watch_unread(str(resource))
         if callback:
             self._spawn(run_callback(callback, subscription), f"conduit: subscriber {subscription.number}")
         self.advance()

@@ -8,8 +8,10 @@ from collections.abc import Callable
 from inspect import isawaitable, iscoroutinefunction
 from math import inf
 from typing import TYPE_CHECKING, Self
+from weakref import finalize
 
 from forebay.protocols.conduit.transport.notifier import Notifier
+from forebay.protocols.conduit.unmatched import UNREAD, UNREAD_REMEDY
 from forebay.util.library_log import LibraryLogger
 
 if TYPE_CHECKING:
@@ -69,6 +71,10 @@ class Subscription:
             self._notifier.wake()
         return len(payloads)
 
+    def watch_unread(self, uri: str) -> Callable[[], object]:
+        """Warn of unread samples once: when the program drops the subscription, or the result is called. Internal."""
+        return finalize(self, _warn_of_unread, uri, self._waiting)
+
     def close(self) -> None:
         """Unsubscribe. Iteration ends after the deliveries that are already queued."""
         if not self._closed:
@@ -96,6 +102,11 @@ class Subscription:
         self._samples -= len(delivery.payloads)
         self._free_bytes += sum(map(len, delivery.payloads))
         return delivery
+
+
+def _warn_of_unread(uri: str, waiting: deque[Delivery]) -> None:
+    if samples := sum(len(each.payloads) for each in waiting):
+        log.warning(UNREAD, uri=uri, samples=samples, remedy=UNREAD_REMEDY)
 
 
 async def run_callback(callback: Callback, subscription: Subscription) -> None:

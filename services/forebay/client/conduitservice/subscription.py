@@ -119,8 +119,9 @@ class Subscription:
         try:
             response = await self._forget(self)
             task = asyncio.current_task()
-            if self._reading and not (task and task.cancelling()):
-                await asyncio.wait([self._reading], timeout=CLOSE_SECONDS)
+            if self._reading:
+                seconds = CHECK_SECONDS if task and task.cancelling() else CLOSE_SECONDS
+                await asyncio.wait([self._reading], timeout=seconds)
                 is_cut_short = not self._reading.done()
         finally:
             if self._reading:

@@ -101,9 +101,11 @@ class Subscriber:
         self.queue.wake()
         self._report_if_abandoned()
 
-    def stop_reading(self) -> None:
-        """Note that its Subscribe stream has ended."""
+    def stop_reading(self, unsent: int) -> None:
+        """Note that its Subscribe stream has ended, and how many samples it took but could not send."""
         self.read = False
+        if unsent:
+            self._discards.record_unread(self._resource, unsent)
         self._report_if_abandoned()
 
     def _end_after_delivery(self) -> None:

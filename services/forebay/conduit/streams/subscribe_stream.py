@@ -38,6 +38,13 @@ class SubscribeStream:
         self._counters = counters
         self._changed = asyncio.Event()
         self._ended = False
+        self._writing = 0
+        """Samples in the response that gRPC has not accepted yet."""
+
+    @property
+    def cut_off(self) -> int:
+        """Samples that a shutdown has kept from being written. A client that cancels counts them itself."""
+        return self._writing if self._ended else 0
 
     def end(self) -> None:
         """End the stream because the service is shutting down."""
@@ -58,6 +65,7 @@ class SubscribeStream:
             self._changed.clear()
             if response := self._due():
                 yield response
+                self._writing = 0
             elif self._ended:
                 raise stopping()
             elif queue.overrun:
@@ -78,7 +86,8 @@ class SubscribeStream:
         if not (taken or missed):
             return None
         self._counters.missed += missed
-        self._counters.delivered += sum(len(delivery.payloads) for delivery in taken)
+        self._writing = sum(len(delivery.payloads) for delivery in taken)
+        self._counters.delivered += self._writing
         return pb.SubscribeResponse(deliveries=map(delivery_to_proto, taken), missed=missed)
 
 

@@ -45,7 +45,7 @@ def next_attempt_size(size: int, accepted: int, taken: int) -> int:
     """Return how many samples `deliver` sends next. A small queue would otherwise get the whole rest each time."""
     if not taken:
         return size
-    return taken if taken < accepted else max(size, 2 * taken)
+    return taken if taken < accepted else 2 * taken
 
 
 def describe_absence(peer_id: bytes) -> str:

@@ -265,7 +265,8 @@ class Participant:
     def pull(self, subscriber: int, now: float, limit: int | None = None) -> None:
         """Request up to `limit` buffered samples from each peer for a subscriber.
 
-        Raises `UnknownDeclarationError`, also if it was refused, and `NotAgreedError` if no peer supports pulls.
+        Raises `UnknownDeclarationError`, also if a refusal has removed it.
+        Raises `NotAgreedError` if no peer supports pulls.
         """
         found = self._subscriber(subscriber)
         if found.number is None:

@@ -1,17 +1,22 @@
 """What a publisher was told is delivered reaches a subscriber's application, or is counted."""
 
 import asyncio
+import gc
 import time
-from contextlib import suppress
+from contextlib import aclosing, suppress
+from types import SimpleNamespace
 
 import pytest
 
 from forebay.client import ResourceExhaustedError
 from forebay.client.conduit import ConduitNodeSettings, Node
+from forebay.conduit.streams.sample_counters import SampleCounters
 from forebay.conduit.streams.subscribe_stream import SubscribeStream
+from forebay.conduit.streams.subscriber_queue import Slow, SubscriberQueue
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.pb.store.v1.store_pb2 import Message
+from forebay.protocols.conduit.subscribers import Delivery
 from forebay.shovel.conduit import SampleWriter
 from forebay.shovel.endpoints import Envelope, Stream
 from integration.conduit.service.waiting import collect, numbered
@@ -202,6 +207,27 @@ async def test_embedded_node_counts_what_its_own_subscribers_have_not_taken(capl
         await publisher.deliver(numbered(25))
     assert (subscription.unread, publisher.unmatched) == (10, 15)
     assert "unread samples" in caplog.text
+
+
+async def test_embedded_subscription_that_is_closed_and_dropped_logs_its_unread_samples(outside, caplog):
+    node = await outside()
+    subscriptions = [node.subscribe(URI)]
+    await node.publisher(URI).deliver(numbered(5))
+    await eventually(lambda: subscriptions[0].unread)
+    subscriptions.pop().close()
+    gc.collect()
+    assert "unread samples" in caplog.text
+
+
+async def test_stream_that_a_shutdown_cuts_off_counts_the_response_in_its_hands():
+    queue = SubscriberQueue(10, Slow.END)
+    queue.put(Delivery(b"peer", 1, URI, numbered(5)))
+    stream = SubscribeStream(SimpleNamespace(queue=queue), SampleCounters())
+    async with aclosing(stream.run()) as responses:
+        await anext(responses)
+        await anext(responses)
+        stream.end()
+    assert stream.cut_off == 5
 
 
 async def test_node_counts_the_queue_of_a_stub_that_detaches(gateway, application):

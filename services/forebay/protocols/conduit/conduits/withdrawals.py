@@ -16,6 +16,8 @@ class Withdrawals:
 
     def add(self, rid: int, uri: str) -> None:
         """Record the end of a subscription. `uri` is empty if it is unknown."""
+        if rid < 0 and not uri:  # The selection was withdrawn first, and may have matched anything.
+            uri = "**"
         if len(self._rids) + len(self._uris) < MAX_WITHDRAWALS:
             self._rids.add(rid)
             if uri and not self._uris.exactly(uri):

@@ -45,7 +45,7 @@ class QueryReply(NamedTuple):
     final: bool = False
     """Whether this is the end marker."""
     unanswered: tuple[bytes, ...] = ()
-    """In the end marker, the peers that timed out, disconnected, are suspended, or had a handler that failed."""
+    """In the end marker, the peers that timed out, disconnected, or had a handler that failed."""
 
 
 Answers = tuple[tuple[str, bytes], ...]
@@ -127,8 +127,6 @@ class QueryManager:
                 entry.awaited[peer.index] = peer.peer_id
         if peers and not entry.awaited:
             raise NotAgreedError("Query", "queries")
-        suspended = (remote.peer for remote in self._remotes.values() if remote.peer.suspended)
-        entry.silent += [peer.peer_id for peer in suspended if self._actions.agrees(peer, query)]
         self._open[number] = entry
         self._conclude(number, entry)
         return number

@@ -39,7 +39,7 @@ def test_tokens_disappear_with_the_lease_and_return_with_the_session(net, nodes)
 
 
 def test_definitions_and_queries_do_not_wait_for_a_suspended_peer(net, nodes):
-    hub, near, far = nodes
+    hub, near, _ = nodes
     near.subscribe("/*")
     cut(net)
     replies = []
@@ -48,7 +48,7 @@ def test_definitions_and_queries_do_not_wait_for_a_suspended_peer(net, nodes):
     net.pump(hub.sim)
     net.run(0.1)
     assert near.received == {"/new": [b"1"]}
-    assert [(each.final, each.unanswered) for each in replies] == [(True, (far.sim.peer_id,))]
+    assert [(each.final, each.unanswered) for each in replies] == [(True, ())]
 
 
 @pytest.mark.slow

@@ -5,6 +5,7 @@ from random import Random
 import pytest
 
 from forebay.protocols.conduit.conduits.discards import MAX_RANGES, Discard, RangeSet
+from forebay.protocols.conduit.conduits.withdrawals import Withdrawals
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.protocols.conduit.wire.header import ACKNACK
 from forebay.protocols.conduit.wire.messages import SubscriptionMode
@@ -149,6 +150,12 @@ def test_receiver_reports_a_discard_itself_if_the_sender_lacks_the_extension():
     source.write(publisher, b"late")
     assert unmatched(source, publisher) == set()
     assert hub.listener.discards == [Discard(None, "", 1)]
+
+
+def test_subscription_to_a_withdrawn_selection_may_have_matched_any_sample():
+    withdrawals = Withdrawals()
+    withdrawals.add(-1, "")
+    assert withdrawals.may_include(RID, "/plant/oven")
 
 
 def test_range_set_joins_its_oldest_ranges_at_its_limit():
