@@ -23,7 +23,7 @@ SLOW = {SlowChoice.DROP: pb.SLOW_DROP, SlowChoice.HOLD: pb.SLOW_HOLD, SlowChoice
 SHORT_ID_BYTES = 8
 """Number of peer ID bytes shown in text output."""
 DURABLE_DROP_CAUSE = "the subscription was full or Redis lost them"
-UNREAD_LOGGERS = ("forebay.client.conduit.node", "forebay.client.conduitservice.subscription")
+UNREAD_LOGGERS = ("forebay.client.conduit.subscription", "forebay.client.conduitservice.subscription")
 
 
 @dataclass(frozen=True)
