@@ -118,6 +118,7 @@ def hide_java(shell):
     shell.environment.pop("JAVA_HOME", None)
 
 
+@pytest.mark.long("a further installation, which builds PySpark; `make run` also uses the included Java")
 def test_spark_extra_runs_the_jobs_and_the_connector_on_its_own_java(installed, client_wheel):
     hide_java(installed)
     installed("forebay init outfeed demo")
