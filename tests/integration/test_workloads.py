@@ -22,8 +22,8 @@ SYSTEM_SEEDS = (1, 7, 12, 15, 28)
 """Together they have every feature and action that needs no JVM. The rollout includes a handover."""
 FAILED_SEEDS = (15, 95)
 """Seeds that have failed before, which every run of CI repeats."""
-CONDUIT_SEEDS = (17, 2, 9, 69)
-"""Every run of CI has the first."""
+CONDUIT_SEEDS = (17, 61, 86, 2, 9, 69)
+"""Every run of CI has the first, and the next two, which have failed before."""
 
 
 def run_workload(module, *arguments):
@@ -43,7 +43,7 @@ def test_a_service_with_default_settings_works_through_bursts_and_faults(service
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("seed", long_except(CONDUIT_SEEDS[:1], CONDUIT_SEEDS, "a further seed"))
+@pytest.mark.parametrize("seed", long_except(CONDUIT_SEEDS[:3], CONDUIT_SEEDS, "a further seed"))
 def test_conduit_applications_handle_or_count_every_confirmed_sample(seed):
     run_workload("support.workload.conduit_apps", seed, 1)
 

@@ -358,6 +358,8 @@ class ConduitServicer(GeneratedServicer):
     @contextmanager
     def _running(self, stream: S) -> Iterator[S]:
         """Register a stream to be ended at shutdown."""
+        if self._ending.is_set():
+            stream.end()
         self._streams.add(stream)
         try:
             yield stream

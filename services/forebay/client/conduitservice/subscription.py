@@ -54,6 +54,8 @@ class Subscription:
         """Number of samples dropped because they were read too slowly, with `SLOW_DROP`."""
         self.interruptions = 0
         """Number of reconnects, each of which may have cost samples that `missed` does not count."""
+        self.unread = 0
+        """Number of received samples that the iteration has not returned. `close` adds those that were to come."""
         self.last = bool(request().guard)
         self._request = request
         self._forget = forget
@@ -70,8 +72,6 @@ class Subscription:
         """Samples that it has delivered or reported as missed."""
         self._responses = 0
         self._is_closed = False
-        self._dropped = 0
-        """Samples that arrived after `close`."""
         self._waiting: deque[pb.Delivery] = deque()
         self._error: Exception | None = None
 
@@ -90,12 +90,9 @@ class Subscription:
                     self._start(self._read_current(self._call, self.client))
             self._changed.clear()
             await self._changed.wait()
-        return self._waiting.popleft()
-
-    @property
-    def unread(self) -> int:
-        """Number of samples that the client has received, but that the iteration has not returned."""
-        return self._dropped + sum(len(each.samples) for each in self._waiting)
+        delivery = self._waiting.popleft()
+        self.unread -= len(delivery.samples)
+        return delivery
 
     async def pull(self, limit: int = 0) -> None:
         """Request the samples that peers have buffered for a pull subscription. They arrive through the iterator.
@@ -127,7 +124,7 @@ class Subscription:
             if self._reading:
                 self._reading.cancel()
             if response and response.HasField("taken"):
-                self._dropped += max(0, response.taken - self._received)
+                self.unread += max(0, response.taken - self._received)
                 is_cut_short = False
             if (self.unread or is_cut_short) and not was_closed:
                 self._warn_of_unread(self.unread, UNCOUNTED if is_cut_short else UNREAD)
@@ -229,9 +226,8 @@ class Subscription:
 
     def _keep(self, response: pb.SubscribeResponse) -> None:
         self.missed += response.missed
-        if self._is_closed:
-            self._dropped += _count(response)
-        else:
+        self.unread += _count(response)
+        if not self._is_closed:
             self._waiting += response.deliveries
             self._changed.set()
 

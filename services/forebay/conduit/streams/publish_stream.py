@@ -53,6 +53,8 @@ class PublishStream:
 
         Raises `NotFoundError` if the publisher was removed, and `UnavailableError` after `end`.
         """
+        if self._ended:
+            raise stopping()
         self._working = working = asyncio.ensure_future(self._work(opening, requests))
         working.add_done_callback(lambda _: self._changed.set())
         self._publisher.on_loss = self._changed.set

@@ -230,6 +230,18 @@ async def test_stream_that_a_shutdown_cuts_off_counts_the_response_in_its_hands(
     assert stream.cut_off == 5
 
 
+async def test_publish_stream_that_begins_during_a_shutdown_is_unavailable(gateway):
+    async with insecure_channel(gateway.address) as channel, attached(channel) as client:
+        request = pb.DeclarePublisherRequest(client=client.client, uri=URI)
+        number = (await client.stub.DeclarePublisher(request)).declaration
+        servicer = gateway.service._servicer
+        find_client = servicer._client
+        servicer._client = lambda *arguments: servicer.end() or find_client(*arguments)
+        call = client.stub.Publish()
+        await call.write(pb.PublishRequest(client=client.client, publisher=number, samples=[b"late"]))
+        assert (await call.code()).name == "UNAVAILABLE"
+
+
 async def test_node_counts_the_queue_of_a_stub_that_detaches(gateway, application):
     async with insecure_channel(gateway.address) as channel, attached(channel) as client:
         await ConduitServiceStub(channel).DeclareSubscriber(pb.DeclareSubscriberRequest(client=client.client, uri=URI))
