@@ -56,6 +56,8 @@ class QueryStream:
         deadline = request.deadline.ToNanoseconds() / 1e9 if request.HasField("deadline") else DEADLINE
         if not 0 < deadline <= MAX_DEADLINE:
             raise invalid_field("deadline", f"is {deadline:g} s: must be greater than 0 and at most {MAX_DEADLINE:g} s")
+        if self._ended:
+            raise stopping()
         now = time.monotonic()
         self._runtime.participant.query(request.uri, request.payload, now, self._answered, deadline=deadline)
         self._runtime.advance()
