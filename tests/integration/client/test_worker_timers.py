@@ -55,6 +55,8 @@ async def test_job_is_lost_after_four_seconds_while_its_worker_keeps_dialing(pro
 
 @pytest.mark.long("waits for the real keepalive")
 async def test_job_is_lost_after_44_seconds_of_silence(proxy, job):
+    # gRPC also pings right after it has received data. Losing that ping would reveal the silence 30 seconds sooner.
+    await asyncio.sleep(3)
     began = monotonic()
     proxy.flowing.clear()
     await eventually(lambda: job.lost)
