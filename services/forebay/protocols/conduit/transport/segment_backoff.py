@@ -11,8 +11,10 @@ if TYPE_CHECKING:
 
 PROVEN_DATAGRAMS = 4096
 """After this many segments without a loss, a path is known to carry them. A default window holds fewer."""
-FIRST_PAUSE, PAUSE_FACTOR, MAX_PAUSE = 1.0, 10, 600.0
-"""Seconds without segments after a loss, and their growth while the path fails again."""
+FIRST_PAUSE = 1.0
+"""Seconds without segments after a loss. The pause grows while the path fails again."""
+PAUSE_FACTOR = 10
+MAX_PAUSE = 600.0
 MAX_ADDRESSES = 10_000
 
 
