@@ -22,6 +22,8 @@ from integration.conduit.service.waiting import numbered, wait_for_declaration, 
 from support.common.direct import insecure_channel
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 PUB = PublishOptions("/a", None, 0, None, None, False, 0, False, 10.0)
 SUB = SubscribeOptions("/a", 1, 0, ModeChoice.PUSH, SlowChoice.DROP)
 
