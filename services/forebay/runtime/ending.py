@@ -1,0 +1,37 @@
+"""The rule by which every client ends: which ends hand over their work, for how long, and how the rest is logged."""
+
+import asyncio
+from collections.abc import Awaitable
+from contextlib import suppress
+
+from forebay.runtime.errors import ForebayError
+from forebay.util.library_log import LibraryLogger
+
+HANDOVER_SECONDS = 5.0
+"""Time for handing over the work of a client that has no timeout of its own for closing."""
+UNFINISHED = "ended with unfinished work"
+
+log = LibraryLogger(__name__)
+
+
+def is_successful(error: BaseException | None) -> bool:
+    """Return whether a block that is left with `error` has succeeded, as it has after `sys.exit(0)`."""
+    if isinstance(error, SystemExit):
+        return error.code in (None, 0)
+    # Click and Typer have exceptions of their own for this, and neither is a dependency of the clients.
+    if type(error).__name__ == "Exit":
+        return getattr(error, "exit_code", None) == 0
+    return error is None
+
+
+async def hand_over(work: Awaitable[object], seconds: float = HANDOVER_SECONDS) -> None:
+    """Wait for `work`, and cancel it after `seconds`. Its failure is not raised, so that the exit status stays."""
+    with suppress(TimeoutError, ForebayError):
+        async with asyncio.timeout(seconds):
+            await work
+
+
+def log_unfinished(client: str, messages: int, problem: str, remedy: str) -> None:
+    """Log how many messages an ending client leaves behind, if any. Call it after every kind of end."""
+    if messages:
+        log.warning(UNFINISHED, client=client, messages=messages, problem=problem, remedy=remedy)
