@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from forebay.client.conduit.errors import ExpiredError, SpillFullError
 from forebay.protocols.conduit.audience import POLL_INTERVAL, UNRELIABLE, next_attempt_size
+from forebay.protocols.conduit.conduits.discards import Attempt
 from forebay.protocols.conduit.conduits.publisher import Congestion, waits_forever
 from forebay.protocols.conduit.errors import SettingError
 from forebay.util.aliases import renamed
@@ -194,7 +195,7 @@ class Publisher:
         while rest:
             lost = await self._writer.settled(self.number)
             await self._until_deliverable(durable=durable)
-            write = await self._write(rest[:size])
+            write = await self._write(Attempt(rest[:size]))
             accepted, taken = write.written + write.spilled, 0
             if await self._writer.settled(self.number, write.position) == lost:
                 taken = min(accepted, self._writer.taken_from(self.number, write.position))

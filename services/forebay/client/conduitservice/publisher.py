@@ -148,14 +148,14 @@ class Publisher:
     async def _send(self, samples: Sequence[bytes]) -> asyncio.Future[PublishResult]:
         return (await self._send_batch(samples)).settled
 
-    async def _send_batch(self, samples: Sequence[bytes]) -> _PendingBatch:
+    async def _send_batch(self, samples: Sequence[bytes], *, stop_at_unmatched: bool = False) -> _PendingBatch:
         async with self._order_lock:
             await self._ready.wait()
             async with self._write_lock:
                 if self._error:
                     raise self._error
                 # The request checks the samples and copies them, so that the caller may reuse its list.
-                request = pb.PublishRequest(samples=samples)
+                request = pb.PublishRequest(samples=samples, stop_at_unmatched=stop_at_unmatched)
                 batch = _PendingBatch(request.samples)
                 self._pending.append(batch)
                 await self._write(self._requests, request)
@@ -215,7 +215,7 @@ class Publisher:
         before, unmatched = (self.client, self.lost_samples), self.unmatched
         if self._merger:
             await self._merger.written()
-        batch = await self._send_batch(samples)
+        batch = await self._send_batch(samples, stop_at_unmatched=True)
         result = await batch.settled
         if result.refused and result.reason != "WINDOW_FULL" and not result.accepted:
             return result, 0

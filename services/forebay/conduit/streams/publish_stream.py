@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from forebay.conduit.errors import stopping, translate_errors
 from forebay.conduit.streams.outcomes import OutcomeBuffer
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.protocols.conduit.conduits.discards import Attempt
 from forebay.runtime.grpc.response_size import (
     split,
 )
@@ -88,7 +89,8 @@ class PublishStream:
     async def _publish(self, request: pb.PublishRequest) -> None:
         # The first request may only name the publisher and have no samples.
         self._is_publishing = True
-        outcome = await self._publisher.publish(request.samples[:])
+        samples = request.samples[:]
+        outcome = await self._publisher.publish(Attempt(samples) if request.stop_at_unmatched else samples)
         self._is_publishing = False
         self._outcomes.add(outcome)
         self._changed.set()

@@ -16,6 +16,7 @@ from forebay.conduit.streams.subscriber_queue import Slow, SubscriberQueue
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.pb.store.v1.store_pb2 import Message
+from forebay.protocols.conduit.conduits.receive import ReceiveConduit
 from forebay.protocols.conduit.subscribers import Delivery
 from forebay.shovel.conduit import SampleWriter
 from forebay.shovel.endpoints import Envelope, Stream
@@ -81,6 +82,25 @@ async def test_successor_gets_only_the_rest_of_a_batch(application, publisher):
     assert await read_until_overflow(first) == numbered(10)
     await eventually(lambda: publisher.unmatched == 15)
     assert await collect(await application.subscribe(URI), 15) == numbered(15, 10)
+    await delivering
+
+
+@pytest.mark.parametrize("publisher", ["linked node", "device"], indirect=True)
+async def test_rest_of_a_long_batch_is_not_sent_after_its_subscriber_left(application, publisher, monkeypatch):
+    discarded, discard = [], ReceiveConduit.discard
+
+    def count(conduit, first, stop):
+        discarded.append(stop - first)
+        discard(conduit, first, stop)
+
+    monkeypatch.setattr(ReceiveConduit, "discard", count)
+    samples = [each * 50 for each in numbered(20_000)]
+    first = await application.subscribe(URI, queued_samples=10)
+    delivering = asyncio.create_task(publisher.deliver(samples))
+    rest = samples[len(await read_until_overflow(first)) :]
+    await eventually(lambda: publisher.unmatched == len(rest))
+    assert sum(discarded) < len(rest) / 2
+    assert await collect(await application.subscribe(URI, slow=pb.SLOW_HOLD), len(rest)) == rest
     await delivering
 
 

@@ -296,14 +296,16 @@ class UndeclareResponse(_message.Message):
     def __init__(self, taken: _Optional[int] = ...) -> None: ...
 
 class PublishRequest(_message.Message):
-    __slots__ = ("client", "publisher", "samples")
+    __slots__ = ("client", "publisher", "samples", "stop_at_unmatched")
     CLIENT_FIELD_NUMBER: _ClassVar[int]
     PUBLISHER_FIELD_NUMBER: _ClassVar[int]
     SAMPLES_FIELD_NUMBER: _ClassVar[int]
+    STOP_AT_UNMATCHED_FIELD_NUMBER: _ClassVar[int]
     client: bytes
     publisher: int
     samples: _containers.RepeatedScalarFieldContainer[bytes]
-    def __init__(self, client: _Optional[bytes] = ..., publisher: _Optional[int] = ..., samples: _Optional[_Iterable[bytes]] = ...) -> None: ...
+    stop_at_unmatched: bool
+    def __init__(self, client: _Optional[bytes] = ..., publisher: _Optional[int] = ..., samples: _Optional[_Iterable[bytes]] = ..., stop_at_unmatched: _Optional[bool] = ...) -> None: ...
 
 class PublishResponse(_message.Message):
     __slots__ = ("results", "lost")

@@ -29,6 +29,13 @@ class Discard(NamedTuple):
     samples: int
 
 
+class Attempt(list[bytes]):
+    """Samples that their publisher repeats from the first unmatched one.
+
+    Once there is one, the unsent samples become unmatched too, so that a new subscriber does not get them early.
+    """
+
+
 class RangeSet:
     """Ascending, separate ranges of discarded samples.
 

@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from forebay.protocols.conduit.conduits.discards import LOCAL
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from forebay.protocols.conduit.conduits.discards import DiscardTally
     from forebay.protocols.conduit.conduits.publisher import Publisher
 
@@ -37,6 +39,16 @@ class Origin(NamedTuple):
     """Slot indexes of the subscribers."""
     tally: DiscardTally | None = None
     """None if no discard can make the samples unmatched."""
+
+    def has_unmatched(self, first: int, stop: int) -> bool:
+        """Return whether any sample in a range of positions is unmatched."""
+        return bool(self.publisher and self.publisher.unmatched.within(first, stop))
+
+    def withhold(self, peers: Iterable[int], first: int, stop: int) -> None:
+        """Count a range of positions as discarded by peers to which it will not be sent."""
+        if self.tally:
+            for peer in set(peers).intersection(self.peers):
+                self.tally.add(peer, first, stop)
 
 
 @dataclass(slots=True)

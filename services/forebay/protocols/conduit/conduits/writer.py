@@ -6,6 +6,7 @@ from collections import deque
 from math import inf
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
+from forebay.protocols.conduit.conduits.discards import Attempt
 from forebay.protocols.conduit.conduits.publisher import Write
 from forebay.protocols.conduit.errors import SampleTooLargeError
 
@@ -159,9 +160,13 @@ class ConduitWriter:
 
             def resume(later: float) -> int:
                 rest = items[write.written :]
+                at = position + write.written
+                if isinstance(items, Attempt) and origin and origin.has_unmatched(position, at):
+                    origin.withhold(self.conduit.members, at, at + len(rest))
+                    return len(rest)
                 # A peer that has joined since may have a lower size limit.
                 is_large = large and self.check(encoder, rest)
-                return self.put(encoder, rest, later, origin, position + write.written, large=is_large, eager=eager)
+                return self.put(encoder, rest, later, origin, at, large=is_large, eager=eager)
 
             self._blocked.append(_Blocked(write, resume, origin))
         return write

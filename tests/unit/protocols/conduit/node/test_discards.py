@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from forebay.protocols.conduit.conduits.discards import MAX_RANGES, Discard, RangeSet
+from forebay.protocols.conduit.conduits.discards import MAX_RANGES, Attempt, Discard, RangeSet
 from forebay.protocols.conduit.conduits.withdrawals import Withdrawals
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.protocols.conduit.wire.header import ACKNACK
@@ -71,6 +71,26 @@ def test_sample_is_taken_although_its_subscriber_leaves_before_the_acknowledgeme
     source.write(publisher, b"late")
     assert unmatched(source, publisher) == {1}
     assert source.listener.discards == [Discard(publisher, "", 1)]
+
+
+@pytest.mark.parametrize("group", [None, GROUP])
+@pytest.mark.parametrize(("kind", "gets_end"), [(Attempt, False), (list, True)])
+def test_successor_gets_the_end_of_a_batch_only_if_nobody_repeats_it(kind, gets_end, group):
+    net = SimNet(impairments=Impairments(delay=(0.1, 0.1)))
+    source, hub = start(net, "source", group), start(net, "hub", group)
+    publisher, subscription = source.publish(RID), hub.subscribe(RID, lambda _: 0)
+    net.run(2)
+    source.node.write(publisher, kind(numbered(1000, 1000)), net.now)
+    net.pump(source)
+    net.run(2)
+    leave(hub, subscription)
+    net.run_until(lambda: source.listener.discards)
+    net.run(0.2)
+    hub.subscribe(RID)
+    missing = unmatched(source, publisher)
+    taken = {int(sample) for sample in hub.received[RID]}
+    assert (999 in taken) == gets_end
+    assert missing == set(range(1000)) - taken
 
 
 def test_receipt_waits_for_a_peer_that_no_longer_subscribes():
