@@ -4,6 +4,7 @@ It publishes an oven's temperature to /edge/oven/temp ten times per second, and 
 """
 
 import asyncio
+import signal
 import sys
 
 from forebay.client.conduit import ConduitNodeSettings, Delivery, Node
@@ -28,10 +29,12 @@ class Oven:
 
 async def main(*peers: str) -> None:
     oven = Oven()
+    stop = asyncio.Event()
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop.set)
     async with Node(ConduitNodeSettings(peers=peers)) as node:
         node.subscribe("/edge/oven/set", oven.set_target)
         publisher = node.publisher("/edge/oven/temp")
-        while True:
+        while not stop.is_set():
             await publisher.write([oven.measure()])
             await asyncio.sleep(0.1)
 

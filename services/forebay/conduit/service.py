@@ -25,6 +25,7 @@ from forebay.pb.conduit.v1.conduit_pb2_grpc import add_ConduitServiceServicer_to
 from forebay.protocols.conduit.errors import ConduitError
 from forebay.runtime.base_service import NOT_CONFIGURED
 from forebay.runtime.degradation_log import log_degradations
+from forebay.runtime.ending import hand_over
 from forebay.runtime.errors import FieldViolation
 from forebay.spill import Spill, SpillError
 from forebay.spill.binding import SpillBinding
@@ -150,7 +151,17 @@ class ConduitNodeService(SpillingService[ConduitNode, Selection]):
                 )
 
     def quiesce(self) -> None:
-        """End all streams, so that clients attach again, here or elsewhere."""
+        """End all streams, so that clients attach again, here or elsewhere. Running queries finish first."""
+        if self._servicer.has_queries:
+            self._tasks.spawn("last queries", self._finish_queries)
+        else:
+            self._end_streams()
+
+    async def _finish_queries(self) -> None:
+        await hand_over(self._servicer.finish_queries())
+        self._end_streams()
+
+    def _end_streams(self) -> None:
         if self.node:
             self.node.withdraw_subscribers()
         self._servicer.end()

@@ -47,6 +47,7 @@ from forebay.runtime.monitoring.audit import record_action
 Context = grpc.aio.ServicerContext[Any, Any]
 
 SERVICE = pb.DESCRIPTOR.services_by_name["ConduitService"].full_name
+QUERY_POLL_INTERVAL = 0.02
 DEFAULT_PAGE_SIZE = 100
 MAX_PAGE_SIZE = 1000
 DEFAULT_CLOSE_REASON = "closed at a client's request"
@@ -71,6 +72,21 @@ class ConduitServicer(GeneratedServicer):
         """None until the service is configured."""
         self._ending = asyncio.Event()
         self._streams: set[Stream] = set()
+
+    @property
+    def has_queries(self) -> bool:
+        """Whether a client is waiting for replies, or owes some."""
+        return any(
+            isinstance(each, QueryStream) or (isinstance(each, AnswerStream) and each.busy) for each in self._streams
+        )
+
+    async def finish_queries(self) -> None:
+        """Wait for the running queries, and pass no further ones to clients."""
+        for stream in self._streams:
+            if isinstance(stream, AnswerStream):
+                stream.refuse_queries()
+        while self.has_queries:  # noqa: ASYNC110 (only during a shutdown)
+            await asyncio.sleep(QUERY_POLL_INTERVAL)
 
     def end(self) -> None:
         """End all long-running streams."""

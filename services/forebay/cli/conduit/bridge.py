@@ -49,8 +49,8 @@ async def run_bridge(options: BridgeOptions) -> None:
         raise InputError("zenoh is not installed", install_hint("zenoh"))
     bridge = build_bridge(options)
     task, loop = asyncio.ensure_future(bridge.run()), asyncio.get_running_loop()
-    for number in (signal.SIGINT, signal.SIGTERM):
-        loop.add_signal_handler(number, task.cancel)
+    loop.add_signal_handler(signal.SIGINT, task.cancel)
+    loop.add_signal_handler(signal.SIGTERM, bridge.stop)
     try:
         with suppress(asyncio.CancelledError):
             await task

@@ -15,9 +15,10 @@ import zenoh
 
 from forebay.client.bridge.key_mapper import KeyMapper
 from forebay.client.bridge.zenoh_session import ZenohSession
-from forebay.client.conduit import Node
+from forebay.client.conduit import Node, Subscription
 from forebay.protocols.conduit.errors import SampleTooLargeError, WindowFullError
 from forebay.protocols.conduit.uri.pattern import Pattern
+from forebay.runtime.ending import hand_over
 from forebay.util.library_log import LibraryLogger
 
 if TYPE_CHECKING:
@@ -97,23 +98,41 @@ class Bridge:
             for each in settings.inward
         ]
         self.zenoh = ZenohSession(session, self._tag, handlers, settings.waiting_samples)
+        self._stopping = asyncio.Event()
 
     async def run(self) -> None:
-        """Forward samples until cancelled.
+        """Forward samples until `stop` is called, or the task is cancelled.
 
         Raises:
             OSError: The node cannot open its sockets.
         """
         async with self.node:
             subscriptions = [self.node.subscribe(each, self._forward_to_zenoh) for each in self._settings.outward]
-            tasks = [asyncio.create_task(each) for each in (self.zenoh.run(), self._log_drops())]
+            work = (self.zenoh.run(), self._log_drops(), self._until_stopped())
+            tasks = [asyncio.create_task(each) for each in work]
             try:
-                await asyncio.gather(*tasks)
+                ended, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+                for task in ended:
+                    task.result()
             finally:
                 for task in tasks:
                     task.cancel()
                 await asyncio.gather(*tasks, return_exceptions=True)
-                self.counters.away += sum(each.unread for each in subscriptions)
+                for subscription in subscriptions:
+                    await self._drop_rest(subscription)
+
+    def stop(self) -> None:
+        """Make `run` hand over the samples that the bridge has taken, and then return."""
+        self._stopping.set()
+
+    async def _until_stopped(self) -> None:
+        await self._stopping.wait()
+        await hand_over(self.node.finish_callbacks(), self.node.settings.close_timeout)
+
+    async def _drop_rest(self, subscription: Subscription) -> None:
+        subscription.close()
+        async for delivery in subscription:
+            self.counters.away += len(delivery.payloads)
 
     def _count_loss(self, loss: DeliveryLoss) -> None:
         self.counters.lost += loss.count
@@ -157,13 +176,13 @@ class Bridge:
                 await self._write_individually(uri, payloads)
                 return
         # `write.unmatched` does not apply: the bridge's own subscriptions match the samples, but ignore them.
-        targets = node.participant.node.declarations.routing.targets_for_uri(uri)
+        is_wanted = node.participant.is_wanted_by_peers(uri)
         node.advance()
         if write.pending:
             await node.written(write)
         self.counters.refused += write.failed
         self.counters.lost += write.expired + write.dropped
-        if not (targets.peers or targets.buffered):
+        if not is_wanted:
             self.counters.unmatched += write.written
             if not node.peers:
                 self._stranded += write.written

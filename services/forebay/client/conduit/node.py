@@ -12,12 +12,13 @@ from math import inf
 from typing import TYPE_CHECKING, Any, Self
 from weakref import WeakKeyDictionary
 
+from forebay.client.conduit.callbacks import Callbacks
 from forebay.client.conduit.declaration import Declaration
 from forebay.client.conduit.errors import NodeClosedError, ResourceRefusedError
 from forebay.client.conduit.gatherer import Gatherer
 from forebay.client.conduit.listener import NodeListener
 from forebay.client.conduit.publisher import Publisher
-from forebay.client.conduit.subscription import Subscription, run_callback
+from forebay.client.conduit.subscription import Subscription
 from forebay.protocols.conduit.authenticator import Authentication, max_senders
 from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.conduits.receipts import DeliveryLoss
@@ -31,10 +32,11 @@ from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 from forebay.protocols.conduit.unmatched import UnmatchedWarning
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.protocols.conduit.wire.properties import DEFAULT_NUMBER_BITS
+from forebay.runtime.ending import is_successful
 from forebay.util.misuse import MisuseError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Sequence
+    from collections.abc import Callable, Sequence
     from types import TracebackType
 
     from forebay.client.conduit.settings import ConduitNodeSettings
@@ -44,11 +46,16 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.declarations.events import DeclarationEvent
     from forebay.protocols.conduit.participant import Participant
     from forebay.protocols.conduit.session.events import PeerEvent
+    from forebay.protocols.conduit.subscribers import Delivery
     from forebay.protocols.conduit.wire.properties import Durability
 
+OFFERED = Extra.QUERIES | Extra.LIVELINESS | Extra.HISTORY | Extra.SELECTIVE_ACKS | Extra.DISCARDS
+"""The extensions that every embedded node offers."""
 PEER_ID_BYTES = 16
 REASSEMBLY_BYTES = 8 << 20
 """Minimum reassembly memory per peer."""
+CALLBACK_POLL_INTERVAL = 0.005
+"""Seconds between two checks whether the callbacks of a closing node have finished."""
 
 
 class Node:
@@ -97,7 +104,8 @@ class Node:
         self._runtime.engine.prepare = self._runtime.participant.prepare = self.gatherer.flush
         self._subscriptions: WeakKeyDictionary[Subscription, Callable[[], object]] = WeakKeyDictionary()
         """The subscriptions, also closed ones, each with the function that warns of its unread samples."""
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._callbacks = Callbacks()
+        self._is_finishing = False
         self._open = False
 
     async def __aenter__(self) -> Self:
@@ -109,6 +117,7 @@ class Node:
         """
         await self._runtime.open()
         self._discovery = Discovery(self._runtime, self.settings.discovery_timeout)
+        self._is_finishing = False
         self._open = True
         return self
 
@@ -117,6 +126,7 @@ class Node:
     ) -> None:
         """Deliver what was written, notify the peers, end all subscriptions and close the sockets.
 
+        If the block has succeeded, callbacks first finish the samples that the node has acknowledged.
         Samples that are unacknowledged after `close_timeout` are reported as lost. A cancelled task does not wait.
         """
         try:
@@ -124,8 +134,31 @@ class Node:
                 with suppress(TimeoutError):
                     async with asyncio.timeout(self.settings.close_timeout):
                         await self._deliver()
+                        if is_successful(error):
+                            await self.finish_callbacks()
+                            await self._deliver()  # what the callbacks wrote
         finally:
             await self._close()
+
+    async def finish_callbacks(self) -> None:
+        """Take no more samples from peers, and wait until the callbacks have handled the others. Internal."""
+        self._is_finishing = True
+        while True:
+            self.gatherer.flush()
+            self._runtime.core.deliver_locally(time.monotonic())
+            if not self._callbacks.busy:
+                return
+            await asyncio.sleep(CALLBACK_POLL_INTERVAL)
+
+    def _take(self, subscription: Subscription, delivery: Delivery) -> int:
+        """Queue samples. A closing node takes only its own, which one callback may have written for another."""
+        if not self._is_finishing or delivery.peer_id == self.peer_id:
+            return subscription.take(delivery)
+        # A sender that hears of no discards would count them as delivered, so it is left waiting instead.
+        sender = next((each for each in self._runtime.peers if each.peer_id == delivery.peer_id), None)
+        if sender and Extra.DISCARDS in sender.extras.offered:
+            asyncio.get_running_loop().call_soon(subscription.close)
+        return 0
 
     async def _deliver(self) -> None:
         self.gatherer.flush()
@@ -144,9 +177,7 @@ class Node:
         for subscription, warn_of_unread in list(self._subscriptions.items()):
             warn_of_unread()
             subscription.close()
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._callbacks.cancel()
         await self._runtime.close(
             lambda: NodeClosedError("the node closed while samples were waiting for window space")
         )
@@ -394,11 +425,11 @@ class Node:
         subscription = Subscription(self.settings.queue_samples, self._forget, admits, self.settings.queue_bytes)
         now = time.monotonic()
         subscription.number = self._runtime.participant.declare_subscriber(
-            resource, subscription.take, now, history=history
+            resource, partial(self._take, subscription), now, history=history
         )
         self._subscriptions[subscription] = subscription.watch_unread(str(resource))
         if callback:
-            self._spawn(run_callback(callback, subscription), f"conduit: subscriber {subscription.number}")
+            self._callbacks.start(callback, subscription)
         self.advance()
         return subscription
 
@@ -539,15 +570,10 @@ class Node:
             raise NodeClosedError("the node is not open: use it within `async with`")
         self.gatherer.flush()
 
-    def _spawn(self, work: Coroutine[Any, Any, None], name: str) -> None:
-        task = asyncio.get_running_loop().create_task(work, name=name)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
-
 
 def core_settings(settings: ConduitNodeSettings, peer_id: bytes, *, all_declarations: bool = False) -> NodeSettings:
     """Convert the public settings to the settings of the protocol core."""
-    offered = Extra.QUERIES | Extra.LIVELINESS | Extra.HISTORY | Extra.SELECTIVE_ACKS | Extra.DISCARDS
+    offered = OFFERED
     if settings.largest_sample:
         offered |= Extra.FRAGMENTS
     bits = LONG_NUMBER_BITS if settings.long_numbers else DEFAULT_NUMBER_BITS

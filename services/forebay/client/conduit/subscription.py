@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Callable
-from inspect import isawaitable, iscoroutinefunction
 from math import inf
 from typing import TYPE_CHECKING, Self
 from weakref import finalize
@@ -107,15 +106,3 @@ class Subscription:
 def _warn_of_unread(uri: str, waiting: deque[Delivery]) -> None:
     if samples := sum(len(each.payloads) for each in waiting):
         log.warning(UNREAD, uri=uri, samples=samples, remedy=UNREAD_REMEDY)
-
-
-async def run_callback(callback: Callback, subscription: Subscription) -> None:
-    """Call `callback` for each delivery. An exception is logged and does not stop later deliveries."""
-    waits = iscoroutinefunction(callback)
-    async for delivery in subscription:
-        try:
-            answer = callback(delivery) if waits else await asyncio.to_thread(callback, delivery)
-            if isawaitable(answer):
-                await answer
-        except Exception:
-            log.exception("subscriber failed", uri=delivery.uri, rid=delivery.rid, samples=len(delivery.payloads))

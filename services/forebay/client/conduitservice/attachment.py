@@ -7,7 +7,7 @@ from contextlib import suppress
 from datetime import timedelta
 from itertools import count
 from types import TracebackType
-from typing import Any, Self
+from typing import Any, Self, TypeVar
 from weakref import WeakKeyDictionary
 
 from google.protobuf.duration_pb2 import Duration
@@ -21,9 +21,11 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import NotFoundError, ServiceError
 from forebay.runtime.arguments import Seconds, as_seconds
+from forebay.runtime.ending import hand_over, is_successful
 from forebay.util.aliases import renamed
 from forebay.util.library_log import LibraryLogger
 
+T = TypeVar("T")
 DeclaredId = pb.DeclareSelectionResponse | pb.DeclareBindingResponse
 
 log = LibraryLogger(__name__)
@@ -33,7 +35,8 @@ class Attachment:
     """A session with the service. Create it with `ConduitClient.attach` and use it with `async with`.
 
     If the connection is lost, it reattaches and repeats all declarations, while publishers and subscriptions wait.
-    Methods raise `ClosedError` outside the `async with` block.
+    Methods raise `ClosedError` outside the `async with` block. A block that succeeds ends once the running queries are
+    answered and the batches in flight have their outcomes, but after five seconds at the latest.
     """
 
     @renamed(patience="retry_timeout")
@@ -56,10 +59,29 @@ class Attachment:
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
+        try:
+            if is_successful(error):
+                await hand_over(self._finish())
+            else:
+                await asyncio.gather(*(each.write_merged() for each in self._declared(Publisher)))
+        finally:
+            await self._close()
+
+    async def _finish(self) -> None:
+        # The handler of a query may publish.
+        await asyncio.gather(*(each.finish() for each in self._declared(QueryResponder)))
+        await asyncio.gather(*(each.finish() for each in self._declared(Publisher)))
+
+    async def _close(self) -> None:
         for each in list(self._stream.declarations.values()):
-            if isinstance(each, Publisher | Subscription | QueryResponder):
+            if isinstance(each, Publisher):
+                await each.withdraw()
+            elif isinstance(each, Subscription | QueryResponder):
                 await each.close()
         await self._stream.close()
+
+    def _declared(self, kind: type[T]) -> list[T]:
+        return [each for each in self._stream.declarations.values() if isinstance(each, kind)]
 
     @property
     def peer_id(self) -> bytes:

@@ -64,7 +64,12 @@ class BatchMerger:
         self._ready = ready
         self._open: _MergedBatch | None = None
         self._writing: dict[_MergedBatch, asyncio.Task[None]] = {}
+        self._unsettled: set[_MergedBatch] = set()
         self._order_lock = asyncio.Lock()
+
+    def calls(self) -> dict[asyncio.Future[PublishResult], Sequence[bytes]]:
+        """Return the samples of each call whose batch has no outcome yet, by the call's future."""
+        return {outcome: samples for batch in self._unsettled for outcome, samples in batch.calls.items()}
 
     async def send(self, samples: Sequence[bytes]) -> asyncio.Future[PublishResult]:
         """Add the samples of a call, and return a future for their outcome. A cancelled call sends nothing."""
@@ -95,6 +100,7 @@ class BatchMerger:
         batch = _MergedBatch()
         if self._ready.is_set() and not self._writing:
             batch.due.set()
+        self._unsettled.add(batch)
         self._writing[batch] = asyncio.create_task(self._write(batch))
         return batch
 
@@ -102,6 +108,7 @@ class BatchMerger:
         del batch.calls[outcome]
         if not batch.calls:
             self._seal(batch)
+            self._unsettled.discard(batch)
             self._writing.pop(batch).cancel()
 
     def _seal(self, batch: _MergedBatch) -> None:
@@ -120,8 +127,10 @@ class BatchMerger:
                 outcome = await self._send(samples)
             except Exception as error:  # noqa: BLE001 (the callers get it)
                 batch.fail(error)
+                self._unsettled.discard(batch)
             else:
                 outcome.add_done_callback(batch.settle)
+                outcome.add_done_callback(lambda _: self._unsettled.discard(batch))
             finally:
                 del self._writing[batch]
 

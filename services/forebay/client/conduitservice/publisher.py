@@ -9,6 +9,7 @@
 """
 
 import asyncio
+import sys
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
@@ -29,6 +30,7 @@ from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.protocols.conduit.audience import POLL_INTERVAL, UNRELIABLE, Audience, next_attempt_size
 from forebay.protocols.conduit.errors import SamplesLostError
 from forebay.protocols.conduit.unmatched import UnmatchedWarning
+from forebay.runtime.ending import hand_over, is_successful, log_unfinished
 from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
 from forebay.runtime.grpc.heartbeats import HeartbeatWriter
 from forebay.util.library_log import LibraryLogger
@@ -36,7 +38,7 @@ from forebay.util.misuse import check_payloads
 
 PUBLISH = f"/{pb.DESCRIPTOR.services_by_name['ConduitService'].full_name}/Publish"
 CLOSE_TIMEOUT = 1.0
-"""Seconds for which closing waits until merged batches are written. The service may be unreachable."""
+"""Seconds for which closing after an error waits until merged batches are written. The service may be unreachable."""
 
 log = LibraryLogger(__name__)
 
@@ -259,14 +261,47 @@ class Publisher:
             raise SamplesLostError(self._reported - reported, "a subscriber was away, or the attachment ended")
 
     async def close(self) -> None:
-        """Undeclare the publisher. Batches in flight may be lost, and their futures raise `ClosedError`."""
+        """Wait up to five seconds for the outcomes of the batches in flight, and undeclare the publisher.
+
+        The samples that remain are logged, and their futures raise `ClosedError`. It does not wait for outcomes while
+        the caller is handling an error or a cancellation.
+        """
+        has_succeeded = is_successful(sys.exception())
         try:
-            if self._merger:
-                await self._merger.written(CLOSE_TIMEOUT)
+            if has_succeeded:
+                await hand_over(self.finish())
+            else:
+                await self.write_merged()
         finally:
-            self.fail(ClosedError("the publisher was closed"))
+            self._give_up()
+        await self.withdraw()
+
+    async def finish(self) -> None:
+        """Wait for the outcomes of the calls so far, except those that were cancelled. Internal."""
+        if outcomes := self._open_calls():
+            await asyncio.wait(outcomes)
+
+    async def write_merged(self) -> None:
+        """Wait briefly until the merged batches are written, as others are when `send` returns. Internal."""
+        if self._merger:
+            await self._merger.written(CLOSE_TIMEOUT)
+
+    async def withdraw(self) -> None:
+        """Close without waiting for batches. Internal."""
+        self._give_up()
         await self._stop()
         await self._forget(self)
+
+    def _give_up(self) -> None:
+        if not self._error:
+            samples = sum(map(len, self._open_calls().values()))
+            problem = "the node had not reported their outcome"
+            log_unfinished("conduit publisher", samples, problem, "await publisher.drained() before the end")
+        self.fail(ClosedError("the publisher was closed"))
+
+    def _open_calls(self) -> dict[asyncio.Future[PublishResult], Sequence[bytes]]:
+        calls = self._merger.calls() if self._merger else {each.settled: each.samples for each in self._pending}
+        return {outcome: samples for outcome, samples in calls.items() if samples and not outcome.done()}
 
     async def declare(self, stub: ConduitServiceStub, client: bytes) -> None:
         """Declare the publisher and resend pending batches. Internal: called on each attach. Raises `AioRpcError`."""

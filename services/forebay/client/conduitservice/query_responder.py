@@ -12,6 +12,7 @@ from forebay.client.handshake import handshake
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import from_rpc_error
+from forebay.runtime.ending import log_unfinished
 from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
 from forebay.runtime.grpc.heartbeats import HeartbeatWriter
 from forebay.util.library_log import LibraryLogger
@@ -43,11 +44,21 @@ class QueryResponder:
         self._forget = forget
         self._on_stream_lost = cut
         self._running: asyncio.Task[None] | None = None
+        self._unanswered = 0
+        self._is_finishing = False
+
+    async def finish(self) -> None:
+        """Wait until the node has the answers to the queries that the handler is working through. Internal."""
+        self._is_finishing = True
+        if self._running and self._unanswered:
+            await asyncio.wait([self._running])
 
     async def close(self) -> None:
         """Stop answering. Open queries list this node in `unanswered`."""
         self.over = True
         self._forget(self)
+        problem = f"queries for {self._uri} were not answered"
+        log_unfinished("conduit responder", self._unanswered, problem, "repeat queries that are `unanswered`")
         await self._stop()
 
     async def declare(self, stub: ConduitServiceStub, client: bytes) -> None:
@@ -82,21 +93,31 @@ class QueryResponder:
         requests = HeartbeatWriter(call.write)
         requests.start(pb.AnswerRequest)
         try:
-            while True:
-                response = await self._read(call)
-                for problem in response.faults:
-                    log.warning("an answer could not be sent", uri=self._uri, problem=problem.problem)
-                if answers := [await self._answer_query(query) for query in response.queries]:
-                    with suppress(asyncio.InvalidStateError), raise_if_interrupted(_lost):
-                        await requests.write(pb.AnswerRequest(answers=answers))
+            async with requests:
+                while not self._is_finishing:
+                    await self._answer_all(await self._read(call), requests)
+            # The node ends the stream once it has read the last answer.
+            with suppress(AioRpcError, asyncio.InvalidStateError):
+                await call.done_writing()
+                while True:
+                    await self._read(call)
         except AioRpcError as error:
             if is_lost(error):
                 self._on_stream_lost(client, error)
             else:
                 self.fail(from_rpc_error(error))
         finally:
-            requests.abort()
+            self._unanswered = 0
             call.cancel()
+
+    async def _answer_all(self, response: pb.AnswerResponse, requests: HeartbeatWriter) -> None:
+        for problem in response.faults:
+            log.warning("an answer could not be sent", uri=self._uri, problem=problem.problem)
+        self._unanswered = len(response.queries)
+        if answers := [await self._answer_query(query) for query in response.queries]:
+            with suppress(asyncio.InvalidStateError), raise_if_interrupted(_lost):
+                await requests.write(pb.AnswerRequest(answers=answers))
+        self._unanswered = 0
 
     async def _read(self, call: Any) -> pb.AnswerResponse:
         with raise_if_interrupted(_lost):

@@ -44,11 +44,21 @@ class AnswerStream:
         self._changed = asyncio.Event()
         self._ended = False
         self._forgotten = False
+        self._is_refusing = False
 
     def open(self, uri: str) -> AnswerStream:
         """Start receiving queries for a URI or pattern. Raises `InvalidUriError`."""
         self._number = self._runtime.participant.declare_queryable(uri, self._on_query)
         return self
+
+    @property
+    def busy(self) -> bool:
+        """Whether any query is unanswered."""
+        return bool(self._open_queries)
+
+    def refuse_queries(self) -> None:
+        """Fail further queries, because the service is shutting down."""
+        self._is_refusing = True
 
     def end(self) -> None:
         """End the stream because the service is shutting down."""
@@ -98,6 +108,10 @@ class AnswerStream:
             self._fail(next(iter(self._open_queries)))
         number = next(self._numbers)
         self._open_queries[number] = asked
+        if self._is_refusing:
+            # The node expects a deferred reply only after this call.
+            asyncio.get_running_loop().call_soon(self._refuse, number)
+            return
         query = pb.PeerQuery(query=number, peer_id=asked.peer.peer_id, uri=asked.uri, payload=asked.payload)
         self._unsent.append(query)
         self._changed.set()
@@ -126,6 +140,10 @@ class AnswerStream:
         self._runtime.participant.fail_query(asked, time.monotonic())
         self._next_response.faults.append(pb.AnswerFault(query=number, problem=problem))
         self._changed.set()
+
+    def _refuse(self, number: int) -> None:
+        self._fail(number)
+        self._runtime.advance()
 
     def _fail(self, number: int) -> None:
         if asked := self._open_queries.pop(number, None):

@@ -225,6 +225,11 @@ class Participant:
         """Return whether a publisher's samples have a local or remote subscriber. Raises `UnknownPublisherError`."""
         return self.audience(publisher).matched
 
+    def is_wanted_by_peers(self, uri: str) -> bool:
+        """Return whether a peer subscribes to a URI, in any mode."""
+        targets = self.node.declarations.routing.targets_for_uri(uri)
+        return bool(targets.peers or targets.buffered)
+
     def audience(self, publisher: int) -> Audience:
         """Return who would get a publisher's samples now. Raises `UnknownPublisherError`."""
         found = self.node.publisher(publisher)

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import time
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 
 import pytest
@@ -120,6 +121,22 @@ async def test_bridge_forwards_samples_in_both_directions_in_order(stack, device
     await eventually(lambda: (bridge.counters.outward, bridge.counters.inward) == (500, 500))
     assert bridge.counters.unmatched == 0
     assert received.empty()
+
+
+async def test_stopped_bridge_forwards_what_it_has_acknowledged(stack, device, session, endpoint, monkeypatch):
+    other = await stack.enter_async_context(program(endpoint))
+    bridge = Bridge(BridgeSettings(), node_settings(address_of(device)), session)
+    put = bridge.zenoh.put
+    monkeypatch.setattr(bridge.zenoh, "put", lambda *arguments: time.sleep(0.05) or put(*arguments))
+    forwarding = asyncio.create_task(bridge.run())
+    await eventually(lambda: bridge.zenoh.is_open)
+    publisher = device.publisher("/plant/oven")
+    for number in range(10):
+        await publisher.deliver([b"%d" % number])
+    bridge.stop()
+    await forwarding
+    assert [await take(other.received) for _ in range(10)] == [("plant/oven", b"%d" % each) for each in range(10)]
+    assert bridge.counters.dropped == 0
 
 
 async def test_two_bridges_do_not_loop_samples_back_to_their_origin(stack, device, session, endpoint):

@@ -1,6 +1,7 @@
 """Clients of a service answer the queries of its peers."""
 
 import asyncio
+import time
 
 import pytest
 
@@ -73,7 +74,7 @@ async def test_query_is_unanswered_when_the_handler_fails_or_detaches(node_pair,
     await attached.answer("/never", never)
     asking = asyncio.ensure_future(run_query(oven, "/never"))
     await waiting.wait()
-    await attached.__aexit__(None, None, None)
+    await attached.__aexit__(RuntimeError, RuntimeError(), None)
     assert await asking == ([], [attached.peer_id])
     attachments = press.service.node.attachments
     await eventually(lambda: attachments.usage(Quota.RESOURCES) == 1)
@@ -115,3 +116,51 @@ async def test_peer_is_unanswered_if_its_replies_overflow_the_buffer(node_pair, 
 
     await (await attach(press)).answer("/a", answer)
     assert await run_query(oven, "/a") == ([("/a", b"123")] * 2, [press.service.node.peer_id])
+
+
+@pytest.mark.parametrize("ending", ["responder", "responder's node", "caller's node"])
+async def test_running_query_is_answered_before_an_end(node_pair, attach, ending):
+    press, oven = node_pair
+    attached, asked = await attach(press), asyncio.Event()
+
+    async def slow(query):
+        asked.set()
+        await asyncio.sleep(0.3)
+        return [(query.uri, b"flour")]
+
+    await attached.answer("/recipe", slow)
+    asking = asyncio.create_task(run_query(oven, "/recipe"))
+    await asked.wait()
+    if ending == "responder":
+        await attached.__aexit__(None, None, None)
+    else:
+        await (oven if ending == "caller's node" else press).stop()
+    assert await asking == ([("/recipe", b"flour")], [])
+
+
+async def test_restarted_device_does_not_get_the_answer_to_its_earlier_query(make_node, attach, outside):
+    press = make_node()
+    await press.start()
+    asked, released, replies = asyncio.Event(), asyncio.Event(), []
+
+    async def echo(query):
+        asked.set()
+        await released.wait()
+        return [(query.uri, query.payload)]
+
+    async def ask(payload, on_reply):
+        device = await outside(press.locator, peer_id=b"oven")
+        await device.until(lambda: bool(device.peers))
+        device.participant.query("/price", payload, time.monotonic(), on_reply, deadline=60)
+        device.advance()
+        return device
+
+    await (await attach(press)).answer("/price", echo)
+    first = await ask(b"tea", lambda _: None)
+    await asked.wait()
+    await first.__aexit__(None, None, None)
+    second = await ask(b"coffee", replies.append)
+    await second.drained()
+    released.set()
+    await eventually(lambda: replies and replies[-1].final)
+    assert [each.payload for each in replies[:-1]] == [b"coffee"]

@@ -1,0 +1,59 @@
+"""Runs the callbacks of an embedded node's subscriptions, and lets them finish when the node closes."""
+
+from __future__ import annotations
+
+import asyncio
+from inspect import isawaitable, iscoroutinefunction
+from typing import TYPE_CHECKING
+
+from forebay.runtime.ending import log_unfinished
+from forebay.util.library_log import LibraryLogger
+
+if TYPE_CHECKING:
+    from forebay.client.conduit.subscription import Callback, Subscription
+    from forebay.protocols.conduit.subscribers import Delivery
+
+log = LibraryLogger(__name__)
+
+
+class Callbacks:
+    """One task for each subscription that has a callback."""
+
+    def __init__(self) -> None:
+        self._tasks: dict[Subscription, asyncio.Task[None]] = {}
+        self._running: dict[Subscription, Delivery] = {}
+
+    @property
+    def busy(self) -> bool:
+        """Whether a callback is running, or has samples waiting."""
+        return bool(self._running) or any(each.unread for each in self._tasks)
+
+    def start(self, callback: Callback, subscription: Subscription) -> None:
+        """Call `callback` for each delivery. An exception is logged and does not stop later deliveries."""
+        name = f"conduit: subscriber {subscription.number}"
+        task = self._tasks[subscription] = asyncio.create_task(self._run(callback, subscription), name=name)
+        task.add_done_callback(lambda _: self._tasks.pop(subscription))
+
+    async def cancel(self) -> None:
+        """Stop all callbacks, and log the samples of those that were running."""
+        for delivery in self._running.values():
+            problem = f"the callback for {delivery.uri or delivery.rid} had not returned"
+            remedy = "leave the node's block normally, with a close_timeout that is long enough"
+            log_unfinished("conduit node", len(delivery.payloads), problem, remedy)
+        tasks = list(self._tasks.values())
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+
+    async def _run(self, callback: Callback, subscription: Subscription) -> None:
+        waits = iscoroutinefunction(callback)
+        async for delivery in subscription:
+            self._running[subscription] = delivery
+            try:
+                answer = callback(delivery) if waits else await asyncio.to_thread(callback, delivery)
+                if isawaitable(answer):
+                    await answer
+            except Exception:
+                log.exception("subscriber failed", uri=delivery.uri, rid=delivery.rid, samples=len(delivery.payloads))
+            finally:
+                del self._running[subscription]

@@ -1,0 +1,63 @@
+"""A closing embedded node lets its callbacks finish, and acknowledges no sample that they will not get."""
+
+import asyncio
+
+import pytest
+
+from forebay.client.conduit import ConduitNodeSettings, Node
+from forebay.client.conduit import node as node_module
+from forebay.protocols.conduit.wire.extras import Extra
+from forebay.runtime.ending import UNFINISHED
+from integration.conduit.service.waiting import numbered
+from support.common.eventually import eventually
+
+pytestmark = pytest.mark.slow
+
+URI = "/edge/oven/set"
+
+
+def device(*peers, close_timeout=60, **settings):
+    return Node(ConduitNodeSettings("udp/127.0.0.1:0", peers=peers, close_timeout=close_timeout, **settings))
+
+
+@pytest.mark.parametrize("reports_discards", [True, False])
+async def test_each_delivered_command_is_handled_in_one_of_the_runs(outside, monkeypatch, reports_discards):
+    if not reports_discards:
+        monkeypatch.setattr(node_module, "OFFERED", node_module.OFFERED & ~Extra.DISCARDS)
+    office, handled = await outside(), []
+
+    async def obey(delivery):
+        await asyncio.sleep(0.1)
+        handled.extend(delivery.payloads)
+
+    delivering = asyncio.create_task(office.publisher(URI).deliver(numbered(40)))
+    for is_done in (lambda: handled, delivering.done):
+        async with device(f"udp/127.0.0.1:{office.address[1]}", queue_samples=5) as node:
+            node.subscribe(URI, obey)
+            await eventually(is_done)
+    assert list(dict.fromkeys(handled)) == numbered(40)
+
+
+async def test_callback_gets_what_another_writes_while_the_node_closes():
+    handled = []
+    async with device() as node:
+        node.subscribe("/second", lambda delivery: handled.extend(delivery.payloads))
+        second = node.publisher("/second")
+        node.subscribe("/first", lambda delivery: second.write(delivery.payloads))
+        await node.publisher("/first").write([b"command"])
+    assert handled == [b"command"]
+
+
+async def test_callback_that_outlasts_the_timeout_is_cancelled_and_logged(caplog):
+    async with device(close_timeout=0.05) as node:
+        started = asyncio.Event()
+
+        async def hang(_delivery):
+            started.set()
+            await asyncio.Event().wait()
+
+        node.subscribe(URI, hang)
+        await node.publisher(URI).write(numbered(3))
+        await started.wait()
+    assert UNFINISHED in caplog.text
+    assert "messages=3" in caplog.text
