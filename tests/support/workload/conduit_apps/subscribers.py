@@ -104,8 +104,8 @@ class PythonSubscriber(Subscriber):
                 await subscription.close()
         self.inbox.report("missed", subscription.missed - self._missed)
         self.inbox.report("unread", subscription.unread)
-        # On a busy machine, the rest of the stream can take longer than `close` waits to count it.
-        if time.monotonic() - closing >= CLOSE_SECONDS:
+        # A node that has stopped cannot give the count, and the rest of its stream may outlast `close`.
+        if self.site.has_restarted and time.monotonic() - closing >= CLOSE_SECONDS:
             self.inbox.report("slow close", self.flow.traffic.count)
 
     async def _read(self, subscription, visit: Visit) -> None:
