@@ -5,9 +5,9 @@ VENV  := .venv
 BIN   := $(VENV)/bin
 SCALE ?= 1
 # Parallel test processes: more than there are cores, since many tests wait for other programs.
-# The quick tests seldom wait, and each process takes many seconds to import them, so a small machine runs one fewer.
+# The quick tests seldom wait, and each process takes many seconds to import them, so a small machine runs only two.
 ALL_WORKERS = $(or $(WORKERS),4)
-QUICK_WORKERS = $(or $(WORKERS),$(if $(filter 1 2,$(shell getconf _NPROCESSORS_ONLN)),3,4))
+QUICK_WORKERS = $(or $(WORKERS),$(if $(filter 1 2,$(shell getconf _NPROCESSORS_ONLN)),2,4))
 # Seconds that a test may take.
 PYTEST_TIMEOUT ?= $(shell expr 300 '*' $(SCALE))
 export SCALE PYTEST_TIMEOUT

@@ -21,7 +21,7 @@ from support.kube.kubeconfig import write_kubeconfig
 from support.peers.s3_proxy import Response, serving
 from support.store.server import run_store
 
-pytestmark = pytest.mark.quick
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(params=["127.0.0.1", REMOTE])
@@ -86,7 +86,6 @@ def test_table_files_are_read_from_s3_on_loopback():
     assert not proxied
 
 
-@pytest.mark.slow
 async def test_operator_reaches_the_api_server(route, tmp_path):
     from kubernetes.aio.client import CoreV1Api
 
