@@ -37,6 +37,8 @@ class AnnouncerService(SpillingService[Announcer, Selection]):
 
     name = "announcer"
     kind = "Announcer"
+    outage_effect = "a restart would lose pending jobs"
+    loss_effect = "jobs in memory are stored again, and overflow jobs are lost"
     watched = (f"{SERVICE}/ListForwarders", f"{SERVICE}/GetQueue")
 
     def __init__(
@@ -101,16 +103,20 @@ class AnnouncerService(SpillingService[Announcer, Selection]):
 
     def collect(self) -> Iterable[Metric]:
         """Return the current metrics."""
-        return service_metrics(self._tracker) if self._tracker else ()
+        return [*service_metrics(self._tracker), *self._spill_metrics()] if self._tracker else ()
 
     def degradations(self) -> Sequence[Degradation]:
         """Return the current degradations."""
         if self._tracker is None or self._applied is None:
             return [NOT_CONFIGURED]
-        return degradations(self._tracker, self._applied)
+        return [*degradations(self._tracker), *self._spill_degradations()]
+
+    def _backlog_problem(self) -> str:
+        jobs = self._tracker.jobs if self._tracker else None
+        return jobs.problem if jobs else ""
 
 
-def degradations(tracker: Tracker, announcer: Announcer) -> list[Degradation]:
+def degradations(tracker: Tracker) -> list[Degradation]:
     """Return the degradations of a configured announcer."""
     found = [
         Degradation(
@@ -136,15 +142,6 @@ def degradations(tracker: Tracker, announcer: Announcer) -> list[Degradation]:
         for problem in tracker.listeners.problems.values()
     ]
     found += tracker.refusals.degradations()
-    spill = announcer.spec.spill_ref
-    if spill and tracker.jobs is None:
-        problem = "the Redis URL cannot be resolved: fix the Spill's errors; a restart would lose pending jobs"
-        found.append(Degradation("SpillUnavailable", problem, "Spill", spill.name))
-    elif spill and tracker.jobs and (error := tracker.jobs.problem):
-        problem = f"cannot store jobs in Redis ({error}); a restart would lose pending jobs"
-        found.append(Degradation("SpillUnavailable", problem, "Spill", spill.name))
-    if tracker.jobs:
-        found += tracker.jobs.losses.degradations("jobs in memory are stored again, and overflow jobs are lost")
     if tracker.blocked.problem:
         found.append(
             Degradation(

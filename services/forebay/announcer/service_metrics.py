@@ -48,8 +48,6 @@ def service_metrics(tracker: Tracker) -> Iterable[Metric]:
     yield _gauge(
         "jobs_detached", "Jobs retained for absent or paused forwarders.", len(tracker.dispatcher.jobs.detached)
     )
-    if tracker.jobs:
-        yield from tracker.jobs.losses.collect()
     yield from _forwarders(tracker.forwarders())
 
 

@@ -71,6 +71,9 @@ class OutfeedService(SpillingService[Outfeed, Selection]):
 
     name = "outfeed"
     kind = "Outfeed"
+    outage_effect = "articles for a backlog wait in the feed log"
+    loss_effect = "the backlogs are rebuilt from disk"
+    rebuilds_backlogs = True
     watched = (f"{SERVICE}/ListPeers",)
     rule_fields: tuple[str, ...] = ()
     """Released and now unused: `forebay.api.narrowing` decides what an invalid spec takes away."""
@@ -273,7 +276,9 @@ class OutfeedService(SpillingService[Outfeed, Selection]):
         if self._components is None:
             return ()
         return chain(
-            service_metrics(self._components, self._listener, self._clock.wall()), self._lifecycle.report.collect()
+            service_metrics(self._components, self._listener, self._clock.wall()),
+            self._spill_metrics(),
+            self._lifecycle.report.collect(),
         )
 
     def pages(self) -> Mapping[str, Handler]:
@@ -293,9 +298,8 @@ class OutfeedService(SpillingService[Outfeed, Selection]):
         """Return the conditions that currently impair the service."""
         if self._components is None:
             return [NOT_CONFIGURED]
-        spill = self._applied.spec.spill_ref.name if self._applied else ""
         return [
-            *spill_degradations(self._components, spill),
+            *self._spill_degradations(),
             *disk_degradations(self._components),
             *([Degradation("NotListening", self._not_listening)] if self._not_listening else ()),
             *(
@@ -308,8 +312,13 @@ class OutfeedService(SpillingService[Outfeed, Selection]):
             *self._lifecycle.report.degradations(),
         ]
 
+    def _backlog_problem(self) -> str:
+        peers = self._components.peers if self._components else ()
+        errors = [f"{peer.options.name}: {peer.backlog.error}" for peer in peers if peer.backlog.error]
+        return f"the backlogs of {Count(len(errors), 'peer')} fail; {errors[0]}" if errors else ""
+
     def warnings(self) -> Sequence[Degradation]:
-        """Report the peers that are behind, and a Spill that is filling."""
+        """Report the peers that are behind, and the warnings about the Spill."""
         peers = self._components.peers if self._components else ()
         behind = [each for peer in peers for each in peer_warnings(peer, self._clock.wall())]
         return [*behind, *super().warnings()]
@@ -318,20 +327,6 @@ class OutfeedService(SpillingService[Outfeed, Selection]):
 def _listener_problem(results: Iterable[ResourceResult], outfeed: tuple[str, str, str]) -> str:
     violations = (each for result in results if result.identity == outfeed for each in result.violations)
     return ": ".join(("the NNTP listener is not running", *next(violations, ())))
-
-
-def spill_degradations(components: OutfeedComponents, name: str) -> list[Degradation]:
-    """Return the degradations caused by Redis. `name` is the name of the Spill."""
-    found = []
-    failing = {peer.options.name: peer.backlog.error for peer in components.peers if peer.backlog.error}
-    if failing:
-        peer, error = next(iter(failing.items()))
-        problem = f"the backlogs of {Count(len(failing), 'peer')} cannot be used ({peer}: {error})"
-        found.append(Degradation("SpillUnavailable", f"{problem}; articles wait in the feed log", "Spill", name))
-    elif not components.spill.available:
-        problem = f"Redis cannot be used ({components.spill.problem})"
-        found.append(Degradation("SpillUnavailable", f"{problem}; no backlog is affected yet", "Spill", name))
-    return found
 
 
 def routing_degradations(components: OutfeedComponents) -> list[Degradation]:

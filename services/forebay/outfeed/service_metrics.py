@@ -11,7 +11,6 @@ from forebay.outfeed.incoming.feeders import FeederStats
 from forebay.outfeed.incoming.listener import Listener
 from forebay.outfeed.masterfeed import IntakeCounts
 from forebay.outfeed.peering.peer_metrics import peer_metrics
-from forebay.spill import Spill
 
 
 def service_metrics(components: OutfeedComponents, listener: Listener | None, now: float) -> Iterable[Metric]:
@@ -20,7 +19,6 @@ def service_metrics(components: OutfeedComponents, listener: Listener | None, no
         peer_metrics(components.peers, now),
         _intake(components.masterfeed.counts),
         _storage(components.storage),
-        _spill(components.spill),
         _listener(listener) if listener else (),
     )
 
@@ -70,16 +68,6 @@ def _storage(storage: ArticleStorage) -> Iterable[Metric]:
     yield _counter("forebay_outfeed_outcomes_lost", "Outcomes that could not be written to the outcome log.", lost)
     deleted = outcomes.deleted_files
     yield _counter("forebay_outfeed_outcome_files_deleted", "Outcome log files deleted at the size limit.", deleted)
-
-
-def _spill(spill: Spill) -> Iterable[Metric]:
-    yield _gauge("forebay_spill_available", "1 if Redis is available.", int(spill.available))
-    yield _gauge("forebay_spill_full", "1 if Redis is refusing new entries.", int(spill.refusing))
-    yield _counter("forebay_spill_appended", "Entries appended to Redis.", spill.metrics.appended)
-    yield _counter("forebay_spill_read", "Entries read from Redis for resending.", spill.metrics.read)
-    yield _counter("forebay_spill_reconnects", "Reconnections to Redis.", spill.metrics.reconnects)
-    yield _counter("forebay_spill_script_seconds", "Time spent in Redis script batches.", spill.metrics.script_seconds)
-    yield from spill.losses.collect()
 
 
 def _listener(listener: Listener) -> Iterable[Metric]:

@@ -35,8 +35,6 @@ def service_metrics(node: RouterNode) -> Iterable[Metric]:
         "Parcels deleted from the Spill because their connection, or the router, had ended.",
         value=node.overflow_pump.discarded if node.overflow_pump else 0,
     )
-    if node.overflow_pump:
-        yield from node.overflow_pump.losses.collect()
     yield CounterMetricFamily(f"{PREFIX}_messages", "Messages forwarded.", value=switch.messages)
     dropped = CounterMetricFamily(f"{PREFIX}_dropped", "Messages dropped, by notice.", labels=["notice"])
     for notice in NOTICES:

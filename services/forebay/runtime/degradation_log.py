@@ -16,7 +16,7 @@ MAX_LISTED = 5
 """Maximum number of problems in one warning."""
 
 
-async def log_degradations(current: Callable[[], Iterable[Degradation]]) -> None:
+async def log_degradations(current: Callable[[], Iterable[Degradation]], state: str = "degraded") -> None:
     """Warn of each degradation while it lasts, and log its end. Runs until cancelled."""
     loop = asyncio.get_running_loop()
     quiet_until: dict[str, float] = {}
@@ -28,10 +28,10 @@ async def log_degradations(current: Callable[[], Iterable[Degradation]]) -> None
             text = f"{each.kind} {each.name}: {each.message}" if each.kind else each.message
             found.setdefault(each.reason, []).append(text)
         for reason in sorted(reported.difference(found)):
-            log.info("no longer degraded", reason=reason)
+            log.info(f"no longer {state}", reason=reason)
             reported.remove(reason)
         for reason, problems in found.items():
             if loop.time() >= quiet_until.get(reason, 0.0):
-                log.warning("degraded", reason=reason, problem="; ".join(problems[:MAX_LISTED]), count=len(problems))
+                log.warning(state, reason=reason, problem="; ".join(problems[:MAX_LISTED]), count=len(problems))
                 quiet_until[reason] = loop.time() + REPEAT_SECONDS
                 reported.add(reason)

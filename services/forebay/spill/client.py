@@ -1,7 +1,7 @@
 """The spill client: connects a service to Redis, provides its spools and timetables, and renews their leases."""
 
 import asyncio
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractAsyncContextManager, suppress
 from dataclasses import replace
 from functools import partial
@@ -27,6 +27,7 @@ from forebay.spill.redis.health import HealthMonitor, Listener
 from forebay.spill.redis.replies import Reply
 from forebay.spill.redis.scripts import Command
 from forebay.spill.redis.server import RedisServer
+from forebay.spill.redis.server_watch import ServerWatch
 from forebay.spill.redis.session import Channel, RedisSession
 from forebay.spill.redis.slot_router import SlotRouter, check_replies
 from forebay.spill.redis.topology import Topology, new_topology
@@ -77,7 +78,9 @@ class Spill:
         self._supervisor.spawn("spill verification", self._verify_periodically, RESTART)
         self._share = FairShare(self._topology, self._router, self._measure, self._health.emit)
         self._fill = FillMonitor(self._topology)
+        self._watch = ServerWatch(self._topology, always_durable=self.always_durable)
         if settings.is_service:
+            self._supervisor.spawn("spill watch", self._watch.run, RESTART)
             self._supervisor.spawn("spill fill", self._fill.run, RESTART)
             self._supervisor.spawn("spill sharing", partial(self._share.run, user_field(service, uid)), RESTART)
 
@@ -88,6 +91,11 @@ class Spill:
         return bool(servers) and all(server.available for server in servers)
 
     @property
+    def failing_over(self) -> bool:
+        """Whether a planned failover interrupts writes. Unlike an outage, it ends within seconds."""
+        return any(server.failing_over for server in self._topology.servers())
+
+    @property
     def full(self) -> bool:
         """Whether Redis refuses new entries."""
         return bool(self._health.refusal)
@@ -95,7 +103,17 @@ class Spill:
     @property
     def refusing(self) -> bool:
         """Whether Redis is full, or a large backlog of this service may not grow."""
-        return self.full or self._share.is_refusing
+        return bool(self.write_problem)
+
+    @property
+    def write_problem(self) -> str:
+        """The reason that Redis refuses some or all writes, or ""."""
+        return self._watch.disk_problem or self._health.recent_refusal or self._share.first_refusal
+
+    @property
+    def warnings(self) -> Mapping[str, str]:
+        """The problems of the servers that refuse no writes yet, by reason."""
+        return self._watch.warnings
 
     def refusal(self, owner: str) -> str:
         """Return why an owner's writes have been refused, or "" once they are worth another attempt."""

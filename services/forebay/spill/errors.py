@@ -45,6 +45,10 @@ class SpillReserveError(SpillFullError):
     """A large backlog may not use the memory that a shared Redis keeps for small ones. Other backlogs can grow."""
 
 
+class SpillDiskError(SpillFullError):
+    """Redis cannot save its data, and refuses every write, including deletions."""
+
+
 class SpillAnswerError(SpillError):
     """Redis returned an unexpected reply, e.g. for a key of the wrong type or for damaged spool metadata."""
 
@@ -55,3 +59,8 @@ class SpillHeldError(SpillError):
 
 class LeaseLostError(SpillError):
     """The lease expired, has another holder, or was voided by a restart or data loss. Load the spool again."""
+
+
+def is_out_of_memory(error: SpillError) -> bool:
+    """Return whether a write was refused for lack of memory, so that a deletion can make room for it."""
+    return isinstance(error, SpillFullError) and not isinstance(error, SpillDiskError)

@@ -1,12 +1,18 @@
 """What every service that can use a Spill reports about it."""
 
-from collections.abc import Sequence
-from typing import TypeVar
+from collections.abc import Iterable, Mapping, Sequence
+from functools import partial
+from typing import ClassVar, TypeVar
+
+from prometheus_client.metrics_core import Metric
 
 from forebay.api.v1alpha1 import Announcer, ConduitNode, Outfeed, Router
 from forebay.runtime.base_service import BaseService, S
+from forebay.runtime.degradation_log import log_degradations
 from forebay.runtime.service import Degradation, SpillBacklog
+from forebay.runtime.tasks import Supervisor
 from forebay.spill.binding import SpillBinding
+from forebay.spill.service_metrics import spill_metrics
 from forebay.util.spill_usage import FILLING_REASON, SpillUsage
 
 R = TypeVar("R", bound=Announcer | ConduitNode | Outfeed | Router)
@@ -15,7 +21,19 @@ R = TypeVar("R", bound=Announcer | ConduitNode | Outfeed | Router)
 class SpillingService(BaseService[R, S]):
     """A service that keeps backlogs in a Spill."""
 
+    outage_effect: ClassVar[str]
+    """What it means for this service that Redis is unusable."""
+    loss_effect: ClassVar[str]
+    """What it means for this service that Redis has lost data."""
+    rebuilds_backlogs: ClassVar[bool] = False
+    """Whether such a loss costs no message, and is therefore only a warning."""
     _spill: SpillBinding
+
+    async def start(self, tasks: Supervisor) -> None:
+        """Lock the data directory. Raises `SettingsError` if another process is using it."""
+        await super().start(tasks)
+        tasks.spawn("spill outage log", partial(log_degradations, self._spill_outage))
+        tasks.spawn("spill warning log", partial(log_degradations, self._spill_risks, "at risk"))
 
     def spill_backlogs(self) -> Sequence[SpillBacklog]:
         """Return the backlogs that take the most memory in Redis."""
@@ -30,8 +48,48 @@ class SpillingService(BaseService[R, S]):
         return self._spill.usage
 
     def warnings(self) -> Sequence[Degradation]:
-        """Report a Spill that is filling."""
+        """Report the problems of the Spill that impair nothing yet."""
+        return self._spill_warnings()
+
+    def _backlog_problem(self) -> str:
+        """Return why one of the service's backlogs cannot use Redis, or ""."""
+        return ""
+
+    def _backlog_warnings(self) -> Iterable[Degradation]:
+        """Return the warnings about the service's own limits on its backlogs."""
+        return ()
+
+    def _spill_degradations(self) -> list[Degradation]:
+        losses = [] if self.rebuilds_backlogs else self._spill_losses()
+        return [*losses, *self._spill_outage()]
+
+    def _spill_metrics(self) -> Iterable[Metric]:
+        spill = self._spill.spill
+        return spill_metrics(spill, self._spill_warnings()) if spill else ()
+
+    def _spill_outage(self) -> list[Degradation]:
+        cause = "its URL cannot be resolved: fix the Spill's errors"
+        if spill := self._spill.spill:
+            cause = spill.problem or self._backlog_problem() or spill.write_problem
+        if not cause:
+            return []
+        return self._about_spill({"SpillUnavailable": f"Redis cannot be used ({cause}); {self.outage_effect}"})
+
+    def _spill_losses(self) -> list[Degradation]:
+        spill = self._spill.spill
+        return spill.losses.degradations(self.loss_effect) if spill else []
+
+    def _spill_warnings(self) -> list[Degradation]:
+        filling = self._about_spill({FILLING_REASON: self._spill.filling_warning()})
+        losses = self._spill_losses() if self.rebuilds_backlogs else []
+        return [*filling, *losses, *self._spill_risks()]
+
+    def _spill_risks(self) -> list[Degradation]:
+        spill = self._spill.spill
+        return [*self._about_spill(spill.warnings), *self._backlog_warnings()] if spill else []
+
+    def _about_spill(self, messages: Mapping[str, str]) -> list[Degradation]:
         reference = self._applied.spec.spill_ref if self._applied else None
-        if reference and (warning := self._spill.filling_warning()):
-            return [Degradation(FILLING_REASON, warning, "Spill", reference.name)]
-        return []
+        if reference is None:
+            return []
+        return [Degradation(reason, text, "Spill", reference.name) for reason, text in messages.items() if text]

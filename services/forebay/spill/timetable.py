@@ -193,6 +193,14 @@ class Timetable:
             self._check(await self.lease_holder.run(commands, Channel.APPEND))
             self._rows = max(0, self._rows + len(put) - len(struck))
 
+    async def exchange(self, struck: Sequence[bytes], put: Sequence[Row]) -> bool:
+        """Atomically delete rows and store others, also in a full Redis. If a key has no row, only return False."""
+        async with self._lock:
+            command = self._call(scripts.TIMETABLE_EXCHANGE, [len(struck), *struck, *_flatten(put)])
+            result = await self.lease_holder.run([command], Channel.APPEND)
+            self._check(result)
+        return bool(result.replies[0] == [b"OK"])
+
     async def delete(self, keys: Iterable[bytes]) -> set[bytes]:
         """Delete rows, and return the keys that had none."""
         absent: set[bytes] = set()

@@ -8,7 +8,14 @@ from forebay.util.sizes import MEBIBYTE
 FILLING_PERCENT = 75
 WORTHWHILE_SHARE = 1 / 10
 FILLING_REASON = "SpillFilling"
-REMEDY = "restore the receivers, pack the backlogs with a Compaction that has a threshold, or give Redis more memory"
+VOLUME_FACTOR = 3
+"""An append-only file grows to twice the data before it is rewritten, and the rewrite needs a third copy."""
+REMEDY = (
+    "restore the receivers, pack the backlogs with a Compaction that has a threshold, "
+    f"or give Redis more memory and a volume of {VOLUME_FACTOR} times that size"
+)
+VOLUME_REMEDY = f"give its volume {VOLUME_FACTOR} times its memory (spec.managed.storage), and do not restart it before"
+REWRITE_REASON = "SpillRewriteFailed"
 NAMED_BACKLOGS = 3
 
 

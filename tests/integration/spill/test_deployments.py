@@ -14,7 +14,7 @@ from cryptography import x509
 from forebay.runtime.errors import FieldError
 from forebay.spill import Kind, SpillCheckError, SpillUnavailableError
 from forebay.spill.redis.address import parse_url
-from forebay.spill.redis.topology import _find_master
+from forebay.spill.redis.sentinels import Sentinels
 from forebay.spill.resource import resolve_url
 from forebay.spill.settings import SpillSettings
 from forebay_operator.resources.purge import server
@@ -104,6 +104,14 @@ async def test_wrong_sentinel_password_is_reported_redacted_and_can_be_corrected
             assert "hush" not in spill.problem + str(caught.value)
             spill.authenticate(url + "right")
             await eventually(lambda: spill.available)
+
+
+async def _find_master(address, settings):
+    sentinels = Sentinels(address, settings)
+    try:
+        return await sentinels.find_master()
+    finally:
+        await sentinels.close()
 
 
 async def test_asking_a_sentinel_can_be_cancelled_at_any_step(valkey):

@@ -529,6 +529,7 @@ class MemorySpill:
         self.redis = redis
         self.metrics = SpillMetrics()
         self.losses = LossTracker()
+        self.warnings: dict[str, str] = {}
         self._spools: dict[str, MemorySpool] = {}
         self._listeners: list[Callable[[StateEvent], None]] = []
 
@@ -545,6 +546,11 @@ class MemorySpill:
         return self.redis.room == 0
 
     refusing = full
+    usage = None
+
+    @property
+    def write_problem(self) -> str:
+        return self.refusal("")
 
     def refusal(self, owner: str) -> str:
         return "Redis is full" if self.full else ""

@@ -3,16 +3,15 @@
 from types import SimpleNamespace
 
 from forebay.announcer.forwarding.outcome import FailureCause
-from forebay.announcer.service import degradations
+from forebay.announcer.service import AnnouncerService, degradations
 from forebay.api import read_objects
 from forebay.spill.metrics import LossTracker
 from support.announcer.dispatcher_harness import spec
 from support.common.manifests import announcer, spill
 
 
-def reported(tracker, **given):
-    (reading, _) = read_objects([announcer(**given), spill()])
-    return [(each.reason, each.kind, each.name, each.message) for each in degradations(tracker, reading.resource)]
+def reported(tracker):
+    return [(each.reason, each.kind, each.name, each.message) for each in degradations(tracker)]
 
 
 async def test_healthy_announcer_reports_no_degradations(make_tracker):
@@ -27,16 +26,16 @@ async def test_disabled_forwarder_is_a_degradation_but_a_rate_limited_one_is_not
     assert reported(tracker) == [("ForwarderDisabled", "Forwarder", "one", message)]
 
 
-async def test_unreachable_redis_is_reported_as_spill_unavailable(make_tracker):
-    tracker = make_tracker()
-    ((reason, kind, name, _),) = reported(tracker, spillRef={"name": "main"})
-    assert (reason, kind, name) == ("SpillUnavailable", "Spill", "main")
-    tracker.jobs = SimpleNamespace(losses=LossTracker(), problem="refused", spilled=0)
-    ((reason, *_, message),) = reported(tracker, spillRef={"name": "main"})
-    assert (reason, message) == (
-        "SpillUnavailable",
-        "cannot store jobs in Redis (refused); a restart would lose pending jobs",
-    )
+async def test_unreachable_redis_is_reported_as_spill_unavailable(make_tracker, tmp_path):
+    reading, _ = read_objects([announcer(spillRef={"name": "main"}), spill()])
+    service = AnnouncerService(("news", "swarm"), tmp_path, SimpleNamespace())
+    service._tracker, service._applied = make_tracker(), reading.resource
+    (found,) = service.degradations()
+    assert (found.reason, found.kind, found.name) == ("SpillUnavailable", "Spill", "main")
+    service._spill.spill = SimpleNamespace(losses=LossTracker(), problem="")
+    service.tracker.jobs = SimpleNamespace(problem="refused", spilled=0)
+    (found,) = service.degradations()
+    assert found[:2] == ("SpillUnavailable", "Redis cannot be used (refused); a restart would lose pending jobs")
 
 
 async def test_port_conflict_is_reported_as_not_listening(make_tracker):

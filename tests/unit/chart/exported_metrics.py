@@ -49,6 +49,7 @@ from forebay.runtime.service import Degradation, SpillBacklog
 from forebay.runtime.tasks import Supervisor
 from forebay.shovel.progress import Progress
 from forebay.shovel.reporting import metrics as shovel_metrics
+from forebay.spill.service_metrics import spill_metrics
 from forebay.store.mqtt.administration import collect as mqtt_metrics
 from forebay.store.queueing.store_snapshot import StoreSnapshot
 from forebay.store.service_metrics import service_metrics as store_metrics
@@ -102,6 +103,8 @@ async def outfeed_labels(directory: Path, connections: FakeConnectionFactory) ->
         for peer in harness.components.peers:
             peer.feed.counters.dropped["maxAge"] += 1
         registry.register(LoopCollector(lambda: service_metrics(harness.components, listener, 0)))
+        warnings = [Degradation("SpillRewriteFailed", "")]
+        registry.register(LoopCollector(lambda: spill_metrics(harness.components.spill, warnings)))
         yield exported_labels(registry)
 
 

@@ -352,7 +352,7 @@ async def test_unusable_backlog_is_reported_as_spill_unavailable(env, service):
     service._components.peers["a"].backlog.error = SpillUnavailableError("Redis is away")
     (degradation,) = service.degradations()
     assert (degradation.reason, degradation.kind, degradation.name) == ("SpillUnavailable", "Spill", "main")
-    assert "1 peer cannot be used (a: Redis is away)" in degradation.message
+    assert "1 peer fail; a: Redis is away" in degradation.message
 
 
 async def test_redis_outage_is_reported_even_without_peers(env, service):

@@ -7,6 +7,7 @@ from prometheus_client import CollectorRegistry, generate_latest
 
 from forebay.outfeed.incoming.listener import ListenerCounts
 from forebay.outfeed.service_metrics import service_metrics
+from forebay.spill.service_metrics import spill_metrics
 
 
 class ServiceCollector:
@@ -65,11 +66,13 @@ async def test_metrics_count_lost_outcomes_and_deleted_outcome_files(harness):
 
 
 async def test_metrics_report_whether_redis_is_available_or_full(harness):
-    found = samples(harness)
-    assert (found["forebay_spill_available",], found["forebay_spill_full",]) == (1, 0)
+    def state():
+        found = {each.name: each.samples for each in spill_metrics(harness.components.spill, ())}
+        return found["forebay_spill_available"][0].value, found["forebay_spill_full"][0].value
+
+    assert state() == (1, 0)
     harness.redis.unavailable, harness.redis.room = True, 0
-    found = samples(harness)
-    assert (found["forebay_spill_available",], found["forebay_spill_full",]) == (0, 1)
+    assert state() == (0, 1)
 
 
 @pytest.mark.parametrize("listens", [False, True])

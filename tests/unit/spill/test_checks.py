@@ -4,7 +4,8 @@ import pytest
 
 from forebay.spill import SpillCheckError, SpillUnavailableError
 from forebay.spill.redis.address import Deployment
-from forebay.spill.redis.session import check_server, check_sync, parse_info
+from forebay.spill.redis.replies import parse_info
+from forebay.spill.redis.session import check_server, check_sync
 
 GOOD = {
     "redis_version": "7.2.4",

@@ -14,8 +14,9 @@ from forebay.spill.errors import SpillAnswerError, SpillCheckError, SpillError, 
 from forebay.spill.keys import Kind, OwnerKeys, Reason
 from forebay.spill.redis import scripts
 from forebay.spill.redis.blocking import BlockingClient, PendingReply
+from forebay.spill.redis.replies import parse_info
 from forebay.spill.redis.scripts import BATCH_BYTES, BATCH_ENTRIES, batches
-from forebay.spill.redis.session import evicts_expiring_keys, parse_info
+from forebay.spill.redis.session import evicts_expiring_keys
 
 if TYPE_CHECKING:
     from forebay.spill.redis.scripts import Argument, Script

@@ -1,6 +1,8 @@
 """Tracks whether Redis is available, full or restarted, and notifies listeners once per change."""
 
 import asyncio
+import math
+import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
@@ -58,6 +60,8 @@ class HealthMonitor:
         """Set while Redis is unusable because of its configuration."""
         self.refusal = ""
         """The error with which a full Redis refused a write; empty once it accepts writes again."""
+        self._last_refusal = ""
+        self._refused_at = -math.inf
         self._listeners: list[Listener] = []
         self._down: dict[str, str] = {}
         self._changed = asyncio.Event()
@@ -67,6 +71,12 @@ class HealthMonitor:
     def problem(self) -> str:
         """The reason the first unavailable server is unusable."""
         return next(iter(self._down.values()), "not connected to Redis yet")
+
+    @property
+    def recent_refusal(self) -> str:
+        """Like `refusal`, but it also lasts while the probe fits in Redis and a larger write keeps failing."""
+        is_recent = time.monotonic() - self._refused_at < PROBE_INTERVAL
+        return self._last_refusal if self.refusal or is_recent else ""
 
     def listen(self, listener: Listener) -> None:
         """Add a listener. It must not block or raise."""
@@ -97,6 +107,8 @@ class HealthMonitor:
 
     def full(self, error: SpillFullError, topology: Topology, keys: Callable[[], Iterable[str]]) -> None:
         """Record that Redis is full, and probe until the servers of all `keys` accept writes again."""
+        self._last_refusal = str(error)
+        self._refused_at = time.monotonic()
         if self.refusal:
             return
         self.refusal = str(error)

@@ -6,8 +6,15 @@ from typing import Any, NamedTuple
 
 from redis.exceptions import ClusterDownError, NoPermissionError, OutOfMemoryError, ReadOnlyError, ResponseError
 
-from forebay.spill.errors import SpillAnswerError, SpillCheckError, SpillError, SpillFullError, SpillUnavailableError
-from forebay.util.spill_usage import REMEDY
+from forebay.spill.errors import (
+    SpillAnswerError,
+    SpillCheckError,
+    SpillDiskError,
+    SpillError,
+    SpillFullError,
+    SpillUnavailableError,
+)
+from forebay.util.spill_usage import REMEDY, VOLUME_REMEDY
 
 Reply = Any
 """The reply to one command. If that command failed, the reply is a `ResponseError`."""
@@ -18,13 +25,19 @@ def hash_fields(flat: Sequence[bytes]) -> dict[bytes, bytes]:
     return dict(zip(flat[::2], flat[1::2], strict=True))
 
 
+def parse_info(reply: bytes) -> dict[str, str]:
+    """Convert a reply to INFO."""
+    lines = reply.decode(errors="replace").splitlines()
+    return dict(line.split(":", 1) for line in lines if ":" in line and not line.startswith("#"))
+
+
 def translate_error(error: ResponseError, server: object) -> SpillError:
     """Return the `SpillError` that corresponds to an error reply."""
     text = f"{server}: {error}"
     if isinstance(error, OutOfMemoryError):
         return SpillFullError(f"{text.removesuffix('.')}; {REMEDY}")
     if _starts(error, "MISCONF"):
-        return SpillFullError(text)
+        return SpillDiskError(f"{text.removesuffix('.')}; {VOLUME_REMEDY}")
     if isinstance(error, (ReadOnlyError, ClusterDownError)) or _starts(error, "BUSY", "NOREPLICAS", "LOADING"):
         return SpillUnavailableError(text)
     if isinstance(error, NoPermissionError):

@@ -38,6 +38,7 @@ def _source(name: str) -> str:
 
 _COMMON = _source("common")
 _SPLITTING = _COMMON + _source("splitting")
+_ROWS = _COMMON + _source("timetable_rows")
 _STAGING = _source("staging")
 ACQUIRE = Script("acquire", _COMMON)
 APPEND = Script("append", _COMMON)
@@ -73,12 +74,13 @@ STAGE_DROPPED_FORCED = Script("stage_dropped", _STAGING, allow_oom=True)
 STAGE_FORCED = Script("stage", _STAGING, allow_oom=True)
 TIMETABLE_DECLARE = Script("timetable_declare", _COMMON)
 TIMETABLE_EXAMINED = Script("timetable_examined", _COMMON)
+TIMETABLE_EXCHANGE = Script("timetable_exchange", _ROWS)
 TIMETABLE_PACK = Script("timetable_pack", _COMMON)
-TIMETABLE_PUT = Script("timetable_put", _COMMON)
-TIMETABLE_PUT_FORCED = Script("timetable_put", _COMMON, allow_oom=True)
+TIMETABLE_PUT = Script("timetable_put", _ROWS)
+TIMETABLE_PUT_FORCED = Script("timetable_put", _ROWS, allow_oom=True)
 TIMETABLE_REPAIR = Script("timetable_repair", _COMMON)
 TIMETABLE_RIGHTS = Script("timetable_rights", "")
-TIMETABLE_STRIKE = Script("timetable_strike", _COMMON)
+TIMETABLE_STRIKE = Script("timetable_strike", _ROWS)
 
 _ALL = (
     ACQUIRE,
@@ -115,6 +117,7 @@ _ALL = (
     STAGE_FORCED,
     TIMETABLE_DECLARE,
     TIMETABLE_EXAMINED,
+    TIMETABLE_EXCHANGE,
     TIMETABLE_PACK,
     TIMETABLE_PUT,
     TIMETABLE_PUT_FORCED,

@@ -9,6 +9,7 @@ from forebay.runtime import Backoff, BackoffSettings, Supervisor, SystemClock
 from forebay.spill.errors import SpillCheckError, SpillError, SpillUnavailableError
 from forebay.spill.redis.address import Address, Endpoint
 from forebay.spill.redis.aof_sync import AofSyncBarrier
+from forebay.spill.redis.sentinels import Sentinels
 from forebay.spill.redis.session import RedisSession
 from forebay.spill.settings import RESTART, SpillSettings
 
@@ -32,11 +33,19 @@ class SessionListener(Protocol):
 class RedisServer:
     """One Redis server, or the current master of a Sentinel deployment."""
 
-    def __init__(self, address: Address, locate: Locate, settings: SpillSettings, listener: SessionListener) -> None:
+    def __init__(
+        self,
+        address: Address,
+        locate: Locate,
+        settings: SpillSettings,
+        listener: SessionListener,
+        sentinels: Sentinels | None = None,
+    ) -> None:
         self.endpoint: Endpoint | None = None
         """Target of the last connection attempt."""
         self._address = address
         self._locate = locate
+        self._sentinels = sentinels
         self._settings = settings
         self._listener = listener
         self._session: RedisSession | None = None
@@ -54,6 +63,11 @@ class RedisServer:
     def available(self) -> bool:
         """Whether a session is open."""
         return self._session is not None
+
+    @property
+    def failing_over(self) -> bool:
+        """Whether Sentinels are replacing a master that still worked, or just have."""
+        return self._sentinels is not None and self._sentinels.failing_over
 
     def session(self) -> RedisSession:
         """Return the open session, or raise `SpillUnavailableError` or `SpillCheckError` without waiting."""
@@ -108,7 +122,7 @@ class RedisServer:
 
     async def _attempt(self) -> RedisSession:
         self.endpoint = await self._locate()
-        session = RedisSession(self._address, self.endpoint, self._settings, self._ended)
+        session = RedisSession(self._address, self.endpoint, self._settings, self._ended, self._sentinels)
         await session.open()
         try:
             await self._listener.joined(self, session)

@@ -1,25 +1,50 @@
 """A set of connections to one Redis server process, and the checks that the server can store a backlog safely."""
 
 import asyncio
+import time
 from collections.abc import Callable, Sequence
 from enum import Enum
+from functools import partial
 
 from redis.exceptions import AuthenticationError, RedisError, ResponseError
 
 from forebay.spill.errors import SpillCheckError, SpillUnavailableError
 from forebay.spill.redis.address import Address, Deployment, Endpoint
 from forebay.spill.redis.connection import PipelinedConnection, new_connection
-from forebay.spill.redis.replies import Reply
+from forebay.spill.redis.failover_guard import FailoverGuard, Send
+from forebay.spill.redis.replies import Reply, parse_info
 from forebay.spill.redis.scripts import Command
+from forebay.spill.redis.sentinels import Sentinels
 from forebay.spill.settings import SpillSettings
 
 WAITAOF_TIMEOUT = 10.0
 """Seconds allowed for syncing the append-only file; `appendfsync everysec` needs one or two."""
+SLOW_SYNC_SECONDS = 0.25
+SLOW_SYNCS = 3
+"""So many slow syncs in a row reveal `appendfsync everysec` on a server that hides its settings."""
 ACL_REMEDY = "allow the user to run INFO, EVAL, EVALSHA, WAITAOF and all stream commands"
 MINIMUM_VERSION = (7, 2)
 MINIMUM_WITHOUT_AOF = (7, 0)
 """The scripts declare flags, which older servers do not know."""
 OPT_OUT = "or accept that with persistence: optional in the Spill"
+READS = frozenset(
+    {
+        "EXISTS",
+        "HGET",
+        "HGETALL",
+        "HLEN",
+        "HMGET",
+        "HVALS",
+        "INFO",
+        "SMEMBERS",
+        "TIME",
+        "XLEN",
+        "XRANGE",
+        "ZCARD",
+        "ZRANGE",
+    }
+)
+"""Commands that need not wait for replicas."""
 
 
 class Channel(Enum):
@@ -36,11 +61,18 @@ class RedisSession:
     """
 
     def __init__(
-        self, address: Address, endpoint: Endpoint | None, settings: SpillSettings, on_ended: Callable[[], None]
+        self,
+        address: Address,
+        endpoint: Endpoint | None,
+        settings: SpillSettings,
+        on_ended: Callable[[], None],
+        sentinels: Sentinels | None = None,
     ) -> None:
         """`on_ended` is called when the session ends, before any waiting caller is woken."""
         self.run_id = ""
         """ID of the server process, which changes with every restart."""
+        self._shows_settings = False
+        self._slow_syncs = 0
         self.lost: asyncio.Future[SpillUnavailableError] = asyncio.get_running_loop().create_future()
         """Completes with the reason when the session ends."""
         self._on_ended = on_ended
@@ -50,9 +82,38 @@ class RedisSession:
             PipelinedConnection(new_connection(address, endpoint, settings), self.fail) for _ in range(3)
         ]
         self._append, self._work, self._fence = self._connections
-        self._committer = (
-            GroupCommitter(self._append) if settings.durability == "always" and address.persistent else None
-        )
+        self._read: Send = partial(self._work.run, deadline=settings.answer_timeout)
+        self._guard = FailoverGuard(sentinels, endpoint, self._read, self.fail) if sentinels and endpoint else None
+        self._send_work = self._writer(self._work, is_synced=False)
+        self._send_append = self._writer(self._append, is_synced=settings.durability == "always" and address.persistent)
+
+    def _writer(self, connection: PipelinedConnection, *, is_synced: bool) -> Send:
+        """Return the function that writes through a connection, and waits for the disk and replicas as required."""
+        send: Send = partial(connection.run, deadline=self._settings.answer_timeout)
+        if is_synced:
+            send = partial(self._run_synced, connection)
+        if self._guard:
+            send = partial(self._guard.run, send)
+        return GroupCommitter(send).run if is_synced or self._guard else send
+
+    @property
+    def failover_risk(self) -> str:
+        """Why a planned Sentinel failover could lose confirmed writes at present, or ""."""
+        return self._guard.risk if self._guard else ""
+
+    async def syncs_slowly(self) -> bool:
+        """Return whether the server syncs only about once a second. Raises `SpillUnavailableError`."""
+        if not self._shows_settings:
+            return self._slow_syncs >= SLOW_SYNCS
+        (reply,) = await self._read([("CONFIG", "GET", "appendfsync")])
+        return _setting(reply) == "everysec"
+
+    async def _run_synced(self, connection: PipelinedConnection, commands: Sequence[Command]) -> list[Reply]:
+        began = time.monotonic()
+        replies = await run_durably(connection, commands)
+        is_slow = time.monotonic() - began > SLOW_SYNC_SECONDS
+        self._slow_syncs = self._slow_syncs + 1 if is_slow else 0
+        return replies
 
     async def open(self) -> None:
         """Open all connections and check the server.
@@ -61,17 +122,19 @@ class RedisSession:
         """
         try:
             self.run_id = await self._connect()
+            if self._guard:
+                await self._guard.open()
         except BaseException:
             await self.close()
             raise
 
     async def run(self, channel: Channel, commands: Sequence[Command]) -> list[Reply]:
         """Run commands in order. Raises `SpillUnavailableError`."""
-        if channel is Channel.WORK:
-            return await self._work.run(commands, self._settings.answer_timeout)
-        if self._committer:
-            return await self._committer.run(commands)
-        return await self._append.run(commands, self._settings.answer_timeout)
+        if channel is Channel.APPEND:
+            return await self._send_append(commands)
+        if self._guard and all(command[0] in READS for command in commands):
+            return await self._read(commands)
+        return await self._send_work(commands)
 
     async def run_fence(self, commands: Sequence[Command]) -> list[Reply]:
         """Run commands, then wait until all earlier writes are on disk. Raises `SpillUnavailableError`."""
@@ -87,7 +150,10 @@ class RedisSession:
 
     async def close(self) -> None:
         """Close all connections."""
-        await asyncio.gather(*(connection.close() for connection in self._connections), return_exceptions=True)
+        closing = [connection.close() for connection in self._connections]
+        if self._guard:
+            closing.append(self._guard.close())
+        await asyncio.gather(*closing, return_exceptions=True)
 
     async def _connect(self) -> str:
         """Open and check all connections, and return the server's run ID."""
@@ -123,22 +189,26 @@ class RedisSession:
         appendfsync, waited = await connection.run(commands, self._settings.connect_timeout)
         if isinstance(waited, ResponseError):
             raise SpillCheckError("acl", str(waited), ACL_REMEDY)
-        # Hosted servers often forbid CONFIG or return nothing; the check is then skipped.
-        if not isinstance(appendfsync, ResponseError) and appendfsync:
-            check_sync(appendfsync[1].decode())
+        self._shows_settings = bool(_setting(appendfsync))
+        check_sync(_setting(appendfsync))
         return info["run_id"]
 
 
-class GroupCommitter:
-    """Batches the commands submitted during one WAITAOF, so that they share the next one."""
+def _setting(reply: Reply) -> str:
+    """Convert a reply to CONFIG GET. Hosted servers often forbid that command, or return nothing."""
+    return "" if isinstance(reply, ResponseError) or not reply else str(reply[1].decode())
 
-    def __init__(self, connection: PipelinedConnection) -> None:
-        self._connection = connection
+
+class GroupCommitter:
+    """Batches the commands submitted during one WAITAOF or WAIT, so that they share the next one."""
+
+    def __init__(self, commit: Send) -> None:
+        self._commit = commit
         self._waiting: list[tuple[Sequence[Command], asyncio.Future[list[Reply]]]] = []
         self._flushing: asyncio.Task[None] | None = None
 
     async def run(self, commands: Sequence[Command]) -> list[Reply]:
-        """Run commands, and return once their effects are on disk. Raises `SpillUnavailableError`."""
+        """Run commands, and return once they are committed. Raises `SpillUnavailableError`."""
         future: asyncio.Future[list[Reply]] = asyncio.get_running_loop().create_future()
         self._waiting.append((commands, future))
         if self._flushing is None or self._flushing.done():
@@ -149,9 +219,7 @@ class GroupCommitter:
         while self._waiting:
             batch, self._waiting = self._waiting, []
             try:
-                replies = await run_durably(
-                    self._connection, [command for commands, _ in batch for command in commands]
-                )
+                replies = await self._commit([command for commands, _ in batch for command in commands])
             except SpillUnavailableError as error:
                 _fail(batch, error)
             else:
@@ -187,12 +255,6 @@ def _resolve(batch: Batch, replies: list[Reply]) -> None:
         own = [next(remaining) for _ in commands]
         if not future.done():
             future.set_result(own)
-
-
-def parse_info(reply: bytes) -> dict[str, str]:
-    """Convert a reply to INFO."""
-    lines = reply.decode(errors="replace").splitlines()
-    return dict(line.split(":", 1) for line in lines if ":" in line and not line.startswith("#"))
 
 
 def check_server(info: dict[str, str], deployment: Deployment, *, persistent: bool = True) -> None:

@@ -6,20 +6,16 @@ The cluster map is our own because each master needs a `RedisServer`, whose run 
 import asyncio
 from collections.abc import Collection
 from contextlib import suppress
-from typing import Any, Protocol
+from typing import Protocol
 
-from redis.asyncio import Redis
-from redis.asyncio.retry import Retry
-from redis.backoff import NoBackoff
 from redis.exceptions import NoPermissionError, RedisError, ResponseError
 
 from forebay.runtime import Supervisor
-from forebay.runtime.tasks import finished
 from forebay.spill.errors import SpillCheckError, SpillUnavailableError
 from forebay.spill.redis.address import Address, Deployment, Endpoint
-from forebay.spill.redis.connection import new_connection, sentinel_arguments
+from forebay.spill.redis.connection import new_connection
+from forebay.spill.redis.sentinels import Sentinels
 from forebay.spill.redis.server import RedisServer, SessionListener
-from forebay.spill.redis.tcp import TcpConnection, TlsConnection
 from forebay.spill.settings import RESTART, SpillSettings
 
 SLOTS = 16384
@@ -61,8 +57,8 @@ class SingleTopology:
 
     def __init__(self, address: Address, settings: SpillSettings, listener: SessionListener) -> None:
         self._address = address
-        self._settings = settings
-        self._server = RedisServer(address, self._locate, settings, listener)
+        self._sentinels = Sentinels(address, settings) if address.deployment is Deployment.SENTINEL else None
+        self._server = RedisServer(address, self._locate, settings, listener, self._sentinels)
 
     def server(self, slot: int) -> RedisServer:
         """Return the only server."""
@@ -83,14 +79,18 @@ class SingleTopology:
         """Use new credentials for the server and the Sentinels."""
         self._address = address
         self._server.authenticate(address)
+        if self._sentinels:
+            self._sentinels.address = address
 
     async def close(self) -> None:
         """Close the server."""
         await self._server.close()
+        if self._sentinels:
+            await self._sentinels.close()
 
     async def _locate(self) -> Endpoint | None:
-        if self._address.deployment is Deployment.SENTINEL:
-            return await _find_master(self._address, self._settings)
+        if self._sentinels:
+            return await self._sentinels.find_master()
         return self._address.endpoints[0] if self._address.endpoints else None
 
 
@@ -212,37 +212,3 @@ def _parse_slots(reply: list[list[object]], asked: Endpoint) -> dict[range, Endp
         host, port = master[:2]  # type: ignore[index]
         slots[range(first, last + 1)] = Endpoint(host.decode() if host else asked.host, port)  # type: ignore[call-overload,operator]
     return slots
-
-
-async def _find_master(address: Address, settings: SpillSettings) -> Endpoint:
-    """Ask the Sentinels in turn, over new connections so that changed credentials apply."""
-    problems: dict[Endpoint, str] = {}
-    for arguments in sentinel_arguments(address, settings.tls, settings.connect_timeout):
-        asked = Endpoint(arguments["host"], arguments["port"])
-        try:
-            masters = await _ask_sentinel(arguments, settings.connect_timeout)
-        except (RedisError, OSError) as error:
-            problems.setdefault(asked, str(error))
-            continue
-        master = masters.get(address.service)
-        if master and master["is_master"] and not (master["is_sdown"] or master["is_odown"]):
-            return Endpoint(master["ip"], int(master["port"]))
-        problems[asked] = f"{address.service} is {'down' if master else 'unknown'}"
-    details = "; ".join(f"{endpoint}: {problem}" for endpoint, problem in problems.items())
-    raise SpillUnavailableError(f"no Sentinel reports an available master: {details}")
-
-
-async def _ask_sentinel(arguments: dict[str, Any], connect_timeout: float) -> Any:
-    """Return the masters that a Sentinel monitors. Raises `RedisError` or `OSError`."""
-    # With `socket_timeout`, redis-py can lose a cancellation on Python 3.11.
-    # See https://github.com/python/cpython/issues/86296.
-    sentinel = Redis(retry=Retry(NoBackoff(), 0), **arguments | {"socket_timeout": None})
-    sentinel.connection_pool.connection_class = TlsConnection if arguments.get("ssl") else TcpConnection
-    seconds = 2 * connect_timeout  # to connect, and to answer
-    try:
-        async with asyncio.timeout(seconds):
-            return await sentinel.sentinel_masters()
-    except TimeoutError:
-        raise TimeoutError(f"no answer within {seconds:g} s") from None
-    finally:
-        await finished(sentinel.aclose())

@@ -58,9 +58,9 @@ class FairShare:
         self._refusals: dict[OwnerKeys, _Refusal] = {}
 
     @property
-    def is_refusing(self) -> bool:
-        """Whether any backlog may not grow."""
-        return bool(self._refusals)
+    def first_refusal(self) -> str:
+        """Why one of the backlogs may not grow, or "" if all may."""
+        return next((each.reason for each in self._refusals.values()), "")
 
     def refusal(self, keys: OwnerKeys) -> str:
         """Return why a backlog may not grow, or ""."""

@@ -6,9 +6,9 @@ from contextlib import contextmanager
 
 from redis.exceptions import ResponseError
 
-from forebay.spill.redis.replies import translate_error
+from forebay.spill.redis.replies import parse_info, translate_error
 from forebay.spill.redis.server import RedisServer
-from forebay.spill.redis.session import Channel, parse_info
+from forebay.spill.redis.session import Channel
 from forebay.spill.sharing.reserve import ServerMemory
 
 MAX_AGE = 1.0

@@ -11,7 +11,6 @@ from forebay.announcer.forwarding.forwarders import ForwarderCondition
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.forwarding.outcome import FailureCause
 from forebay.announcer.service import degradations
-from forebay.api.v1alpha1 import Announcer
 from support.announcer.dispatcher_harness import DispatcherHarness, announce, failure, spec
 
 ENABLED, SUSPENDED, DISABLED = ForwarderCondition
@@ -159,7 +158,7 @@ async def test_an_unavailable_tracker_is_a_degradation(make_tracker):
     tracker = make_tracker(spec("west"))
     tracker.dispatcher.handle_announce(announce(), lambda _: True, 1000.0)
     tracker.dispatcher.finish_job(tracker.dispatcher.take(1000.0).job, REFUSED, 1000.0)
-    (found,) = degradations(tracker, Announcer(metadata={"name": "lan"}, spec={}))
+    (found,) = degradations(tracker)
     assert (found.reason, found.name) == ("ForwarderUnavailable", "west")
 
 

@@ -1,0 +1,45 @@
+"""When a write to a Sentinel deployment is confirmed. The master and the Sentinels are fakes."""
+
+from contextlib import nullcontext
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from forebay.spill import SpillUnavailableError
+from forebay.spill.redis import failover_guard
+from forebay.spill.redis.address import Endpoint
+from forebay.spill.redis.failover_guard import FailoverGuard
+from forebay.spill.redis.sentinel_reports import MasterReport, Stage
+
+OLD, NEW = Endpoint("old", 1), Endpoint("new", 1)
+STEADY = MasterReport(1, Stage.SETTLED, OLD, replicas=2)
+BEGUN = STEADY._replace(stage=Stage.FAILING_OVER)
+PROMOTED = STEADY._replace(epoch=2, stage=Stage.PROMOTED)
+REPLACED = STEADY._replace(epoch=2, endpoint=NEW)
+CASES = {
+    "all replicas have it": (2, [], True),
+    "a replica has died": (1, [[STEADY]], True),
+    "the Sentinels are silent": (0, [[]], True),
+    "a Sentinel knows only an earlier master": (1, [[REPLACED._replace(epoch=0)]], True),
+    "the failover is aborted": (1, [[BEGUN], [STEADY]], True),
+    "one of two replicas is promoted": (1, [[STEADY, BEGUN], [STEADY, PROMOTED], [REPLACED, PROMOTED]], False),
+    "the Sentinels fall silent during a failover": (1, [[BEGUN], [], [REPLACED]], False),
+}
+
+
+@pytest.mark.parametrize(("copies", "surveys", "is_confirmed"), CASES.values(), ids=CASES)
+async def test_write_is_confirmed_unless_the_master_is_replaced(monkeypatch, copies, surveys, is_confirmed):
+    monkeypatch.setattr(failover_guard, "REPORT_SECONDS", 0)
+    monkeypatch.setattr(failover_guard, "WATCH_SECONDS", 600)
+    replies = {"INFO": b"slave0:state=online,lag=0\nslave1:state=online,lag=1", "WAIT": copies, "SET": b"OK"}
+
+    async def send(commands):
+        return [replies[command[0]] for command in commands]
+
+    sentinels, end = Mock(epoch=1, survey=AsyncMock(side_effect=[[STEADY], *surveys])), Mock()
+    guard = FailoverGuard(sentinels, OLD, send, end)
+    await guard.open()
+    with nullcontext() if is_confirmed else pytest.raises(SpillUnavailableError, match="with new:1"):
+        assert await guard.run(send, [("SET",)]) == [b"OK"]
+    await guard.close()
+    assert (sentinels.survey.call_count, end.called) == (1 + len(surveys), not is_confirmed)
