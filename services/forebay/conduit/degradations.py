@@ -8,6 +8,7 @@ from forebay.api.v1alpha1.conduitnode import SampleDurability
 from forebay.protocols.conduit.audience import describe_absence
 from forebay.runtime.service import Degradation
 from forebay.util.plurals import Count
+from forebay.util.spill_usage import FILLING_PERCENT
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -26,22 +27,22 @@ def degradations(node: ServiceNode, resource: ConduitNode) -> list[Degradation]:
     found += [Degradation("NetworkUnavailable", problem) for problem in node.runtime.engine.network.problems]
     found += node.peer_problems.degradations()
     found += _absent_subscriptions(node)
-    spill = resource.spec.spill_ref
-    if spill is None:
-        return found
-    spill_error = "the Redis URL cannot be resolved: check the Spill's status"
-    if node.spill_manager:
-        spill_error = node.spill_manager.problem
-        found += node.spill_manager.losses.degradations("samples stored only there are lost")
-        if detached := node.spill_manager.detached:
-            owner, reason = next(iter(detached.items()))
-            spools = Count(len(detached), "spool stays in Redis because it", "spools stay in Redis because they")
-            problem = f"{spools} cannot be published ({owner}: {reason})"
-            found.append(Degradation("SpoolDetached", f"{problem}; correct the configuration and restart the node"))
-    if spill_error:
-        problem = f"samples cannot be spilled ({spill_error}); publishers that spill are blocked"
-        found.append(Degradation("SpillUnavailable", problem, "Spill", spill.name))
+    if node.spill_manager and (detached := node.spill_manager.detached):
+        owner, reason = next(iter(detached.items()))
+        spools = Count(len(detached), "spool stays in Redis because it", "spools stay in Redis because they")
+        problem = f"{spools} cannot be published ({owner}: {reason})"
+        found.append(Degradation("SpoolDetached", f"{problem}; correct the configuration and restart the node"))
     return found
+
+
+def filling_subscriptions(node: ServiceNode) -> Iterator[Degradation]:
+    """Warn of the durable subscriptions that will soon block their publishers, and name the fullest."""
+    levels = [(*each.fullest_limit, name) for name, each in node.durable or () if not each.full]
+    if filling := [(percent, limit, name) for percent, limit, name in levels if percent >= FILLING_PERCENT]:
+        percent, limit, name = max(filling)
+        subject = Count(len(filling), "durable subscription")
+        problem = f"{subject} will soon block publishers ({name} has used {percent}% of {limit})"
+        yield Degradation("SubscriptionFilling", f"{problem}: consume it, raise that limit, or delete it")
 
 
 def _absent_subscriptions(node: ServiceNode) -> Iterator[Degradation]:

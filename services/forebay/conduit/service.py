@@ -13,7 +13,7 @@ import structlog
 from forebay.api.v1alpha1 import ConduitNode
 from forebay.conduit.configuration import ConduitEnvironment, Selection, select
 from forebay.conduit.configured_peers import ConfiguredPeers
-from forebay.conduit.degradations import degradations
+from forebay.conduit.degradations import degradations, filling_subscriptions
 from forebay.conduit.durable.formats import SubscriptionId
 from forebay.conduit.durable.recovery import Recovered, recover
 from forebay.conduit.node import ServiceNode
@@ -58,6 +58,8 @@ class ConduitNodeService(SpillingService[ConduitNode, Selection]):
 
     name = "conduitnode"
     kind = "ConduitNode"
+    outage_effect = "publishers that spill are blocked, and durable subscriptions cannot grow"
+    loss_effect = "samples stored only there are lost"
     watched = (f"{SERVICE}/GetNode", f"{SERVICE}/ListSubscriptions")
 
     def __init__(
@@ -176,13 +178,20 @@ class ConduitNodeService(SpillingService[ConduitNode, Selection]):
 
     def collect(self) -> Iterable[Metric]:
         """Return the current metrics."""
-        return service_metrics(self.node) if self.node else ()
+        return [*service_metrics(self.node), *self._spill_metrics()] if self.node else ()
 
     def degradations(self) -> Sequence[Degradation]:
         """Return the service's current degradations."""
         if self.node is None or self._applied is None:
             return [NOT_CONFIGURED]
-        return [*degradations(self.node, self._applied), *self._unreachable_peers()]
+        return [*degradations(self.node, self._applied), *self._spill_degradations(), *self._unreachable_peers()]
+
+    def _backlog_problem(self) -> str:
+        manager = self.node.spill_manager if self.node else None
+        return manager.problem if manager else ""
+
+    def _backlog_warnings(self) -> Iterable[Degradation]:
+        return filling_subscriptions(self.node) if self.node else ()
 
     def _unreachable_peers(self) -> list[Degradation]:
         # A node that does not scout never contacts these addresses.

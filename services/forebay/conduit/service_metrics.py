@@ -31,8 +31,6 @@ def service_metrics(node: ServiceNode) -> Iterable[Metric]:
     yield _gauge("spilled", "Samples waiting in the Spill.", waiting)
     detached = len(node.spill_manager.detached) if node.spill_manager else 0
     yield _gauge("detached_spools", "Spools that stay in the Spill because they cannot be published.", detached)
-    if node.spill_manager:
-        yield from node.spill_manager.losses.collect()
     published = CounterMetricFamily(
         f"{PREFIX}_published", "Samples published by clients, by outcome.", labels=["outcome"]
     )

@@ -128,12 +128,12 @@ class BatchTable:
 
     async def append(self, batches: Sequence[tuple[BatchKey, bytes]], others: Sequence[Row]) -> None:
         """Store new batches, together with other rows."""
-        await self._table.change([*others, *(Row(key.encode(), key.last, value) for key, value in batches)], ())
+        await self._table.change([*others, *_as_rows(batches)], ())
         self._unpacked += sum(key.memory for key, _ in batches)
 
     async def delete(self, keys: Sequence[BatchKey]) -> None:
         """Delete the oldest batches. A block stays until its last batch is deleted."""
-        rows = [key for key in keys if key.block is None or key.last == key.block.last]
+        rows = _whole_rows(keys)
         has_blocks = False
         while rows:
             names = [row.encode() for row in rows]
@@ -146,6 +146,18 @@ class BatchTable:
         if has_blocks:
             # They may be newer than the counts in `packing`.
             await self._table.verify()
+
+    async def exchange(self, oldest: Sequence[BatchKey], batches: Sequence[tuple[BatchKey, bytes]], state: Row) -> bool:
+        """Atomically replace the oldest batches with new ones. If a job has packed one of them, only return False."""
+        rows = _whole_rows(oldest)
+        if not await self._table.exchange([row.encode() for row in rows], [state, *_as_rows(batches)]):
+            return False
+        for row in rows:
+            self._forget(row)
+        self._unpacked += sum(key.memory for key, _ in batches)
+        if any(row.block for row in rows):
+            await self._table.verify()
+        return True
 
     def _forget(self, row: BatchKey) -> None:
         memory = row.memory
@@ -179,3 +191,12 @@ class BatchTable:
                 yield row
             if len(page) < PAGE:
                 return
+
+
+def _as_rows(batches: Sequence[tuple[BatchKey, bytes]]) -> list[Row]:
+    return [Row(key.encode(), key.last, value) for key, value in batches]
+
+
+def _whole_rows(oldest: Sequence[BatchKey]) -> list[BatchKey]:
+    """Return the batches with which a row ends."""
+    return [key for key in oldest if key.block is None or key.last == key.block.last]

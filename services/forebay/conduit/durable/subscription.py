@@ -3,7 +3,8 @@
 - The acknowledgement of a sample is withheld until Redis has it, so that its publisher learns of a loss in a crash.
 - With `block`, samples are refused while the subscription is full or Redis is unusable. Their senders keep them.
 - With `drop-oldest`, an outage of Redis must not delay senders. Samples are then acknowledged from memory, and dropped
-  once the buffer is full.
+  once the buffer is full. A planned failover is no outage: senders wait for it.
+- If Redis only lacks memory, the samples that overflow that buffer replace the oldest stored ones instead.
 - A refused unreliable sample is counted as dropped, because no sender keeps it.
 - A consumer's acknowledgement is applied even while Redis is full, because it frees memory.
 """
@@ -23,7 +24,9 @@ from forebay.protocols.conduit.conduits.ack_holds import Hold
 from forebay.protocols.conduit.subscribers import BufferedHandler, DurableHandler
 from forebay.runtime.errors import NotFoundError, UnavailableError, invalid_field
 from forebay.spill import SpillError
-from forebay.spill.batch_rows import batch_memory
+from forebay.spill.batch_rows import BatchKey, batch_memory
+from forebay.spill.errors import is_out_of_memory
+from forebay.spill.pump import RETRY_DELAY
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -42,6 +45,8 @@ BATCH_BYTES = 64 << 10
 BUFFER_SAMPLES = 16_384
 BUFFER_BYTES = 4 << 20
 """Samples and payload bytes that may wait in memory for the next write."""
+OVERFLOW_BUFFERS = 2
+"""Multiple of those limits that may wait while the oldest samples in a full Redis are being replaced."""
 
 
 class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
@@ -79,12 +84,28 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
         self._holds = [Hold()]
         """Withhold the acknowledgements of the samples that are not stored yet. The last is for those in the buffer."""
         self._acknowledged = 0
+        self._is_out_of_memory = False
+        """Whether that is why the last write failed."""
+        self._overflowed = asyncio.Event()
         self.wake()
 
     @property
     def full(self) -> bool:
         """Whether it refuses samples because it has reached a limit."""
         return self.log.state.overflow is Overflow.BLOCK and self._capacity <= 0
+
+    @property
+    def fullest_limit(self) -> tuple[int, str]:
+        """The used percentage and the name of the limit that will block publishers first; 0 if none will."""
+        log, state = self.log, self.log.state
+        if state.overflow is not Overflow.BLOCK:
+            return 0, ""
+        limits = {
+            "max_samples": (log.samples, state.max_samples),
+            "max_bytes": (log.nbytes, state.max_bytes),
+            "max_stored_bytes": (log.batches.memory, state.max_stored_bytes),
+        }
+        return max(((100 * used // limit, name) for name, (used, limit) in limits.items() if limit), default=(0, ""))
 
     @property
     def obstacle(self) -> str:
@@ -106,6 +127,8 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
         if payloads:
             if usable:
                 self._runtime.core.reception.holds.take(self._holds[-1])
+            elif len(payloads) > self._buffer_room(1):
+                self._overflowed.set()
             self._append(delivery._replace(payloads=payloads))
         if not self._drops_overflow or len(payloads) == len(delivery.payloads):
             self.check_lease()
@@ -126,15 +149,28 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
         return self.loaded and self._spill.available and not self.problem
 
     @property
+    def _waits_for_redis(self) -> bool:
+        return self.log.state.overflow is Overflow.BLOCK or self._spill.failing_over
+
+    @property
+    def _replaces_oldest(self) -> bool:
+        return self._is_out_of_memory and self.loaded and self._spill.available and not self._waits_for_redis
+
+    @property
     def _drops_overflow(self) -> bool:
-        return self.log.state.overflow is not Overflow.BLOCK and not self._is_usable
+        return not (self._waits_for_redis or self._is_usable or self._replaces_oldest)
 
     @property
     def _free_samples(self) -> int:
-        free = BUFFER_SAMPLES - self._buffered if self._buffered_bytes < BUFFER_BYTES else 0
+        if not self._is_usable and self._waits_for_redis:
+            return 0
+        free = self._buffer_room(OVERFLOW_BUFFERS if self._replaces_oldest else 1)
         if self.log.state.overflow is Overflow.BLOCK:
-            free = min(free, self._capacity) if self._is_usable else 0
+            free = min(free, self._capacity)
         return max(0, free)
+
+    def _buffer_room(self, buffers: int) -> int:
+        return buffers * BUFFER_SAMPLES - self._buffered if self._buffered_bytes < buffers * BUFFER_BYTES else 0
 
     def record_missed(self, count: int) -> None:
         """Count unreliable samples that it has refused, which no sender keeps."""
@@ -160,7 +196,7 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
             if self.deleted or not self.loaded:
                 raise self._unavailable()
             try:
-                await self.log.acknowledge(self._acknowledged)
+                await self._apply_acknowledgement()
                 await self.log.save()
             except SpillError as error:
                 self._stale = True
@@ -169,6 +205,15 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
                 self._stale = True
                 raise
         self.changed.wake()
+
+    async def _apply_acknowledgement(self) -> None:
+        if not self._replaces_oldest:
+            await self.log.acknowledge(self._acknowledged)
+            return
+        # The newest samples are in memory. If a neighbor took the room, the consumer could not get them.
+        self._hand_over_buffer()
+        await self.log.acknowledge(self._acknowledged, refill=True)
+        self._count_buffered()
 
     async def ready(self) -> None:
         """Wait until the subscription is loaded. Raises `UnavailableError`, `NotFoundError`."""
@@ -180,7 +225,7 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
 
     async def stored(self) -> None:
         """Wait until the samples taken so far are in Redis. If it may drop samples, do not wait for Redis to return."""
-        while not await self.written() and self.log.state.overflow is Overflow.BLOCK and not self.deleted:
+        while not await self.written() and self._waits_for_redis and not self.deleted:
             await self.changed.wait()
 
     async def save(self) -> None:
@@ -233,26 +278,72 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
             self._spill.losses.record(self._table.owner, lost)
 
     async def _write(self) -> None:
-        log = self.log
-        await log.acknowledge(self._acknowledged)
-        await log.batches.count_incompressible()
+        await self._apply_acknowledgement()
+        await self.log.batches.count_incompressible()
+        self._hand_over_buffer()
+        try:
+            await self.log.write()
+        except SpillError as error:
+            if self.log.state.overflow is Overflow.BLOCK or not is_out_of_memory(error):
+                raise
+            await self._replace_oldest()
+            if not self.closed:
+                raise
+        finally:
+            self._count_buffered()
+        self._is_out_of_memory = False
+        self._overflowed.clear()
+        self._release(len(self._holds) - 1)
+        await self._trim()
+
+    def _hand_over_buffer(self) -> None:
         if self._buffer:
             self._holds.append(Hold())
-        log.add(batches(self._buffer))
-        self._buffer, added, added_bytes = [], self._buffered, self._buffered_bytes
-        added_deliveries = self._buffered_deliveries
-        await log.write()
-        self._release(len(self._holds) - 1)
-        self._buffered -= added
-        self._buffered_bytes -= added_bytes
-        self._buffered_deliveries -= added_deliveries
-        if log.state.overflow is Overflow.DROP_OLDEST and (dropped := await log.trim()):
-            self._report(dropped, "it is full")
-            await log.write()
+            self.log.add(batches(self._buffer))
+            self._buffer = []
 
-    def _failed(self) -> None:
+    def _count_buffered(self) -> None:
+        unwritten = self.log.unwritten_batches
+        self._buffered_deliveries = len(unwritten) + len(self._buffer)
+        self._buffered = self._buffered_bytes = 0
+        for key in unwritten:
+            self._buffered += key.samples
+            self._buffered_bytes += key.nbytes
+        for delivery in self._buffer:
+            self._buffered += len(delivery.payloads)
+            self._buffered_bytes += sum(map(len, delivery.payloads))
+
+    async def _trim(self) -> None:
+        if self.log.state.overflow is Overflow.DROP_OLDEST and (dropped := await self.log.trim()):
+            self._report(dropped, "it is full")
+            await self.log.save()
+
+    async def _replace_oldest(self) -> None:
+        """Make room in a full Redis for what memory cannot keep: the overflow, or at shutdown everything."""
+        if self.closed or self._overflowed.is_set():
+            self._overflowed.clear()
+            self._hand_over_buffer()
+            kept = 0 if self.closed else _fitting_in_buffer(self.log.unwritten_batches)
+            while (excess := len(self.log.unwritten_batches) - kept) > 0:
+                if dropped := await self.log.displace(excess):
+                    self._report(dropped, "the Spill is full")
+            await self.log.save()
+        await self._trim()
+
+    async def _pause(self) -> None:
+        if not self._replaces_oldest:
+            await super()._pause()
+            return
+        with suppress(TimeoutError):
+            async with asyncio.timeout(RETRY_DELAY):
+                await self._overflowed.wait()
+
+    def _failed(self, error: SpillError) -> None:
+        self._is_out_of_memory = is_out_of_memory(error)
+        if self._replaces_oldest and not self._free_samples:
+            self._overflowed.set()  # No further sample can enter and do so.
         # Such a subscription drops samples rather than delay their senders.
-        if self.log.state.overflow is Overflow.DROP_OLDEST:
+        if not self._waits_for_redis:
             self._holds.append(Hold())
             self._release(len(self._holds) - 1)
 
@@ -285,6 +376,17 @@ def batches(deliveries: list[Delivery]) -> list[Delivery]:
                 same, nbytes = True, len(payload)
             found[-1].payloads.append(payload)
     return found
+
+
+def _fitting_in_buffer(unwritten: list[BatchKey]) -> int:
+    """Return how many of the newest batches may stay in memory."""
+    samples = nbytes = 0
+    for count, key in enumerate(reversed(unwritten)):
+        samples += key.samples
+        if samples > BUFFER_SAMPLES or nbytes >= BUFFER_BYTES or nbytes + key.nbytes >= OVERFLOW_BUFFERS * BUFFER_BYTES:
+            return count
+        nbytes += key.nbytes
+    return len(unwritten)
 
 
 def no_such_subscription(name: str) -> NotFoundError:

@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 import time
-from typing import TYPE_CHECKING
+from bisect import bisect_right
+from contextlib import suppress
+from dataclasses import replace
+from itertools import accumulate
+from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.conduit.durable.batch_table import PAGE, BatchTable
 from forebay.conduit.durable.block_cache import BlockCache
-from forebay.conduit.durable.formats import STATE_KEY, SubscriptionState, decode_delivery, encode_delivery
+from forebay.conduit.durable.formats import STATE_KEY, Overflow, SubscriptionState, decode_delivery, encode_delivery
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.spill import Row
+from forebay.spill import Row, SpillFullError
 from forebay.spill.batch_rows import UNORDERED, BatchKey
+from forebay.spill.errors import is_out_of_memory
 from forebay.spill.redis.scripts import BATCH_ENTRIES
 
 if TYPE_CHECKING:
@@ -25,6 +30,17 @@ READ_BYTES = 1 << 20
 """Approximate maximum payload bytes per read."""
 RESERVATION = 1_000_000
 """Positions reserved with each write of the state: one second's worth."""
+
+
+class _Removal(NamedTuple):
+    """The oldest samples, up to a position."""
+
+    position: int
+    samples: int
+    batches: list[BatchKey]
+    """The batches of which no sample remains."""
+    dropped: int = 0
+    """How many of the samples were not acknowledged."""
 
 
 class SubscriptionLog:
@@ -56,17 +72,25 @@ class SubscriptionLog:
         self._unwritten: list[tuple[BatchKey, bytes]] = []
         self._saved = b""
         self._has_state_row = False
+        self._write_size = WRITE_BATCHES
+        self._spare = 0
+        """Memory that exchanges have freed and not used. Without it, each would shrink the subscription's share."""
+        self._in_doubt: _Removal | None = None
+        """The removal of an exchange whose outcome is unknown."""
 
     @property
-    def unwritten(self) -> int:
-        """Number of samples that have a position but may not be stored yet."""
-        return sum(key.samples for key, _ in self._unwritten)
+    def unwritten_batches(self) -> list[BatchKey]:
+        """The batches that have positions but may not be stored yet, the oldest first."""
+        return [key for key, _ in self._unwritten]
 
     async def load(self) -> int:
         """Read the state and count the samples. Return how many Redis has lost, as far as is known."""
         (stored,) = await self._table.values([STATE_KEY])
         if stored is not None and not self.known:
             self.state = SubscriptionState.decode(stored)
+        removal, self._in_doubt = self._in_doubt, None
+        if removal and stored and SubscriptionState.decode(stored).acknowledged >= removal.position:
+            self._record_removed(removal)
         self.known = True
         self._saved = b""
         self._has_state_row = stored is not None
@@ -115,17 +139,88 @@ class SubscriptionLog:
 
     async def write(self) -> None:
         """Store the state if it has changed, and the added samples."""
+        self._reserve_positions()
+        if not self._unwritten:
+            await self.save()
+        while batches := self._unwritten[: self._write_size]:
+            try:
+                await self._append(batches)
+            except SpillFullError as error:
+                if len(batches) == 1 or self.state.overflow is Overflow.BLOCK or not is_out_of_memory(error):
+                    raise
+                # Nothing may be dropped for lack of room while a smaller write still fits.
+                self._write_size = 1
+            else:
+                self._write_size = min(2 * self._write_size, WRITE_BATCHES)
+
+    def _reserve_positions(self) -> None:
         last = self._unwritten[-1][0].last if self._unwritten else self.end
         if last > self.state.reserved:
             self.state.reserved = last + RESERVATION
-        if not self._unwritten:
-            await self.save()
-        while batches := self._unwritten[:WRITE_BATCHES]:
-            state = self._encode_state()
-            await self.batches.append(batches, [Row(STATE_KEY, UNORDERED, state)] if state != self._saved else [])
-            self._record_written([key for key, _ in batches])
-            del self._unwritten[: len(batches)]
-            self._saved, self._has_state_row = state, True
+
+    async def _append(self, batches: list[tuple[BatchKey, bytes]]) -> None:
+        state = self._encode_state()
+        await self.batches.append(batches, [Row(STATE_KEY, UNORDERED, state)] if state != self._saved else [])
+        self._record_appended(batches, state)
+        self._spare = 0
+
+    def _record_appended(self, batches: list[tuple[BatchKey, bytes]], state: bytes) -> None:
+        self._record_written([key for key, _ in batches])
+        del self._unwritten[: len(batches)]
+        self._saved, self._has_state_row = state, True
+
+    async def displace(self, count: int) -> int:
+        """Store up to `count` unwritten batches in place of the oldest ones. Return the number of dropped samples.
+
+        If all stored batches would not make room for the first, they stay, and that batch is dropped.
+        """
+        sizes = [key.memory for key, _ in self._unwritten[: min(count, WRITE_BATCHES)]]
+        oldest = await self._oldest(sum(sizes) - self._spare)
+        if self._spare + sum(key.memory for key in oldest) < sizes[0]:
+            key, _ = self._unwritten.pop(0)
+            self.state.dropped += key.samples
+            return key.samples
+        acknowledged = self.state.acknowledged
+        samples = sum(key.after(acknowledged) for key in oldest)
+        position = oldest[-1].last if oldest else acknowledged
+        if await self._exchange(_Removal(position, samples, oldest, dropped=samples)):
+            return samples
+        # A job has packed them, which may have made room. If they were deleted from outside, this voids the lease.
+        await self._table.verify()
+        with suppress(SpillFullError):
+            await self.write()
+        return 0
+
+    async def _oldest(self, memory: int) -> list[BatchKey]:
+        """Return the fewest oldest batches that take this much memory, or else all."""
+        found = []
+        async for key in self.batches.keys(self.state.acknowledged):
+            if memory <= 0:
+                break
+            found.append(key)
+            memory -= key.memory
+        return found
+
+    async def _exchange(self, removal: _Removal) -> bool:
+        """Atomically remove samples and store the unwritten batches that fit in their room. See `BatchTable`."""
+        room = self._spare + sum(key.memory for key in removal.batches)
+        totals = list(accumulate(key.memory for key, _ in self._unwritten))
+        batches = self._unwritten[: bisect_right(totals, room)]
+        self._reserve_positions()
+        after = replace(self.state, acknowledged=removal.position, dropped=self.state.dropped + removal.dropped)
+        state = after.encode(has_blocks=self.batches.has_blocks)
+        self._in_doubt = removal
+        try:
+            is_done = await self.batches.exchange(removal.batches, batches, Row(STATE_KEY, UNORDERED, state))
+        except SpillFullError:
+            self._in_doubt = None
+            raise
+        self._in_doubt = None
+        if is_done:
+            self._record_removed(removal)
+            self._record_appended(batches, state)
+            self._spare = room - sum(key.memory for key, _ in batches) if self._unwritten else 0
+        return is_done
 
     def _record_written(self, keys: list[BatchKey]) -> None:
         for key in keys:
@@ -144,8 +239,8 @@ class SubscriptionLog:
             await self._table.change([Row(STATE_KEY, UNORDERED, state)], (), force=self._has_state_row)
             self._saved, self._has_state_row = state, True
 
-    async def acknowledge(self, position: int) -> None:
-        """Delete the samples up to a position."""
+    async def acknowledge(self, position: int, *, refill: bool = False) -> None:
+        """Delete the samples up to a position. With `refill`, unwritten batches take their room in the same step."""
         state, done = self.state, []
         if position <= state.acknowledged:
             return
@@ -156,7 +251,9 @@ class SubscriptionLog:
                 done.append(key)
             if key.last >= position:
                 break
-        await self._remove(position, samples, done)
+        removal = _Removal(position, samples, done)
+        if not (refill and self._unwritten and await self._exchange(removal)):
+            await self._remove(removal)
 
     async def trim(self) -> int:
         """Drop the oldest samples beyond the limits, and return how many. The newest batch stays, however large."""
@@ -182,8 +279,7 @@ class SubscriptionLog:
                 freed += key.memory
                 done.append(key)
         dropped = self.samples - samples
-        state.dropped += dropped
-        await self._remove(position, dropped, done)
+        await self._remove(_Removal(position, dropped, done, dropped))
         return dropped
 
     def _is_too_large(self, nbytes: int, freed: int) -> bool:
@@ -230,12 +326,16 @@ class SubscriptionLog:
                 deliveries.append(delivery)
         return deliveries
 
-    async def _remove(self, position: int, samples: int, batches: list[BatchKey]) -> None:
+    async def _remove(self, removal: _Removal) -> None:
         # Count first: if the deletion fails, `load` completes it.
-        self.state.acknowledged = position
-        self.samples -= samples
-        self.nbytes -= sum(key.nbytes for key in batches)
-        await self.batches.delete(batches)
+        self._record_removed(removal)
+        await self.batches.delete(removal.batches)
+
+    def _record_removed(self, removal: _Removal) -> None:
+        self.state.acknowledged = removal.position
+        self.state.dropped += removal.dropped
+        self.samples -= removal.samples
+        self.nbytes -= sum(key.nbytes for key in removal.batches)
 
     async def _repair(self) -> None:
         """Restore the order of rows whose time Redis lost. The timetable gives them the time 0."""

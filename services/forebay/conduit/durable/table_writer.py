@@ -71,12 +71,12 @@ class TableWriter(ABC):
                 self.problem = str(error)
                 self._stale = self._stale or not isinstance(error, SpillFullError)
                 self._work.set()
-                self._failed()
+                self._failed(error)
             else:
                 self.problem = ""
             self.changed.wake()
             if self.problem:
-                await self._clock.sleep(RETRY_DELAY)
+                await self._pause()
 
     async def close(self) -> None:
         """Write the remaining changes and release the lease. Cancel `run` first. Raises `SpillError`."""
@@ -98,7 +98,11 @@ class TableWriter(ABC):
             await self._write()
             self._written = changes
 
-    def _failed(self) -> None:  # noqa: B027 optional
+    async def _pause(self) -> None:
+        """Wait before the next attempt."""
+        await self._clock.sleep(RETRY_DELAY)
+
+    def _failed(self, error: SpillError) -> None:  # noqa: B027 optional
         """React to a failed attempt to load or write."""
 
     @abstractmethod

@@ -4,7 +4,7 @@ import asyncio
 import math
 from contextlib import asynccontextmanager
 from types import SimpleNamespace
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -20,7 +20,8 @@ from forebay.protocols.conduit.declarations.settings import DeclarationSettings
 from forebay.protocols.conduit.subscribers import Delivery
 from forebay.runtime.errors import InvalidArgumentError
 from forebay.runtime.host import cancel_and_wait
-from forebay.spill import SpillUnavailableError
+from forebay.spill import SpillFullError, SpillUnavailableError
+from forebay.spill.errors import SpillDiskError
 from forebay.spill.timetable import PackingCounts
 from support.common.fake_clock import FakeClock, settle
 
@@ -76,7 +77,7 @@ class Node:
 
     def __init__(self):
         self.table = FakeTimetable()
-        self.spill = Mock(timetable=lambda _: self.table, available=True, problem="")
+        self.spill = Mock(timetable=lambda _: self.table, available=True, failing_over=False, problem="")
         self.runtime = Mock()
 
     def subscription(self, state):
@@ -137,6 +138,27 @@ async def test_samples_of_a_failed_write_are_acknowledged_only_with_drop_oldest(
         (hold,) = node.runtime.core.reception.holds.take.call_args.args
         released = [call.args[0] for call in node.runtime.core.release.call_args_list]
         assert (hold in released) == (overflow is Overflow.DROP_OLDEST)
+
+
+@pytest.mark.parametrize(
+    ("overflow", "error", "deliveries", "is_replaced"),
+    [
+        (Overflow.DROP_OLDEST, SpillFullError, 2, True),
+        (Overflow.DROP_OLDEST, SpillFullError, 1, False),
+        (Overflow.DROP_OLDEST, SpillDiskError, 2, False),
+        (Overflow.BLOCK, SpillFullError, 2, False),
+    ],
+)
+async def test_stored_samples_are_replaced_only_if_redis_and_the_buffer_lack_memory(
+    node, monkeypatch, overflow, error, deliveries, is_replaced
+):
+    monkeypatch.setattr(subscription_module, "BUFFER_SAMPLES", len(SAMPLES))
+    async with node.subscription(SubscriptionState(overflow=overflow)) as subscription:
+        await deliver(subscription)
+        node.table.change, node.table.exchange = AsyncMock(side_effect=error("refused")), AsyncMock(return_value=True)
+        for _ in range(deliveries):
+            await deliver(subscription)
+        assert node.table.exchange.called == is_replaced
 
 
 async def test_partly_acknowledged_batch_survives_the_acknowledgement_and_a_restart(node):

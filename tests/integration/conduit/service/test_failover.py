@@ -1,0 +1,115 @@
+"""Durable subscriptions during a planned Sentinel failover, and while replicas or Sentinels fail."""
+
+import asyncio
+
+import pytest
+
+from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from support.common.eventually import eventually
+from support.conduit.readings import consume
+from support.spill.acl import documented_user
+from support.spill.failover import run_replicated
+
+URI = "/plant/press"
+FURTHER = pytest.mark.long("a further deployment")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("long_redis_timeouts")]
+
+
+class Gateway:
+    """A node with a subscription, and the samples that it has confirmed."""
+
+    def __init__(self, node, client, publisher):
+        self.node, self.client, self.publisher = node, client, publisher
+        self.confirmed = []
+
+    async def publish(self, count, size=0):
+        for _ in range(count):
+            sample = (b"%d" % len(self.confirmed)).ljust(size)
+            await self.publisher.deliver([sample], durable=True)
+            self.confirmed.append(sample)
+
+    async def fail_over(self, redis):
+        failover = asyncio.ensure_future(redis.fail_over())
+        while not failover.done():
+            await self.publish(1)
+        await failover
+        await self.publish(60, 100_000)  # more than a subscription keeps in memory
+        await redis.rejoin()
+        await self.publish(1)
+
+    async def assert_complete(self):
+        status = await self.client.subscription("archive")
+        assert (status.samples, status.dropped) == (len(self.confirmed), 0)
+        assert await consume(self.client, status.samples) == self.confirmed
+
+    def risks(self):
+        return "".join(each.message for each in self.node.service.warnings() if each.reason == "SpillFailoverUnsafe")
+
+
+@pytest.fixture
+def start(make_node, stack, attach):
+    async def start(url, overflow=None):
+        node = make_node(redis=url)
+        node.keys = {"url": url}
+        node.spill = {"urlFrom": {"secretRef": {"name": "keys", "key": "url"}}}
+        await node.start()
+        stack.push_async_callback(node.close)
+        client = await stack.enter_async_context(node.client())
+        await client.create_subscription("archive", URI, overflow=overflow)
+        return Gateway(node, client, await (await attach(node)).publisher(URI))
+
+    return start
+
+
+@pytest.mark.parametrize(
+    ("replicas", "sentinels", "listed", "overflow"),
+    [
+        pytest.param(1, 1, 1, pb.OVERFLOW_DROP_OLDEST, id="one replica"),
+        pytest.param(2, 3, 3, pb.OVERFLOW_BLOCK, id="two replicas"),
+        pytest.param(2, 2, 1, pb.OVERFLOW_BLOCK, id="led by a Sentinel that is not in the URL", marks=FURTHER),
+    ],
+)
+async def test_planned_failover_loses_no_confirmed_sample(stack, start, replicas, sentinels, listed, overflow):
+    redis = await stack.enter_async_context(run_replicated(replicas=replicas, sentinels=sentinels))
+    gateway = await start(redis.url_of(redis.sentinels[:listed]), overflow)
+    await gateway.fail_over(redis)
+    await gateway.assert_complete()
+
+
+async def test_user_without_wait_survives_a_failover_and_is_warned_until_it_is_granted(stack, start):
+    redis = await stack.enter_async_context(run_replicated())
+    for server in (redis.master, *redis.replicas):
+        await documented_user(server, "service")
+        await server.command("ACL", "SETUSER", "service", "-wait")
+    gateway = await start(redis.url.replace("//", "//service:secret@"))
+    await redis.fail_over()
+    await gateway.publish(10)
+    await redis.rejoin()
+    await gateway.publish(1)
+    await gateway.assert_complete()
+    await eventually(lambda: "+wait" in gateway.risks())
+    await documented_user(redis.master, "service")
+    await eventually(lambda: not gateway.risks())
+
+
+@pytest.mark.parametrize("is_dead", [False, pytest.param(True, marks=FURTHER)])
+async def test_failed_replica_and_sentinel_do_not_delay_each_write(stack, start, is_dead):
+    redis = await stack.enter_async_context(run_replicated())
+    gateway = await start(redis.url)
+
+    async def waits():
+        return (await redis.master.command("INFO", "commandstats"))["cmdstat_wait"]["calls"]
+
+    before = await waits()
+    for server in (*redis.replicas, *redis.sentinels):
+        await server.kill() if is_dead else server.freeze()
+        await gateway.publish(100)
+    await eventually(lambda: "no Sentinel answers" in gateway.risks())
+    await gateway.publish(100)
+    assert await waits() - before < 20
+    await gateway.assert_complete()
+    if not is_dead:
+        redis.sentinels[0].thaw()
+        await eventually(lambda: "lags" in gateway.risks())
+        redis.replicas[0].thaw()
+        await eventually(lambda: not gateway.risks())
