@@ -1,11 +1,10 @@
 """A chat across domains: `chat.py NAME DOMAIN,DOMAIN ROUTER...`. Type `@bob@west hello` to message only bob."""
 
 import asyncio
+import signal
 import sys
 
 from forebay.client.router import Dropped, Event, Message, OutcomeUnknown, Process, Thread
-
-HALL = "hall"  # the group that all chat members of a domain join
 
 
 async def on_message(thread: Thread, message: Message) -> None:
@@ -18,23 +17,23 @@ def on_event(thread: Thread, event: Event) -> None:
         print(f"no receipt from {event.recipient}: {event.name}", flush=True)
 
 
-def say(member: Thread, domains: str, line: str) -> None:
-    if line.startswith("@"):
-        recipient, _, text = line[1:].partition(" ")
-        member.send(recipient, "whisper", text.encode())
-    else:
-        for domain in domains.split(","):
-            member.multicast(f"{HALL}@{domain}", "say", line.encode())
-
-
 async def main(name: str, domains: str, *routers: str) -> None:
+    lines, loop = asyncio.StreamReader(), asyncio.get_running_loop()
+    keyboard, _ = await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(lines), sys.stdin)
+    loop.add_signal_handler(signal.SIGTERM, keyboard.close)
     async with Process.connect(routers, name) as process:
         member = await process.thread(name, on_message, on_event=on_event, on_error="reject")
-        member.join(HALL)
+        member.join("hall")  # the group of all chat members in a domain
         print(f"you are {member.address}", flush=True)
-        while line := await asyncio.to_thread(sys.stdin.readline):
-            say(member, domains, line.strip())
+        async for line in lines:
+            if line.startswith(b"@"):
+                recipient, _, text = line[1:].strip().partition(b" ")
+                member.send(recipient.decode(), "whisper", text)
+            else:
+                for domain in domains.split(","):
+                    member.multicast(f"hall@{domain}", "say", line.strip())
             await member.drain()
+        await process.flush()
 
 
 asyncio.run(main(*sys.argv[1:]))

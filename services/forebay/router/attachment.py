@@ -81,6 +81,8 @@ class Attachment:
         """The first memberships of a returning process that needs several requests for them."""
         self._registrations: list[pb.Registration] = []
         self._holds_broadcasts = switch.has_spill
+        self._awaits_stop = hello.confirms_stop
+        self._stop_due = False
         self._beat = False
         self._welcome_due = False
         self._last_sent = self.last_heard
@@ -96,6 +98,7 @@ class Attachment:
             "dropped": self._dropped,
             "hold_broadcasts": self._hold_broadcasts,
             "held_tickets": self._held_tickets,
+            "stopped": self._stopped,
         }
         switch.outlets.add(self.outlet)
 
@@ -151,6 +154,20 @@ class Attachment:
         self.left = True
         self._switch.unknown_recipients.ended(self.threads)
         self.close()
+
+    def request_stop(self) -> None:
+        """Ask the process to send nothing more, if it understands that."""
+        if self._awaits_stop:
+            self._stop_due = self._beat = True
+            self.outlet.wake()
+
+    def _stopped(self, stopped: bool) -> None:
+        self._awaits_stop = False
+
+    @property
+    def is_quiet(self) -> bool:
+        """Whether nothing is known to be on its way to or from the process, after `request_stop`."""
+        return self.over or (self.outlet.is_empty and not self._awaits_stop)
 
     def _heartbeat_confirmed(self, milliseconds: int) -> None:
         if milliseconds == self.welcome().heartbeat_ms:
@@ -390,7 +407,9 @@ class Attachment:
             self._registrations = []
         if self._welcome_due:
             response.welcome.CopyFrom(self.welcome())
-        self._beat = self._welcome_due = False
+        if self._stop_due:
+            response.stopping = True
+        self._beat = self._welcome_due = self._stop_due = False
         self._last_sent = self._switch.clock.monotonic()
         return response
 

@@ -34,9 +34,9 @@ class RouterNode:
         self._tasks = tasks
         self.switch = Switch(settings, clock)
         self.processes = ProcessTable(self.switch)
-        self.gateway = Gateway(self.switch, self.processes)
         self.neighbors = NeighborTable(self.switch, links, self.processes, secrets.randbits(63))
         """The linked routers."""
+        self.gateway = Gateway(self.switch, self.processes, self.neighbors)
         self.dialers = DialerSet(self.neighbors, clock, tasks)
         """The outgoing links."""
         self.overflow_pump: OverflowPump | None = None

@@ -15,10 +15,12 @@ from forebay.router.attach_stream import AttachStream
 from forebay.router.links.link_stream import LinkStream
 from forebay.router.node import RouterNode
 from forebay.router.processes import RETRY_SECONDS
+from forebay.router.shutdown import STEP_SECONDS, finish_work
 from forebay.router.socket_listeners import Connection, SocketListeners
 from forebay.router.statuses import link_statuses, process_status, thread_status
 from forebay.router.switch import Switch
 from forebay.router.traces import Trace
+from forebay.runtime.ending import hand_over, until
 from forebay.runtime.errors import UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
 from forebay.runtime.grpc.handlers import send_heartbeats
@@ -52,12 +54,31 @@ class RouterServicer(GeneratedServicer):
         """None until the gRPC server listens."""
         self.denied_parts: Callable[[Caller, str], frozenset[str]] = lambda caller, method: frozenset()
         """See `Authorizer.denied_parts`."""
+        self.grace = 0.0
+        """Seconds that `stop` may take."""
+        self._stopping: asyncio.Task[None] | None = None
         self._ending = asyncio.Event()
         self._streams: dict[AttachStream, tuple[Attachment, Caller]] = {}
         self._links: set[LinkStream] = set()
 
+    def stop(self) -> None:
+        """Refuse new work, and end the streams once the router has finished the work that it has."""
+        self._ending.set()
+        if self.node and not self._stopping:
+            self._stopping = asyncio.create_task(finish_work(self.node, self.grace))
+            self._stopping.add_done_callback(lambda _: self.end())
+
+    async def stopped(self) -> None:
+        """Wait until `stop` has ended the streams, and close the sockets."""
+        if self._stopping:
+            await self._stopping
+            # Closing a socket would discard its last responses.
+            await hand_over(until(lambda: not self._streams), STEP_SECONDS)
+        if self.sockets:
+            await self.sockets.close()
+
     def end(self) -> None:
-        """End all long-running streams."""
+        """End all long-running streams at once."""
         self._ending.set()
         for stream in self._streams:
             stream.end()
@@ -76,11 +97,17 @@ class RouterServicer(GeneratedServicer):
 
     async def Send(self, request: pb.SendRequest, context: Context) -> pb.SendResponse:
         """Send messages, and wait for their receipts."""
+        self._refuse_if_stopping()
         return await self._node().gateway.send(request, caller_of(context).names)
 
     async def Request(self, request: pb.RequestRequest, context: Context) -> pb.RequestResponse:
         """Send a request, and return its reply."""
+        self._refuse_if_stopping()
         return await self._node().gateway.request(request, caller_of(context).names)
+
+    def _refuse_if_stopping(self) -> None:
+        if self._ending.is_set():
+            raise UnavailableError("the router is shutting down: call again", reason="DROPPED")
 
     async def Subscribe(self, request_iterator: AsyncIterator[pb.SubscribeRequest], context: Context) -> None:
         """Stream the messages of a thread that the router hosts for the caller."""

@@ -1,7 +1,7 @@
 """The forwarding core: routes each message to a local process, a peer router or another domain."""
 
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Protocol, TypeVar
@@ -9,7 +9,7 @@ from typing import Protocol, TypeVar
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import split
 from forebay.protocols.router.events import Failure
-from forebay.protocols.router.flags import CONFIRM, MULTICAST, NOTIFY_DROP, SENT_ONCE, URGENT
+from forebay.protocols.router.flags import CONFIRM, MULTICAST, NOTIFY_DROP, RETRANSMITTED, SENT_ONCE, URGENT
 from forebay.protocols.router.receipts import receipt_for
 from forebay.protocols.router.skal import (
     ALARM_DROP_TTL,
@@ -33,7 +33,7 @@ from forebay.router.queue_memory import QueueMemory
 from forebay.router.registry import ThreadRecord, ThreadRegistry
 from forebay.router.settings import RouterSettings
 from forebay.router.traces import Tracer
-from forebay.router.unknown_recipient_buffer import UnknownRecipientBuffer
+from forebay.router.unknown_recipient_buffer import RESTART_FACTOR, UnknownRecipientBuffer
 from forebay.runtime.clock import Clock
 from forebay.runtime.grpc.refusals import Refusals
 
@@ -51,6 +51,10 @@ class ThreadObserver(Protocol):
 
     def thread_removed(self, name: str) -> None:
         """Handle the end of a local thread."""
+        ...
+
+    def threads_moving(self, names: Sequence[str]) -> None:
+        """Handle local threads that are expected at another router, because this one is stopping."""
         ...
 
     def group_changed(self, group: str, *, here: bool) -> None:
@@ -82,6 +86,9 @@ class Switch:
         self.peers: set[Outlet] = set()
         """The subset of `links` that leads to routers of this domain."""
         self.observers: set[ThreadObserver] = set()
+        self.awaited_groups: set[str] = set()
+        """The groups of the subscribers that this router has sent away. Their load-balanced messages wait."""
+        self._moving: set[str] = set()
         self.on_vacated: Callable[[str], None] = lambda _: None
         """Called with the name of each thread that has left the registry."""
         self.messages = 0
@@ -172,8 +179,16 @@ class Switch:
             self._fan_out(parcel, name, source)
         elif entry := self.registry.entries.get(name):
             self._send(parcel, entry.outlet)
+        elif self._is_for_former_member(name, parcel):
+            self._drop_unroutable(parcel)
         else:
             self._hold_or_drop(name, parcel)
+
+    def _is_for_former_member(self, name: str, parcel: pb.Parcel) -> bool:
+        """Return whether a load-balanced parcel should go to another member, instead of waiting for an unknown one."""
+        if parcel.flags & RETRANSMITTED or self.unknown_recipients.expects(name):
+            return False
+        return bool(self.groups.outlets(parcel.group))
 
     def _hold_or_drop(self, name: str, parcel: pb.Parcel) -> None:
         if self.unknown_recipients.hold(name, parcel):
@@ -256,7 +271,7 @@ class Switch:
                 self.receipts([receipt_for(parcel, pb.OUTCOME_NO_RECIPIENT, Failure(DROP_FULL, extra))])
         elif is_held:
             self._report_absent_members(parcel)
-        elif not is_kept and (parcel.count or not self.unknown_recipients.is_open):
+        elif not is_kept and (parcel.count or not (self.unknown_recipients.is_open or group in self.awaited_groups)):
             # A probe gets no answer while members may still be attaching.
             self._drop_unroutable(parcel)
 
@@ -463,9 +478,17 @@ class Switch:
         if self.registry.remove(name, outlet):
             # A thread that has crashed cannot clear this alarm. One that returns raises it again.
             self.alarms.clear_if_raised(ALARM_RECIPIENT_STALLED, f"{name}@{self.settings.domain}")
-            for observer in self.observers:
-                observer.thread_removed(name)
+            if name not in self._moving:
+                for observer in self.observers:
+                    observer.thread_removed(name)
             self.on_vacated(name)
+
+    def announce_moving(self, names: Sequence[str]) -> None:
+        """Have the domain keep the messages for local threads until they register at another router."""
+        self._moving.update(names)
+        self.unknown_recipients.expect(names, RESTART_FACTOR)
+        for observer in self.observers:
+            observer.threads_moving(names)
 
     def forget_thread(self, name: str, outlet: Outlet) -> None:
         """Remove a remote thread from the registry if it is at `outlet`."""
@@ -484,6 +507,8 @@ class Switch:
             self._group_changed(group, here=False)
 
     def _group_changed(self, group: str, *, here: bool) -> None:
+        if not here and group in self.awaited_groups:
+            return
         for observer in self.observers:
             observer.group_changed(group, here=here)
 

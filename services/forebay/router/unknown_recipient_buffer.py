@@ -85,13 +85,17 @@ class UnknownRecipientBuffer:
         """Start or extend the grace period."""
         self._until = max(self._until, self._clock.monotonic() + periods * self._grace)
 
-    def expect(self, names: Iterable[str], periods: int = 1) -> None:
-        """Start the grace period for some threads only."""
-        self._expected.update(dict.fromkeys(names, self._clock.monotonic() + periods * self._grace))
+    def expect(self, names: Iterable[str], periods: int = 1, delay: float = 0.0) -> None:
+        """Start the grace period for some threads only, and lengthen it by `delay` seconds."""
+        self._expected.update(dict.fromkeys(names, self._clock.monotonic() + delay + periods * self._grace))
 
     def ended(self, names: Iterable[str]) -> None:
         """Hold nothing for threads that are known to have ended."""
         self.expect(names, 0)
+
+    def expects(self, name: str) -> bool:
+        """Return whether a thread has a grace period of its own."""
+        return name in self._expected
 
     def awaits(self, name: str) -> bool:
         """Return whether a recipient may still appear."""

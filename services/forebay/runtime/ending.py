@@ -1,7 +1,7 @@
 """The rule by which every client ends: which ends hand over their work, for how long, and how the rest is logged."""
 
 import asyncio
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
 from forebay.runtime.errors import ForebayError
@@ -9,6 +9,7 @@ from forebay.util.library_log import LibraryLogger
 
 HANDOVER_SECONDS = 5.0
 """Time for handing over the work of a client that has no timeout of its own for closing."""
+POLL_SECONDS = 0.01
 UNFINISHED = "ended with unfinished work"
 
 log = LibraryLogger(__name__)
@@ -29,6 +30,12 @@ async def hand_over(work: Awaitable[object], seconds: float = HANDOVER_SECONDS) 
     with suppress(TimeoutError, ForebayError):
         async with asyncio.timeout(seconds):
             await work
+
+
+async def until(condition: Callable[[], bool]) -> None:
+    """Poll for a condition of an ending. An event would cost something for every message."""
+    while not condition():  # noqa: ASYNC110
+        await asyncio.sleep(POLL_SECONDS)
 
 
 def log_unfinished(client: str, messages: int, problem: str, remedy: str) -> None:

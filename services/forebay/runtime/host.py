@@ -182,7 +182,8 @@ class Host:
         await self._health.register(names)
         self.grpc_port = bind(self._server, self.settings.grpc, self.state.certificates)
         if isinstance(self.service, SocketService):
-            self.service.listening(GrpcServerInfo(self.settings.grpc, self.grpc_port, self._call_guard))
+            grace = self.settings.drain.calls
+            self.service.listening(GrpcServerInfo(self.settings.grpc, self.grpc_port, self._call_guard, grace))
         await self._server.start()
         return names
 

@@ -75,6 +75,10 @@ class Chat:
             while (received := await self._process.stdout.readline()).decode().strip() != line:
                 assert received, "it ended"
 
+    async def terminate(self):
+        self._process.terminate()
+        return await self._process.wait()
+
     async def end(self):
         self._process.stdin.close()
         assert await self._process.wait() == 0
@@ -99,6 +103,12 @@ async def chat(example, name, port):
         stdout=asyncio.subprocess.PIPE,
     )
     return Chat(process)
+
+
+async def test_chat_example_ends_successfully_on_sigterm(example):
+    erin = await chat(example, "erin", 7720)
+    await erin.expect_line("you are erin@east")
+    assert await erin.terminate() == 0
 
 
 def test_chat_example_has_at_most_forty_lines():

@@ -41,6 +41,7 @@ class FixedService(Service):
         return [SERVICE]
 
     def listening(self, server):
+        self.servicer.grace = server.grace
         self.servicer.sockets = SocketListeners(server, self.servicer.attach_socket)
 
     async def start(self, tasks):
@@ -55,11 +56,10 @@ class FixedService(Service):
         return ()
 
     def quiesce(self):
-        self.node.quiesce()
-        self.servicer.end()
+        self.servicer.stop()
 
     async def drain(self):
-        await self.servicer.sockets.close()
+        await self.servicer.stopped()
         await self.node.close()
 
     def collect(self):

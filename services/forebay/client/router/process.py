@@ -24,8 +24,9 @@ class Process(BaseProcess):
             await greeter.wait()
 
     If the connection fails, the process attaches again, to another router if it has several. It then retransmits
-    unacknowledged messages, and recipients discard duplicates. Leaving the context ends all threads and waits for
-    the receipts of their messages.
+    unacknowledged messages, and recipients discard duplicates. Leaving the context successfully lets the threads
+    finish their queues, and waits for the receipts of their messages, each for `shutdown_timeout`. Await `flush` first
+    to wait for as long as the recipients need.
     """
 
     def __init__(

@@ -4,6 +4,7 @@
 - The first attachment gives up after `retry_timeout`. Later ones never do, because the process holds messages.
 - After a cut that a proxy's size limit may have caused, the next stream is paced. A message that a proxy keeps refusing
   is dropped with a notice, because it would block all later ones.
+- Before a router stops, the process stops writing and reads the stream to its end, so that no receipt is lost.
 - If a socket that the router has offered fails, the process uses gRPC, which either works or reports the cause.
 """
 
@@ -69,6 +70,9 @@ class RouterStream:
         self._leaving = False
         self._has_left = False
         """Whether the current stream has reported that the process is leaving."""
+        self._stop_due = False
+        self._has_stopped = False
+        """Whether the current stream has confirmed that its router may stop."""
         self._last_heard = 0.0
         self._beating: asyncio.Future[None] | None = None
         self._unannounced_bytes = 0
@@ -146,6 +150,8 @@ class RouterStream:
         self._call = call
         hello.process, hello.incarnation = self._process.name, self._process.incarnation
         hello.returning = self.attachments > 0
+        hello.confirms_stop = True
+        self._stop_due = self._has_stopped = False
         async with handshake():
             await call.write(pb.AttachRequest(hello=hello))
             response = await call.read()
@@ -229,8 +235,12 @@ class RouterStream:
     def _take(self) -> Sequence[pb.AttachRequest]:
         """Return the next request, after its announcement if it is large; nothing if there is none."""
         outgoing = self._process.outgoing
-        if self._has_left:
+        if self._has_left or self._has_stopped:
             return ()
+        if self._stop_due and not self._leaving:
+            self._has_stopped = True
+            self.attached.clear()
+            return (pb.AttachRequest(stopped=True),)
         heartbeat_due, self._heartbeat_due = self._heartbeat_due, False
         if (request := outgoing.take(self._process.clock.monotonic())) is None:
             if self._leaving:
@@ -263,6 +273,9 @@ class RouterStream:
         if response.HasField("welcome"):
             self._start_heartbeats(call, response.welcome)
             self._process.outgoing.confirm_heartbeat(response.welcome.heartbeat_ms)
+        if response.stopping:
+            self._stop_due = True
+            self._process.outgoing.wake()
         self._process.receive(response)
         if self._pacing.is_active:
             self._pacing.note_response()

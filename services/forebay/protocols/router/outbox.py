@@ -143,6 +143,11 @@ class Outbox:
         """Whether everything is sent, acknowledged and confirmed."""
         return not (self._open_count or self._queue or self._unresolved or self.confirmations)
 
+    @property
+    def unresolved(self) -> int:
+        """Number of messages that lack a receipt or a confirmation."""
+        return max(self.messages + self._open_count, len(self.confirmations))
+
     def _update_full(self) -> None:
         """Update `full`. The open chunk does not count."""
         self.full = self._settings.is_full(self.messages, self.nbytes, was_full=self.full)

@@ -1,7 +1,8 @@
 """The input queue of a thread, with three priorities: internal events, urgent messages and regular messages."""
 
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
@@ -146,6 +147,16 @@ class ThreadQueue(Generic[I, M]):
         if self._urgent:
             return self._urgent.popleft()
         return self._regular.popleft() if self._regular else None
+
+    def remove(self, is_chosen: Callable[[M], bool]) -> list[M]:
+        """Remove and return some messages. A blocking handler may be taking messages at the same time."""
+        removed = []
+        for queue in (self._urgent, self._regular):
+            for message in filter(is_chosen, list(queue)):
+                with suppress(ValueError):
+                    queue.remove(message)
+                    removed.append(message)
+        return removed
 
     def clear(self) -> list[M]:
         """Remove and return all messages, in delivery order."""

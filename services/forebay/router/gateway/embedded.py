@@ -46,16 +46,29 @@ class EmbeddedTransport:
         while not self._leaving:
             self._wakeup.clear()
             self.send_pending()
-            while (response := self._attachment.take()) is not None:
-                self._process.receive(response)
+            self.receive_pending()
             await asyncio.sleep(0)  # `wait` does not yield if the event is set
             await self._wakeup.wait()
         self.send_pending()
+        self.receive_pending()
+        self.send_pending()
+
+    def receive_pending(self) -> None:
+        """Let the process handle everything that the router has queued."""
+        while (response := self._attachment.take()) is not None:
+            self._process.receive(response)
+
+    def detach(self) -> None:
+        """Send what is queued, and remove the process's threads from the router at once."""
+        self.send_pending()
+        self._attachment.close()
+        self.attached.clear()
 
     def send_pending(self) -> None:
         """Let the router handle everything that the process has queued."""
         while (request := self._process.outgoing.take(self._process.clock.monotonic())) is not None:
-            self._attachment.handle(request)
+            if not self._attachment.over:
+                self._attachment.handle(request)
 
     def has_backlog(self) -> bool:
         """Return whether the router still has something for the process."""

@@ -11,19 +11,26 @@ from forebay.protocols.router.address import check_name
 from forebay.protocols.router.endpoint.errors import ThreadEndedError
 from forebay.protocols.router.endpoint.settings import DEFAULT_PREFETCH
 from forebay.protocols.router.endpoint.thread import Thread
+from forebay.protocols.router.events import Failure
 from forebay.protocols.router.message import Message
+from forebay.protocols.router.skal import DROP_NO_NETWORK
 from forebay.protocols.router.thread_queue import QueueLimits
 from forebay.router.gateway.embedded import EmbeddedProcess
 from forebay.router.gateway.errors import checking
 from forebay.router.gateway.sending import check_request, check_send, request_reply, send
 from forebay.router.gateway.subscriber import Subscriber, check_subscription
+from forebay.router.links.neighbors import NeighborTable
 from forebay.router.processes import ProcessTable
 from forebay.router.switch import Switch
+from forebay.runtime.ending import hand_over, until
 from forebay.runtime.errors import PermissionDeniedError, ServiceError
 
 DEFAULT_NAME = "rpc"
 IDLE_SECONDS = 60.0
 """Time after which an unused sending thread ends."""
+ANNOUNCE_SECONDS = 1.0
+"""Time for the peers to learn that a subscriber's name is free, before it is told to subscribe again."""
+_STOPPING = Failure(DROP_NO_NETWORK, "the router is shutting down: call again")
 
 Principals = tuple[str, ...]
 SenderKey = tuple[str, str, int]
@@ -49,7 +56,8 @@ class _Caller:
 class Gateway:
     """Carries out the simple RPCs. Every method raises `ServiceError` for a call that fails."""
 
-    def __init__(self, switch: Switch, processes: ProcessTable) -> None:
+    def __init__(self, switch: Switch, processes: ProcessTable, neighbors: NeighborTable) -> None:
+        self._neighbors = neighbors
         self._switch = switch
         self._processes = processes
         self._callers: dict[Principals, _Caller] = {}
@@ -115,9 +123,9 @@ class Gateway:
         check_subscription(start, settings.max_groups)
         process = EmbeddedProcess("rpc-subscriber", self._processes, principals, self._switch.clock)
         subscriber = Subscriber(start, process.outgoing, process.transport.has_backlog)
-        await process.__aenter__()
         self._subscribers.add(subscriber)
         try:
+            await process.__aenter__()
             limits = QueueLimits(group_bytes=settings.outlets.limit)
             with checking("start.name"):
                 name = start.name or _unique(DEFAULT_NAME)
@@ -127,10 +135,31 @@ class Gateway:
             for group in start.groups:
                 thread.join(group)
             process.transport.send_pending()
-            await subscriber.run(thread, requests, write)
+            try:
+                await subscriber.run(thread, requests, write)
+            finally:
+                if subscriber.is_moving:
+                    await self._send_away(subscriber, thread, process, start)
+                else:
+                    subscriber.close(thread)
         finally:
             self._subscribers.discard(subscriber)
             self._retire(process)
+
+    async def _send_away(
+        self, subscriber: Subscriber, thread: Thread, process: EmbeddedProcess, start: pb.Subscription
+    ) -> None:
+        """Remove a subscriber of a stopping router, so that further messages wait for its next subscription."""
+        process.transport.receive_pending()
+        subscriber.close(thread)
+        self._switch.awaited_groups.update(start.groups)
+        if start.name:
+            self._switch.announce_moving([start.name])
+        else:
+            self._switch.unknown_recipients.ended([thread.name])
+        process.transport.detach()
+        process.outboxes.abandon(_STOPPING)
+        await hand_over(self._neighbors.flush(), ANNOUNCE_SECONDS)
 
     def _retire(self, process: EmbeddedProcess) -> None:
         """End a process in the background, because its call may have been cancelled."""
@@ -153,6 +182,32 @@ class Gateway:
                     sender.thread.result().stop()
             if not caller.senders:
                 self._retire(self._callers.pop(principals).process)
+
+    async def finish(self) -> None:
+        """Wait until the subscribers have acknowledged their deliveries, and all calls have their answers."""
+        senders = {thread.address for caller in self._callers.values() for thread in caller.process.threads.values()}
+        for subscriber in self._subscribers:
+            subscriber.finish(senders)
+        await until(lambda: not (self._subscribers or self._retiring))
+        await until(lambda: not (self._has_calls() and self._neighbors.has_peer))
+        # Without a peer, the subscribers cannot return before this router has stopped.
+        switch = self._switch
+        empty = [group for group in switch.awaited_groups if not switch.groups.outlets(group)]
+        self._withdraw_jobs({f"{group}@{switch.settings.domain}" for group in empty})
+        await until(lambda: not self._has_calls())
+
+    async def give_up(self) -> None:
+        """End the remaining subscriptions, and fail the calls that still wait for a member of a group."""
+        self.end_subscriptions()
+        self._withdraw_jobs()
+        await until(lambda: not (self._subscribers or self._retiring))
+
+    def _has_calls(self) -> bool:
+        return any(sender.calls for caller in self._callers.values() for sender in caller.senders.values())
+
+    def _withdraw_jobs(self, groups: set[str] | None = None) -> None:
+        for caller in self._callers.values():
+            caller.process.outboxes.withdraw_jobs(_STOPPING, groups)
 
     def end_subscriptions(self) -> None:
         """End all `Subscribe` streams, so that their callers move to another router."""

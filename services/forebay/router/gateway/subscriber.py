@@ -1,7 +1,16 @@
-"""Runs one `Subscribe` stream: passes a thread's messages to the caller, and applies its acknowledgements."""
+"""Runs one `Subscribe` stream: passes a thread's messages to the caller, and applies its acknowledgements.
+
+When the router stops, the stream lasts until its deliveries are acknowledged. Of the other messages:
+
+- Load-balanced ones return to their senders, which choose another member or wait for one.
+- Those to the subscriber's own name stay with their senders, which retransmit them when it has subscribed again.
+- Broadcasts are counted as missed.
+- Any that could not be sent again safely, such as the rest of a partly delivered parcel, are still delivered.
+"""
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+import math
+from collections.abc import AsyncIterator, Awaitable, Callable, Container, Iterable
 from contextlib import suppress
 
 from forebay.pb.router.v1 import router_pb2 as pb
@@ -10,9 +19,9 @@ from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
 from forebay.protocols.router.endpoint.settings import DEFAULT_PREFETCH
 from forebay.protocols.router.endpoint.thread import Thread
 from forebay.protocols.router.events import Failure
-from forebay.protocols.router.flags import REQUEST
+from forebay.protocols.router.flags import MULTICAST, REQUEST, SENT_ONCE
 from forebay.protocols.router.message import ENVELOPE_BYTES, Message, read_fields, to_protobuf
-from forebay.protocols.router.skal import DROP_SHUTDOWN, DROP_TOO_LARGE
+from forebay.protocols.router.skal import DROP_DISCONNECTED, DROP_SHUTDOWN, DROP_TOO_LARGE, OUTCOME_UNKNOWN
 from forebay.router.gateway.errors import checking
 from forebay.router.gateway.sending import check_message
 from forebay.runtime.errors import UnavailableError, invalid_field
@@ -24,6 +33,7 @@ MAX_UNACKNOWLEDGED_BYTES = 64 << 20
 DRAIN_POLL_SECONDS = 0.05
 """Interval at which a draining subscriber is checked. Requests also leave its queue by expiring."""
 _ENDED = Failure(DROP_SHUTDOWN, "the subscriber disconnected before it got this message")
+_UNACKNOWLEDGED = Failure(OUTCOME_UNKNOWN, "the router stopped before the subscriber acknowledged this message")
 
 
 def check_subscription(start: pb.Subscription, max_groups: int) -> None:
@@ -56,9 +66,18 @@ class Subscriber:
         self._wakeup = asyncio.Event()
         self._capacity = asyncio.Event()
         self._ended = False
+        self._is_named = bool(start.name)
+        self._stopping_senders: Container[str] | None = None
+        """Set once the router is stopping."""
+        self._left_from: dict[tuple[str, int], int] = {}
+        """By sender and incarnation: the number from which messages are left for the next subscription."""
+        self.is_moving = False
+        """Whether the stream ends because the router stops, so that the caller will subscribe again."""
 
     async def handle(self, thread: Thread, message: Message) -> None:
         """Queue a delivery, and hold back the next message until the caller has capacity for it."""
+        if self.is_moving and self._skips(thread, message):
+            return
         content = to_protobuf(message.name, message.body, message.fields)
         size = content.ByteSize()
         if size > self._max_bytes:
@@ -91,8 +110,39 @@ class Subscriber:
             or self._unwritten_bytes >= BATCH_BYTES
         )
 
+    def finish(self, stopping_senders: Container[str]) -> None:
+        """End the stream once its deliveries are acknowledged. `stopping_senders` cannot retransmit after that."""
+        self._stopping_senders = stopping_senders
+        self._wakeup.set()
+
+    def _start_moving(self, thread: Thread) -> None:
+        self.is_moving = thread.draining = True
+        thread.expects_successor = self._is_named
+        thread.return_jobs()
+
+    def _skips(self, thread: Thread, message: Message) -> bool:
+        """Dispose of a message that need not delay the move, and return whether it was one."""
+        head = message.head
+        if head.flags & MULTICAST:
+            self._outgoing.count(DROP_DISCONNECTED, 1)
+            return True
+        if not self._is_named or head.flags & SENT_ONCE or head.sender in (self._stopping_senders or ()):
+            return False
+        stream = head.sender, head.incarnation
+        if message.sequence < self._left_from.get(stream, math.inf):
+            if not thread.settlements.begins_direct_parcel(message):
+                return False
+            self._left_from[stream] = message.sequence
+        thread.settlements.leave_with_sender(message)
+        return True
+
+    def _is_busy(self, thread: Thread) -> bool:
+        if thread.load or self._unacknowledged:
+            return True
+        return not thread.is_flushed() if self.is_moving else self._has_backlog()
+
     def end(self) -> None:
-        """End the stream, because the router is shutting down."""
+        """End the stream at once, because the router cannot wait any longer."""
         self._ended = True
         self._wakeup.set()
 
@@ -102,7 +152,7 @@ class Subscriber:
         requests: AsyncIterator[pb.SubscribeRequest],
         write: Callable[[pb.SubscribeResponse], Awaitable[None]],
     ) -> None:
-        """Serve the stream until the caller closes or has drained it, and stop the thread. Raises `ServiceError`."""
+        """Serve the stream until the caller closes or has drained it. Call `close` next. Raises `ServiceError`."""
         reading = asyncio.ensure_future(self._read(thread, requests))
         reading.add_done_callback(lambda _: self._wakeup.set())
         thread.ended.add_done_callback(lambda _: self._wakeup.set())
@@ -110,6 +160,8 @@ class Subscriber:
             await write(pb.SubscribeResponse(address=thread.address))
             while not (self._ended or reading.done() or thread.ending):
                 self._wakeup.clear()
+                if self._stopping_senders is not None and not thread.draining:
+                    self._start_moving(thread)
                 if self._unwritten:
                     deliveries, self._unwritten, self._unwritten_bytes = self._unwritten, [], 0
                     self._capacity.set()
@@ -117,10 +169,12 @@ class Subscriber:
                         await write(part)
                 elif not thread.draining:
                     await self._wakeup.wait()
-                elif thread.load or self._unacknowledged or self._has_backlog():
+                elif self._is_busy(thread):
                     with suppress(TimeoutError):
                         async with asyncio.timeout(DRAIN_POLL_SECONDS):
                             await self._wakeup.wait()
+                elif self.is_moving:
+                    self._ended = True
                 else:
                     return
             if not reading.done():
@@ -133,11 +187,21 @@ class Subscriber:
             await reading
         finally:
             reading.cancel()
-            thread.stop()
-            self._capacity.set()
-            for delivery in self._unwritten:
-                if unacknowledged := self._unacknowledged.get(delivery.id):
-                    thread.settlements.settle(unacknowledged[0], _ENDED)
+
+    def close(self, thread: Thread) -> None:
+        """Stop the thread, and report the messages that the caller has not acknowledged."""
+        thread.stop()
+        self._capacity.set()
+        for delivery in self._unwritten:
+            if unacknowledged := self._unacknowledged.get(delivery.id):
+                thread.settlements.settle(unacknowledged[0], _ENDED)
+        if not self.is_moving:
+            return  # The thread's end reports the rest.
+        for message in thread.queue.clear():
+            if not self._skips(thread, message):
+                thread.settlements.settle(message, _ENDED)
+        for message in list(thread.settlements.open):
+            thread.settlements.settle(message, _UNACKNOWLEDGED)
 
     async def _read(self, thread: Thread, requests: AsyncIterator[pb.SubscribeRequest]) -> None:
         async for request in requests:

@@ -10,11 +10,12 @@ A link fails in two stages, so that a short outage loses nothing:
   if they are sent only once, their outcome is reported as unknown.
 """
 
+import asyncio
 import enum
 import math
 import secrets
 from collections import OrderedDict, deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Protocol
 
 import structlog
@@ -33,6 +34,7 @@ from forebay.router.registry import ThreadRecord
 from forebay.router.switch import Switch
 from forebay.router.unknown_recipient_buffer import RESTART_FACTOR
 from forebay.runtime.clock import wall_ms
+from forebay.runtime.ending import until
 from forebay.runtime.errors import AlreadyExistsError, FieldViolation, InvalidArgumentError, PermissionDeniedError
 
 if TYPE_CHECKING:
@@ -169,6 +171,20 @@ class Neighbor:
             self._threads.added.extend(added)
         self._threads.removed.append(name)
         self.outlet.wake()
+
+    def threads_moving(self, names: Sequence[str]) -> None:
+        """Queue the announcement that local threads will register at another router."""
+        self._threads.moving.extend(names)
+        self.outlet.wake()
+
+    async def flush(self) -> None:
+        """Wait until the neighbor has acknowledged what is queued for it, or the link is lost."""
+        await until(lambda: self.state is not LinkState.UP or self._has_sent_all())
+        end = self.window.end
+        await until(lambda: self.state is not LinkState.UP or self.window.base >= end)
+
+    def _has_sent_all(self) -> bool:
+        return self.window.ready and self.outlet.is_empty and not self._threads.ByteSize()
 
     def group_changed(self, group: str, *, here: bool) -> None:
         """Queue a change of local group membership, replacing any queued change of that group."""
@@ -397,6 +413,15 @@ class NeighborTable:
         """Return a neighbor, or None if it is unknown or was abandoned."""
         return self._known.get((domain, router))
 
+    @property
+    def has_peer(self) -> bool:
+        """Whether the link to a router of this domain is up."""
+        return any(neighbor.inside and neighbor.state is LinkState.UP for neighbor in self)
+
+    async def flush(self) -> None:
+        """Wait until each linked router has what is queued for it."""
+        await asyncio.gather(*(neighbor.flush() for neighbor in self))
+
     def wall_ms(self) -> int:
         """Return the milliseconds since the epoch."""
         return wall_ms(self._switch.clock)
@@ -568,6 +593,8 @@ class NeighborTable:
     def learn_threads(self, neighbor: Neighbor, changes: pb.ThreadChanges) -> None:
         """Apply a peer's changes of threads and groups."""
         switch, outlet = self._switch, neighbor.outlet
+        # They get as long as the threads of a peer that is lost without notice.
+        switch.unknown_recipients.expect(changes.moving, RESTART_FACTOR, neighbor.recovery_limit)
         self._threads.apply(outlet, neighbor.router, changes)
         if changes.complete:
             switch.groups.remove_all(outlet)

@@ -41,6 +41,9 @@ class PeerThreads:
             entry = ThreadRecord(added.name, added.incarnation, outlet, added.process, router, added.since_ms)
             claims[entry.name] = entry
             self._learn(entry)
+        for name in changes.moving:
+            claims.pop(name, None)
+            self._switch.forget_thread(name, outlet)
 
     def distrust(self, outlet: Outlet) -> None:
         """Stop falling back on a peer whose stream has ended. Its next stream brings a complete list."""

@@ -78,6 +78,11 @@ class SendWindow:
         return self._next - len(self._frames)
 
     @property
+    def end(self) -> int:
+        """Number of the next frame."""
+        return self._next
+
+    @property
     def _full(self) -> bool:
         max_frames = MAX_FRAMES if self.reliable else MAX_UNRELIABLE_FRAMES
         return self._in_flight >= self.limit.nbytes or len(self._frames) >= max_frames

@@ -22,6 +22,8 @@ class GrpcServerInfo:
     port: int
     """The bound port."""
     guard: CallGuard
+    grace: float = 0.0
+    """Seconds after `Service.quiesce` at which the server cancels its calls."""
 
 
 @runtime_checkable

@@ -376,7 +376,7 @@ class Freight(_message.Message):
     def __init__(self, parcels: _Optional[_Iterable[_Union[Parcel, _Mapping]]] = ..., signals: _Optional[_Iterable[_Union[Signal, _Mapping]]] = ..., receipts: _Optional[_Iterable[_Union[Receipt, _Mapping]]] = ..., obituaries: _Optional[_Iterable[_Union[Obituary, _Mapping]]] = ...) -> None: ...
 
 class AttachRequest(_message.Message):
-    __slots__ = ("hello", "births", "memberships", "freight", "alarms", "deaths", "leaving", "heartbeat_ms", "next_bytes", "dropped", "hold_broadcasts", "held_tickets")
+    __slots__ = ("hello", "births", "memberships", "freight", "alarms", "deaths", "leaving", "heartbeat_ms", "next_bytes", "dropped", "hold_broadcasts", "held_tickets", "stopped")
     class DroppedEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -410,6 +410,7 @@ class AttachRequest(_message.Message):
     DROPPED_FIELD_NUMBER: _ClassVar[int]
     HOLD_BROADCASTS_FIELD_NUMBER: _ClassVar[int]
     HELD_TICKETS_FIELD_NUMBER: _ClassVar[int]
+    STOPPED_FIELD_NUMBER: _ClassVar[int]
     hello: Hello
     births: _containers.RepeatedCompositeFieldContainer[Birth]
     memberships: _containers.RepeatedCompositeFieldContainer[Membership]
@@ -422,21 +423,24 @@ class AttachRequest(_message.Message):
     dropped: _containers.ScalarMap[str, int]
     hold_broadcasts: _containers.ScalarMap[str, bool]
     held_tickets: _containers.ScalarMap[str, int]
-    def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., births: _Optional[_Iterable[_Union[Birth, _Mapping]]] = ..., memberships: _Optional[_Iterable[_Union[Membership, _Mapping]]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., deaths: _Optional[_Iterable[str]] = ..., leaving: _Optional[bool] = ..., heartbeat_ms: _Optional[int] = ..., next_bytes: _Optional[int] = ..., dropped: _Optional[_Mapping[str, int]] = ..., hold_broadcasts: _Optional[_Mapping[str, bool]] = ..., held_tickets: _Optional[_Mapping[str, int]] = ...) -> None: ...
+    stopped: bool
+    def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., births: _Optional[_Iterable[_Union[Birth, _Mapping]]] = ..., memberships: _Optional[_Iterable[_Union[Membership, _Mapping]]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., deaths: _Optional[_Iterable[str]] = ..., leaving: _Optional[bool] = ..., heartbeat_ms: _Optional[int] = ..., next_bytes: _Optional[int] = ..., dropped: _Optional[_Mapping[str, int]] = ..., hold_broadcasts: _Optional[_Mapping[str, bool]] = ..., held_tickets: _Optional[_Mapping[str, int]] = ..., stopped: _Optional[bool] = ...) -> None: ...
 
 class Hello(_message.Message):
-    __slots__ = ("process", "incarnation", "wants_socket", "socket_id", "returning")
+    __slots__ = ("process", "incarnation", "wants_socket", "socket_id", "returning", "confirms_stop")
     PROCESS_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     WANTS_SOCKET_FIELD_NUMBER: _ClassVar[int]
     SOCKET_ID_FIELD_NUMBER: _ClassVar[int]
     RETURNING_FIELD_NUMBER: _ClassVar[int]
+    CONFIRMS_STOP_FIELD_NUMBER: _ClassVar[int]
     process: str
     incarnation: int
     wants_socket: bool
     socket_id: bytes
     returning: bool
-    def __init__(self, process: _Optional[str] = ..., incarnation: _Optional[int] = ..., wants_socket: _Optional[bool] = ..., socket_id: _Optional[bytes] = ..., returning: _Optional[bool] = ...) -> None: ...
+    confirms_stop: bool
+    def __init__(self, process: _Optional[str] = ..., incarnation: _Optional[int] = ..., wants_socket: _Optional[bool] = ..., socket_id: _Optional[bytes] = ..., returning: _Optional[bool] = ..., confirms_stop: _Optional[bool] = ...) -> None: ...
 
 class SocketOffer(_message.Message):
     __slots__ = ("id", "grpc_port", "unix", "tcp_port")
@@ -473,18 +477,20 @@ class Membership(_message.Message):
     def __init__(self, thread: _Optional[str] = ..., group: _Optional[str] = ..., leave: _Optional[bool] = ..., rejoin: _Optional[bool] = ...) -> None: ...
 
 class AttachResponse(_message.Message):
-    __slots__ = ("welcome", "registrations", "freight", "next_bytes", "sockets")
+    __slots__ = ("welcome", "registrations", "freight", "next_bytes", "sockets", "stopping")
     WELCOME_FIELD_NUMBER: _ClassVar[int]
     REGISTRATIONS_FIELD_NUMBER: _ClassVar[int]
     FREIGHT_FIELD_NUMBER: _ClassVar[int]
     NEXT_BYTES_FIELD_NUMBER: _ClassVar[int]
     SOCKETS_FIELD_NUMBER: _ClassVar[int]
+    STOPPING_FIELD_NUMBER: _ClassVar[int]
     welcome: Welcome
     registrations: _containers.RepeatedCompositeFieldContainer[Registration]
     freight: Freight
     next_bytes: int
     sockets: SocketOffer
-    def __init__(self, welcome: _Optional[_Union[Welcome, _Mapping]] = ..., registrations: _Optional[_Iterable[_Union[Registration, _Mapping]]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., next_bytes: _Optional[int] = ..., sockets: _Optional[_Union[SocketOffer, _Mapping]] = ...) -> None: ...
+    stopping: bool
+    def __init__(self, welcome: _Optional[_Union[Welcome, _Mapping]] = ..., registrations: _Optional[_Iterable[_Union[Registration, _Mapping]]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., next_bytes: _Optional[int] = ..., sockets: _Optional[_Union[SocketOffer, _Mapping]] = ..., stopping: _Optional[bool] = ...) -> None: ...
 
 class Welcome(_message.Message):
     __slots__ = ("domain", "router", "heartbeat_ms", "missed_heartbeats", "holds_broadcasts")
@@ -625,18 +631,20 @@ class LinkHello(_message.Message):
     def __init__(self, router: _Optional[str] = ..., domain: _Optional[str] = ..., incarnation: _Optional[int] = ..., link: _Optional[int] = ..., cost: _Optional[int] = ..., fragments: _Optional[bool] = ..., heartbeat_ms: _Optional[int] = ..., late_obituaries: _Optional[bool] = ...) -> None: ...
 
 class ThreadChanges(_message.Message):
-    __slots__ = ("added", "removed", "complete", "groups_added", "groups_removed")
+    __slots__ = ("added", "removed", "complete", "groups_added", "groups_removed", "moving")
     ADDED_FIELD_NUMBER: _ClassVar[int]
     REMOVED_FIELD_NUMBER: _ClassVar[int]
     COMPLETE_FIELD_NUMBER: _ClassVar[int]
     GROUPS_ADDED_FIELD_NUMBER: _ClassVar[int]
     GROUPS_REMOVED_FIELD_NUMBER: _ClassVar[int]
+    MOVING_FIELD_NUMBER: _ClassVar[int]
     added: _containers.RepeatedCompositeFieldContainer[ThreadEntry]
     removed: _containers.RepeatedScalarFieldContainer[str]
     complete: bool
     groups_added: _containers.RepeatedScalarFieldContainer[str]
     groups_removed: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, added: _Optional[_Iterable[_Union[ThreadEntry, _Mapping]]] = ..., removed: _Optional[_Iterable[str]] = ..., complete: _Optional[bool] = ..., groups_added: _Optional[_Iterable[str]] = ..., groups_removed: _Optional[_Iterable[str]] = ...) -> None: ...
+    moving: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, added: _Optional[_Iterable[_Union[ThreadEntry, _Mapping]]] = ..., removed: _Optional[_Iterable[str]] = ..., complete: _Optional[bool] = ..., groups_added: _Optional[_Iterable[str]] = ..., groups_removed: _Optional[_Iterable[str]] = ..., moving: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ThreadEntry(_message.Message):
     __slots__ = ("name", "incarnation", "since_ms", "process")

@@ -13,7 +13,7 @@ from forebay.protocols.router.endpoint.broadcast_gaps import BroadcastGaps
 from forebay.protocols.router.endpoint.thread import Thread
 from forebay.protocols.router.endpoint.wait_probes import ProbeHost, WaitProbes
 from forebay.protocols.router.events import Crashed, Failure
-from forebay.protocols.router.flags import CONFIRM, MAY_DECLINE, MULTICAST, REPLY, REQUEST, URGENT
+from forebay.protocols.router.flags import CONFIRM, MAY_DECLINE, MULTICAST, REPLY, REQUEST, RETRANSMITTED, URGENT
 from forebay.protocols.router.groups import GroupFilters
 from forebay.protocols.router.message import Message, decode
 from forebay.protocols.router.outbox import Outbox
@@ -100,17 +100,21 @@ class InboundDispatcher:
             self._obituary(obituary)
 
     def _parcel(self, parcel: pb.Parcel, messages: list[Message]) -> None:
-        process, flags = self._process, parcel.flags
+        process = self._process
         thread = process.local(parcel.recipient)
         if thread is None:
             self._refuse(parcel, pb.OUTCOME_NO_RECIPIENT, DROP_NO_RECIPIENT, f"in process {process.name}")
             return
-        if (thread.ending or thread.draining) and not flags & REPLY:
+        if (thread.ending or thread.draining) and not thread.accepts_late(parcel):
             self._refuse(parcel, pb.OUTCOME_SHUTDOWN, DROP_SHUTDOWN, f"in process {process.name}")
             return
         if parcel.group and not process.filters.is_member(parcel.group, thread.name):
             self._refuse(parcel, pb.OUTCOME_NO_RECIPIENT, DROP_NO_RECIPIENT, f"{thread.address} has left the group")
             return
+        self._accept(parcel, messages, thread)
+
+    def _accept(self, parcel: pb.Parcel, messages: list[Message], thread: Thread) -> None:
+        process, flags = self._process, parcel.flags
         disposition, skip, expected = self._sequences.check(parcel)
         if disposition is Disposition.GAP:
             self._answer(parcel, pb.OUTCOME_GAP, expected, 1)
@@ -124,6 +128,8 @@ class InboundDispatcher:
                 settlements.track(parcel, messages)
             if thread.deliver(messages, parcel.sender, flags, len(parcel.messages)):
                 process.outgoing.signal(thread.address, parcel.sender, pb.SIGNAL_KIND_XOFF)
+        if flags & RETRANSMITTED:
+            settlements.note_retransmission(parcel)
         if not (settlements.manual and settlements.withholds(parcel)):
             process.outgoing.received(parcel)
 

@@ -249,7 +249,7 @@ class _UnawaitedReplies:
 async def run(thread: Thread, handler: Handler | None, on_event: OnEvent | None) -> None:
     """Handle events and messages until the thread stops. Without a handler, messages stay in the queue."""
     unawaited = _UnawaitedReplies(thread)
-    while not thread.ending:
+    while not thread.stopped:
         if thread.queue.internal:
             await _handle_events(thread, on_event)
         if handler is not None and not thread.gate.held and len(thread.queue):
@@ -258,12 +258,12 @@ async def run(thread: Thread, handler: Handler | None, on_event: OnEvent | None)
             thread.end_turn()
             if len(thread.queue):
                 await asyncio.sleep(0)
-        elif not thread.ending and not thread.queue.internal:
+        elif not thread.stopped and not thread.queue.internal:
             await thread.gate.sleep()
 
 
 async def _handle_events(thread: Thread, on_event: OnEvent | None) -> None:
-    while not thread.ending and (event := thread.queue.take_internal()) is not None:
+    while not thread.stopped and (event := thread.queue.take_internal()) is not None:
         if on_event is not None:
             thread.begin_turn()
             result = on_event(thread, event)
@@ -272,12 +272,27 @@ async def _handle_events(thread: Thread, on_event: OnEvent | None) -> None:
             thread.end_turn()
 
 
+async def handle_last_events(thread: Thread, on_event: OnEvent) -> None:
+    """Report what has failed while the process was ending. Only the first exception is logged, and none is raised."""
+    has_failed = False
+    while (event := thread.queue.take_internal()) is not None:
+        try:
+            result = on_event(thread, event)
+            if isawaitable(result):
+                await result
+        except Exception:
+            if not has_failed:
+                log.exception("on_event failed after its thread had ended", thread=thread.address)
+            has_failed = True
+        await asyncio.sleep(0)  # lets the caller's timeout end a plain function's calls
+
+
 async def _take_turn(thread: Thread, handler: Handler, unawaited: _UnawaitedReplies) -> None:
     """Handle messages until the time slice ends, an event arrives, or the thread pauses or stops."""
     queue, gate, monotonic = thread.queue, thread.gate, time.monotonic
     end = monotonic() + TURN_SECONDS
     unsettled = None if thread.settlements.manual else thread.settlements.open
-    while not (gate.held or thread.ending or queue.internal):
+    while not (gate.held or thread.stopped or queue.internal):
         message = queue.take()
         if message is None:
             return
@@ -305,7 +320,7 @@ async def run_blocking(thread: Thread, handler: BlockingHandler, on_event: OnEve
     facade = BlockingThread(thread, loop)
     pool = ThreadPoolExecutor(1, thread_name_prefix=thread.name)
     try:
-        while not thread.ending:
+        while not thread.stopped:
             await _handle_events(thread, on_event)
             if not thread.gate.held and len(thread.queue):
                 thread.begin_turn()
@@ -313,7 +328,7 @@ async def run_blocking(thread: Thread, handler: BlockingHandler, on_event: OnEve
                 thread.end_turn()
                 if thread.gate.waiters and thread.queue.low:
                     thread.release()
-            elif not thread.ending and not thread.queue.internal:
+            elif not thread.stopped and not thread.queue.internal:
                 await thread.gate.sleep()
     finally:
         # A running handler may be blocked on the event loop, so waiting for it here could deadlock.
@@ -323,7 +338,7 @@ async def run_blocking(thread: Thread, handler: BlockingHandler, on_event: OnEve
 def _take_blocking_turn(thread: Thread, facade: BlockingThread, handler: BlockingHandler) -> None:
     CURRENT_TURN.set(thread.turn)  # The calls that this OS thread runs on the event loop inherit its context.
     queue, gate, end = thread.queue, thread.gate, time.monotonic() + TURN_SECONDS
-    while not (gate.held or thread.ending or queue.internal):
+    while not (gate.held or thread.stopped or queue.internal):
         message = queue.take()
         if message is None:
             return

@@ -13,16 +13,25 @@ from forebay.protocols.router.endpoint.dispatcher import InboundDispatcher
 from forebay.protocols.router.endpoint.errors import RegistrationError, ThreadEndedError
 from forebay.protocols.router.endpoint.flow_gate import ROUTER
 from forebay.protocols.router.endpoint.handler_errors import FailureLog, OnError, rejecting, rejecting_blocking
-from forebay.protocols.router.endpoint.handlers import BlockingHandler, Handler, OnEvent, run, run_blocking
+from forebay.protocols.router.endpoint.handlers import (
+    BlockingHandler,
+    Handler,
+    OnEvent,
+    handle_last_events,
+    run,
+    run_blocking,
+)
 from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
 from forebay.protocols.router.endpoint.settings import ProcessSettings
 from forebay.protocols.router.endpoint.thread import MAX_INCARNATIONS, OutboxRegistry, Thread
-from forebay.protocols.router.events import Failure
+from forebay.protocols.router.endpoint.unheard_failures import UnheardFailures
+from forebay.protocols.router.events import Crashed, Failure, Undelivered
 from forebay.protocols.router.flags import REQUEST
 from forebay.protocols.router.groups import GroupFilters
 from forebay.protocols.router.skal import ALARM_THREAD_CRASHED, DROP_SHUTDOWN, OUTCOME_UNKNOWN
 from forebay.protocols.router.thread_queue import QueueLimits
 from forebay.runtime import Clock, ServiceError
+from forebay.runtime.ending import hand_over, is_successful, log_unfinished, until
 from forebay.runtime.errors import ArgumentError
 from forebay.util.library_log import LibraryLogger
 
@@ -32,6 +41,9 @@ RECEIPT_POLL_SECONDS = 0.01
 _UNHANDLED = Failure(DROP_SHUTDOWN, "the thread ended before it handled this message")
 _INTERRUPTED = Failure(OUTCOME_UNKNOWN, "the thread ended while it was handling this message")
 _REFUSED = Failure(DROP_SHUTDOWN, "the router no longer accepts the sending thread")
+_NO_THREAD = ""
+"""A name that routers of all releases refuse without any effect. The answer follows what they have queued before."""
+_REJECT_REMEDY = 'to fail only the message and keep serving, start the thread with on_error="reject"'
 
 log = LibraryLogger(__name__)
 
@@ -84,6 +96,9 @@ class BaseProcess:
         """Threads whose names the router has refused after they began, and that may still hold or send messages."""
         self._unknown = 0
         """Messages with an unknown outcome that have not been logged yet."""
+        self._unheard = UnheardFailures()
+        self._failed_at_end = 0
+        self._has_joined_group = self._is_removed = False
         self._running: asyncio.Task[None]
 
     async def __aenter__(self) -> Self:
@@ -110,11 +125,14 @@ class BaseProcess:
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
+        self._supervisor.is_ending = True
         try:
-            if error is None:
+            if is_successful(error):
                 await self._end()
         finally:
             await self._close()
+        if is_successful(error):
+            await hand_over(self._supervisor.report_last_events())
 
     async def _attach(self) -> None:
         """Stay attached, and end all threads if no router accepts the process any more."""
@@ -134,17 +152,25 @@ class BaseProcess:
     async def _end(self) -> None:
         """End all threads, and leave."""
         await self._supervisor.stop(self.settings.shutdown_timeout)
-        try:
-            async with asyncio.timeout(self.settings.shutdown_timeout):
-                await self.flush()
-        except TimeoutError:
-            log.warning(
-                "process is exiting before all messages that it sent were received; they may be lost",
-                messages=self.outboxes.unresolved(),
-            )
+        await hand_over(self._flush_to_leave(), self.settings.shutdown_timeout)
         if self._stream.attached.is_set():
             self._stream.leave()
             await asyncio.wait([self._running])
+
+    async def _flush_to_leave(self) -> None:
+        await self.flush()
+        # A process that is between two routers still owes its senders their receipts.
+        attached = self._stream.attached
+        await until(lambda: attached.is_set() or self._running.done() or not self.outgoing.has_receipts)
+        if attached.is_set() and self._has_joined_group:
+            await self._refuse_last_jobs()
+
+    async def _refuse_last_jobs(self) -> None:
+        """Stay until the router has removed the threads. An unanswered job could not go to another member."""
+        await until(lambda: not self.threads)
+        self._is_removed = False
+        self.outgoing.birth(_NO_THREAD, 0)
+        await until(lambda: self._is_removed or not self._stream.attached.is_set())
 
     async def _close(self) -> None:
         while tasks := list(self._tasks):
@@ -152,8 +178,25 @@ class BaseProcess:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
         self._log_unknown()
+        self._unheard.flush()
+        self._log_unfinished()
         self.outboxes.abandon(Failure(DROP_SHUTDOWN, f"the sending process {self.name} has ended"))
         await self._stream.close()
+
+    def _log_unfinished(self) -> None:
+        client = f"process {self.name}"
+        log_unfinished(
+            client,
+            self._failed_at_end + self.outboxes.unresolved(),
+            "process is exiting before all messages that it sent were received; they may be lost",
+            "await `process.flush()` before leaving the block",
+        )
+        log_unfinished(
+            client,
+            self._supervisor.unhandled,
+            "messages that it had received were not handled",
+            "leave the block without an error, and allow enough time in ProcessSettings.shutdown_timeout",
+        )
 
     # Threads.
 
@@ -228,6 +271,7 @@ class BaseProcess:
     def join(self, thread: str, group: str, pattern: str) -> None:
         """Add a thread to a group. Internal; use `Thread.join`."""
         if self.filters.join(group, thread, pattern):
+            self._has_joined_group = True
             self.outgoing.membership(thread, group)
 
     def leave(self, thread: str, group: str) -> None:
@@ -288,6 +332,7 @@ class BaseProcess:
                     self._registered(registration)
 
     def _registered(self, registration: pb.Registration) -> None:
+        self._is_removed |= registration.name == _NO_THREAD
         known = registration.state == pb.REGISTRATION_STATE_REGISTERED
         if (
             not self._registrations.answered(registration)
@@ -339,6 +384,13 @@ class BaseProcess:
             self._unknown += messages
             self.outgoing.count(OUTCOME_UNKNOWN, messages)
 
+    def note_failure(self, event: Undelivered, *, is_heard: bool) -> None:
+        """Record the failure of a message that no caller awaits. Internal."""
+        if self._supervisor.is_ending:
+            self._failed_at_end += 1
+        elif not is_heard:
+            self._unheard.record(event)
+
     def _log_unknown(self) -> None:
         if self._unknown:
             log.warning("sent messages may or may not have been handled", process=self.name, messages=self._unknown)
@@ -368,6 +420,7 @@ class BaseProcess:
             self.incoming.wait_probes.tick()
             self.incoming.clear_overflows()
             self._log_unknown()
+            self._unheard.tick(now)
             if now - pruned > self.settings.idle:
                 pruned = now
                 for thread in self.threads.values():
@@ -417,6 +470,11 @@ class ThreadSupervisor:
     """Runs the handler task of each thread, and cleans up when it ends."""
 
     def __init__(self, process: BaseProcess) -> None:
+        self.is_ending = False
+        """Whether the process's block has been left."""
+        self.unhandled = 0
+        """Received messages that have been given up since, and whose senders do not wait for a confirmation."""
+        self._listeners: dict[Thread, OnEvent] = {}
         self._process = process
         self._tasks: dict[Thread, asyncio.Task[None]] = {}
         self._failure: Exception | None = None
@@ -426,25 +484,43 @@ class ThreadSupervisor:
     ) -> None:
         """Start a thread's task."""
         thread.has_handler = handler is not None
+        if on_event is not None:
+            thread.has_listener = True
+            self._listeners[thread] = on_event
         # Programs of 0.5.0 may catch the error, but have no `on_error`. Those of 0.6.0 may go on after the reply.
         thread.discards_unawaited_replies = on_error == "reject"
         self._tasks[thread] = self._process.spawn(self._run(thread, handler, on_event, on_error))
 
     async def stop(self, grace: float) -> None:
-        """Stop all threads, and cancel those that still run after `grace` seconds."""
+        """Let the threads work through their queues for `grace` seconds, and then stop them."""
+        began = self._process.clock.monotonic()
+        for thread in self._tasks:
+            thread.finish()
+        await hand_over(until(self._are_idle), grace)
         for thread in self._tasks:
             thread.stop()
-        if tasks := list(self._tasks.values()):
-            _, late = await asyncio.wait(tasks, timeout=grace)
-            for task in late:
-                task.cancel()
-            await asyncio.gather(*late, return_exceptions=True)
+        await asyncio.gather(*(self._await_end(thread, task, began, grace) for thread, task in self._tasks.items()))
+
+    def _are_idle(self) -> bool:
+        return not any(not thread.stopped and (thread.turn or len(thread.queue)) for thread in self._tasks)
+
+    async def _await_end(self, thread: Thread, task: asyncio.Task[None], began: float, grace: float) -> None:
+        """Cancel a stopped thread's handler once it has run for `grace` seconds of the shutdown."""
+        used = self._process.clock.monotonic() - max(began, thread.turn.started) if thread.turn else 0.0
+        await asyncio.wait([task], timeout=max(0.0, grace - used))
+        task.cancel()
+        await asyncio.gather(task, return_exceptions=True)
+
+    async def report_last_events(self) -> None:
+        """Give `on_event` what its thread could no longer handle, because the process was ending."""
+        for thread, on_event in self._listeners.items():
+            await handle_last_events(thread, on_event)
 
     def fail(self, error: Exception) -> None:
         """Cancel all threads, because the process cannot continue."""
         self._failure = error
         for thread, task in list(self._tasks.items()):
-            thread.ending = True  # The handler may survive its cancellation.
+            thread.stop()  # The handler may survive its cancellation.
             task.cancel()
 
     async def _run(
@@ -463,7 +539,9 @@ class ThreadSupervisor:
                 await run_blocking(thread, rejecting_blocking(blocking, failures) if failures else blocking, on_event)
         except Exception as problem:
             error = problem
-            log.exception("thread crashed", thread=thread.address)
+            is_rejectable = thread.interrupted is not None and on_error != "reject"
+            advice = {"remedy": _REJECT_REMEDY} if is_rejectable else {}
+            log.exception("thread crashed", thread=thread.address, **advice)
             comment = f"{type(problem).__name__}: {problem}"
             thread.raise_alarm(ALARM_THREAD_CRASHED, comment, severity=pb.SEVERITY_ERROR)
         finally:
@@ -472,8 +550,14 @@ class ThreadSupervisor:
     def _ended(self, thread: Thread, error: Exception | None) -> None:
         """Release the thread's waiting senders, and report its unhandled messages as dropped."""
         del self._tasks[thread]
-        thread.ending = True
-        for message in thread.queue.clear():
+        thread.stop()
+        queued = thread.queue.clear()
+        if self.is_ending:
+            left = [*queued, thread.interrupted] if thread.interrupted else queued
+            self.unhandled += sum(message not in thread.settlements.open for message in left)
+        else:
+            self._stop_listening(thread)
+        for message in queued:
             thread.report_failure(message, _UNHANDLED)
         if thread.interrupted and thread.interrupted.head.flags & REQUEST:
             thread.report_failure(thread.interrupted, _INTERRUPTED)
@@ -485,6 +569,13 @@ class ThreadSupervisor:
             self._process.incoming.gaps.forget(group)
         self._process.epoch += 1
         self._process.spawn(self._unregister(thread))
+
+    def _stop_listening(self, thread: Thread) -> None:
+        thread.has_listener = False
+        if self._listeners.pop(thread, None):
+            for event in thread.queue.internal:
+                if not isinstance(event, Crashed):
+                    self._process.note_failure(event, is_heard=False)
 
     async def _unregister(self, thread: Thread) -> None:
         """Free the thread's name once all its messages have receipts."""

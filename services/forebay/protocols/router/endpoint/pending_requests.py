@@ -1,6 +1,7 @@
 """Tracks a thread's requests until they are answered, fail or expire."""
 
 import asyncio
+import secrets
 from collections.abc import Callable
 
 from forebay.protocols.router.endpoint.errors import ThreadEndedError, delivery_error
@@ -13,12 +14,16 @@ MessageId = tuple[int, int]
 """Incarnation and sequence number of a message."""
 Reply = asyncio.Future[Message]
 
+START_BITS = 48
+"""Size of a thread's first correlation number. It stays exact in a responder that reads it as a JavaScript number."""
+
 
 class PendingRequests:
     """Requests of one thread that await a reply, by correlation number."""
 
     def __init__(self) -> None:
-        self._last = 0
+        # Replies are addressed by name, so those for an earlier thread of this name arrive here too.
+        self._last = secrets.randbits(START_BITS)
         self._open: dict[int, tuple[Reply, MessageId, asyncio.TimerHandle]] = {}
         self._by_id: dict[MessageId, int] = {}
         self._sent: dict[int, tuple[Outbox, int]] = {}

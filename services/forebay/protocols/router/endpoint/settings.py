@@ -37,7 +37,7 @@ class ProcessSettings:
     retry_timeout: float = 30.0
     """Timeout for the first connection. After that, the process reconnects indefinitely."""
     shutdown_timeout: float = 10.0
-    """Shutdown timeout, applied first to running handlers and then to outstanding receipts."""
+    """Shutdown timeout, applied first to queued messages and running handlers, and then to outstanding receipts."""
     idle: float = 60.0
     """Time after which the state of an idle recipient is discarded."""
     prefetch: int = DEFAULT_PREFETCH

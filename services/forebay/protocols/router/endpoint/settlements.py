@@ -9,7 +9,7 @@ from forebay.protocols.router.endpoint.member_load import MemberLoad
 from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
 from forebay.protocols.router.events import Failure
 from forebay.protocols.router.flags import CONFIRM
-from forebay.protocols.router.message import Message
+from forebay.protocols.router.message import Marker, Message
 
 if TYPE_CHECKING:
     from forebay.protocols.router.confirmations import Settle
@@ -27,6 +27,8 @@ class _OpenParcel:
     unsettled: set[int]
     balanced: bool
     """Whether the sender chose this thread from a group."""
+    may_have_copy: bool = False
+    """Whether the sender has retransmitted since. It would then take a refusal for an unknown outcome."""
     failures: list[tuple[Message, Failure]] = field(default_factory=list)
     """Held until the parcel is complete, because the sender takes any receipt as the end of the parcel."""
 
@@ -90,6 +92,32 @@ class Settlements:
             self._outgoing.settled(failed, reason)
         if self.manual:
             self._outgoing.received(envelope)
+
+    def note_retransmission(self, parcel: pb.Parcel) -> None:
+        """Note that a parcel's sender suspects copies of it and of all its earlier messages."""
+        if not parcel.group:
+            return
+        for first, opened in self._streams.get((parcel.sender, parcel.incarnation), {}).items():
+            opened.may_have_copy |= first <= parcel.first
+
+    def returnable(self) -> set[Marker]:
+        """Return the load-balanced messages that would go to another member if this one refused them."""
+        return {
+            Marker(*stream, sequence)
+            for stream, parcels in self._streams.items()
+            for opened in parcels.values()
+            if opened.balanced and not opened.may_have_copy
+            for sequence in opened.unsettled
+        }
+
+    def begins_direct_parcel(self, message: Message) -> bool:
+        """Return whether a message is the first of a parcel that was sent to the thread's name."""
+        parcels = self._streams.get((message.sender, message.head.incarnation), {})
+        return message.sequence in parcels and not parcels[message.sequence].balanced
+
+    def leave_with_sender(self, message: Message) -> None:
+        """Never answer a message whose receipt is withheld, so that the next thread of this name gets it."""
+        self.open.pop(message, None)
 
     def withholds(self, parcel: pb.Parcel) -> bool:
         """Return whether the receipt of a parcel has to wait."""

@@ -19,7 +19,7 @@ from forebay.protocols.router.endpoint.settings import ProcessSettings
 from forebay.protocols.router.endpoint.settlements import Settlements
 from forebay.protocols.router.endpoint.turn import CURRENT_TURN, Turn, note_wait
 from forebay.protocols.router.errors import BadNameError, NotARequestError
-from forebay.protocols.router.events import Event, Failure, Undelivered, undelivered
+from forebay.protocols.router.events import Crashed, Event, Failure, Undelivered, undelivered
 from forebay.protocols.router.flags import (
     CONFIRM,
     MULTICAST,
@@ -79,6 +79,9 @@ class ThreadHost(Protocol):
     def count_unknown(self, messages: int) -> None:
         """Record messages whose outcome is unknown."""
 
+    def note_failure(self, event: Undelivered, *, is_heard: bool) -> None:
+        """Record the failure of a message that no caller awaits. `is_heard` is whether an `on_event` gets it."""
+
     def local(self, address: str) -> "Thread | None":
         """Return the thread of this process that has the address, if any."""
 
@@ -134,6 +137,12 @@ class Thread:
         """Messages whose senders wait until they are handled."""
         self.ending = False
         """Whether the thread has stopped accepting messages."""
+        self.stopped = False
+        """Whether it has also stopped taking messages from its queue. Internal."""
+        self.expects_successor = False
+        """Whether a draining thread still accepts messages to its name, because a refusal would drop them. Internal."""
+        self.has_listener = False
+        """Whether queued events will reach an `on_event`. Internal."""
         self.draining = False
         """Whether the thread refuses new messages from other processes, but still handles those that it has."""
         self.has_handler = False
@@ -147,6 +156,8 @@ class Thread:
         self.ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         """Completes when the thread has ended, with the handler's exception if it raised one."""
         self._process = process
+        self._upstream: frozenset[Thread] = frozenset()
+        """While it finishes its queue: itself, and the threads whose messages have led to it since."""
         self._requests = PendingRequests()
         self._recipients = RecipientTable(self, process, self._requests)
 
@@ -549,7 +560,7 @@ class Thread:
 
     def stop(self) -> None:
         """End the thread after the current message. Queued messages are dropped, and their senders are notified."""
-        self.ending = True
+        self.ending = self.stopped = True
         self.gate.wake()
 
     async def end(self) -> None:
@@ -568,12 +579,42 @@ class Thread:
 
     # Called by the process and by its other threads.
 
+    def finish(self) -> None:
+        """Stop accepting messages, but go on with those that their senders take for delivered. Internal."""
+        self.ending = True
+        self._upstream = frozenset([self])
+        if self.settlements.manual or not self.has_handler:
+            self.stop()
+        else:
+            self.return_jobs()
+
+    def return_jobs(self) -> None:
+        """Leave the queued load-balanced messages to other members. Internal."""
+        if jobs := self.settlements.returnable():
+            for message in self.queue.remove(lambda queued: queued.marker in jobs):
+                self.settlements.settle(message, _ENDING)
+
+    def accepts_late(self, parcel: pb.Parcel) -> bool:
+        """Return whether an ending or draining thread accepts a parcel. Internal."""
+        if parcel.flags & REPLY:
+            return True
+        # The refusal of a copy would leave its sender with an unknown outcome.
+        is_copy = parcel.flags & RETRANSMITTED != 0
+        return not self.stopped and (is_copy or (self.expects_successor and not parcel.group))
+
+    def _continues_work_of(self, sender: "Thread") -> bool:
+        """Return whether an ending thread accepts a local message. A pipeline finishes, but a cycle never would."""
+        if self.stopped or self in sender._upstream:
+            return False
+        self._upstream |= sender._upstream
+        return True
+
     def push(self, message: Message, sender: "Thread") -> None:
         """Accept a message from a thread of the same process. Internal."""
         flags = message.head.flags
         if flags & REPLY:
             self._requests.complete(message)
-        elif self.ending:
+        elif self.ending and not self._continues_work_of(sender):
             sender.dropped(undelivered(_ENDING, message.marker, self.address), flags)
         else:
             full = self.queue.put(message, urgent=flags & URGENT != 0)
@@ -588,7 +629,7 @@ class Thread:
 
     def push_confirmed(self, message: Message, sender: "Thread", settle: Settle) -> None:
         """Work like `push`, and call `settle` with the message's outcome. Internal."""
-        if self.ending:
+        if self.ending and not self._continues_work_of(sender):
             settle(_ENDING)
             return
         self.push(message, sender)
@@ -729,7 +770,9 @@ class Thread:
 
     def notify(self, event: Event) -> None:
         """Queue an event for `on_event`. Internal."""
-        if not self.ending:
+        if not isinstance(event, Crashed):
+            self._process.note_failure(event, is_heard=self.has_listener)
+        if self.has_listener or not self.ending:
             self.queue.put_internal(event)
             self.gate.wake()
 
@@ -766,7 +809,7 @@ class Thread:
 
     def close(self, error: BaseException | None) -> None:
         """Mark the thread as ended, and release everything that waits for it. Internal."""
-        self.ending = True
+        self.ending = self.stopped = True
         self.end_turn()
         self.release()
         self.gate.close()
@@ -1008,9 +1051,15 @@ class OutboxRegistry:
             if senders is None or thread in senders:
                 balancer.drop_backlog(balancer.next, failure)
 
+    def withdraw_jobs(self, failure: Failure, groups: Container[str] | None = None) -> None:
+        """Fail the load-balanced messages that no member has been given, by default those to all groups."""
+        for balancer, _ in self.balancers.values():
+            if groups is None or balancer.recipient in groups:
+                balancer.drop_backlog(balancer.next, failure)
+
     def unresolved(self) -> int:
         """Return the number of messages that lack a receipt."""
-        sent = sum(max(outbox.messages, len(outbox.confirmations)) for outbox, _ in self._outboxes.values())
+        sent = sum(outbox.unresolved for outbox, _ in self._outboxes.values())
         return sent + sum(balancer.waiting for balancer, _ in self.balancers.values())
 
     @property
