@@ -78,6 +78,7 @@ class RouterService(SpillingService[Router, Selection]):
     def listening(self, server: GrpcServerInfo) -> None:
         """Prepare the sockets, which share the gRPC server's certificates and rules."""
         self._servicer.sockets = SocketListeners(server, self._servicer.attach_socket)
+        self._servicer.grace = server.grace
         self._servicer.denied_parts = server.guard.authorizer.denied_parts
 
     async def start(self, tasks: Supervisor) -> None:
@@ -174,15 +175,12 @@ class RouterService(SpillingService[Router, Selection]):
         return (*rules, *self._replica_rules) if rules else rules
 
     def quiesce(self) -> None:
-        """End all streams, so that processes fail over to other routers."""
-        if self.node:
-            self.node.quiesce()
-        self._servicer.end()
+        """Finish the work in hand, and then end all streams, so that processes fail over to other routers."""
+        self._servicer.stop()
 
     async def drain(self) -> None:
         """Close the links and unlock the data directory. Senders retain their unacknowledged messages."""
-        if self._servicer.sockets:
-            await self._servicer.sockets.close()
+        await self._servicer.stopped()
         if self.node:
             await self.node.close()
         await super().drain()
