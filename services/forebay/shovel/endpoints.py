@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol, runtime_checkable
 
 from forebay.client.router import FieldValue
 from forebay.client.shovel import HOPS_HEADER
@@ -135,6 +135,19 @@ class Destination(Protocol):
 
     async def send(self, batch: Sequence[Envelope], on_blocked: Callable[[str], None]) -> Outcome:
         """Try to deliver messages in order. `on_blocked` reports why the attempt is waiting, if that is known."""
+        ...
+
+
+@runtime_checkable
+class GradualDestination(Protocol):
+    """A destination that confirms the messages of one `send` one by one, and would not recognize their repeats."""
+
+    def withdraw(self) -> None:
+        """Take back the messages of the current `send` that no receiver has yet. It then returns them for a retry."""
+        ...
+
+    def abandon(self) -> Sequence[Envelope]:
+        """Stop waiting for the messages of a cancelled `send`, and return those that are confirmed."""
         ...
 
 

@@ -3,7 +3,7 @@
 import asyncio
 from bisect import bisect_left
 from collections.abc import Coroutine, Sequence
-from itertools import accumulate, count
+from itertools import accumulate, count, takewhile
 from math import inf
 from random import Random
 from typing import Any
@@ -93,6 +93,11 @@ class Pump:
         self._stopping = asyncio.Event()
         self._finishing = False
         """Whether the connection to the source ends after the batch in flight."""
+        self._giving_up = asyncio.Event()
+        self._batch: Sequence[Envelope] = ()
+        """The batch in flight."""
+        self._delivered: list[Envelope] = []
+        """Its messages that the destination has confirmed."""
         self._reconnected_at = -inf
         self._busy_since: float | None = None
 
@@ -105,6 +110,11 @@ class Pump:
     def stop(self) -> None:
         """Make `run` return once the batch in flight is acknowledged."""
         self._stopping.set()
+
+    def give_up(self) -> bool:
+        """After `stop`, acknowledge only what is confirmed by now. Return False if no batch is in flight."""
+        self._giving_up.set()
+        return bool(self._batch)
 
     async def run(self) -> None:
         """Move messages until `stop`. Reconnect to the source if it fails, or has to deliver skipped messages again."""
@@ -135,25 +145,47 @@ class Pump:
         try:
             await _first(moving, *working, *ending)
             self._finishing = True
-            ending.append(asyncio.ensure_future(self._finish(moving, confirmed)))
+            ending.append(asyncio.ensure_future(self._finish(source, moving, confirmed)))
             await _first(ending[-1], *working)
         finally:
             await cancel_and_wait(moving, *working, *ending)
             self._busy_since = self._letters = None
+            self._forget_batch()
             self._progress.dead_letters_waiting = 0
             # These problems concerned the batch in flight, which the source may never deliver again.
             self._progress.destination.problem = self._progress.dead_letter.problem = ""
             for sender in filter(None, (self._destination, self._dead_letter)):
                 await sender.close()
 
-    async def _finish(self, moving: asyncio.Future[None], confirmed: asyncio.Queue[Sequence[Envelope]]) -> None:
-        if self._busy_since is None:
-            await cancel_and_wait(moving)
-        else:
-            await moving
+    async def _finish(
+        self, source: Source, moving: asyncio.Future[None], confirmed: asyncio.Queue[Sequence[Envelope]]
+    ) -> None:
+        # A router thread would not get a withdrawn message again.
+        if self._stopping.is_set() and (source.redelivers or source.cumulative):
+            self._destination.withdraw()
+        giving_up = asyncio.ensure_future(self._giving_up.wait())
+        try:
+            if self._busy_since is not None:
+                await _first(moving, giving_up)
+        finally:
+            await cancel_and_wait(moving, giving_up)
+        if self._batch and (part := self._confirmed_part(source)):
+            confirmed.put_nowait(part)
         if self._letters:
             await self._letters.finish()
         await confirmed.join()
+
+    def _confirmed_part(self, source: Source) -> list[Envelope]:
+        """Return what may be acknowledged of an unfinished batch."""
+        self._count(self._destination.abandon(), 0)
+        delivered = set(map(id, self._delivered))
+        if source.cumulative:
+            return list(takewhile(lambda each: id(each) in delivered, self._batch))
+        return [each for each in self._batch if id(each) in delivered]
+
+    def _forget_batch(self) -> None:
+        self._batch = ()
+        self._delivered = []
 
     async def _poll(self, source: Source) -> None:
         for polls in count():
@@ -182,11 +214,14 @@ class Pump:
         self, source: Source, batch: Sequence[Envelope], confirmed: asyncio.Queue[Sequence[Envelope]]
     ) -> None:
         self._busy_since = self._clock.monotonic()
+        self._batch = batch
         self._progress.hop_limited += len([each for each in batch if each.hops >= self.max_hops])
         remainder = await self._destination.deliver(batch, self._count, give_up=self._letters is not None)
         if remainder.expired:
             source.expire(remainder.expired)
             self._progress.count_expired(len(remainder.expired))
+        if remainder.is_withdrawn:
+            return
         if remainder.undeliverable and self._letters:
             await self._letters.add(remainder.undeliverable)
         if not source.cumulative:
@@ -195,6 +230,7 @@ class Pump:
         await confirmed.join()
         if batch:
             confirmed.put_nowait(batch)
+        self._forget_batch()
         self._busy_since = None
 
     async def _acknowledge(self, source: Source, confirmed: asyncio.Queue[Sequence[Envelope]]) -> None:
@@ -209,6 +245,7 @@ class Pump:
             del batch  # It may be large.
 
     def _count(self, delivered: Sequence[Envelope], duplicates: int) -> None:
+        self._delivered += delivered
         self._progress.delivered += len(delivered)
         self._progress.duplicates += duplicates
         self._busy_since = self._clock.monotonic()

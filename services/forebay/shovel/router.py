@@ -13,6 +13,8 @@ from forebay.client import router
 from forebay.client.router import FieldValue, Process, ProcessSettings, Thread
 from forebay.client.shovel import HOPS_HEADER
 from forebay.pb.store.v1.store_pb2 import Message
+from forebay.protocols.router.events import Failure
+from forebay.protocols.router.skal import DROP_SHUTDOWN
 from forebay.shovel.endpoints import (
     BATCH_BYTES,
     BATCH_MESSAGES,
@@ -30,6 +32,7 @@ SENDER_HEADER = "x-router-sender"
 UNDELIVERABLE_NOTICES = frozenset({"skal-drop-rejected", "skal-drop-too-large"})
 SETTINGS = ProcessSettings(retry_timeout=0, shutdown_timeout=2.0)
 DETACHED = "the connection to the router was lost"
+_STOPPING = Failure(DROP_SHUTDOWN, "the shovel is stopping")
 
 
 def as_text(value: FieldValue) -> str:
@@ -109,10 +112,22 @@ class ThreadWriter:
         self._process = process
         self._thread = thread
         self._spec = spec
+        self._sent: list[tuple[Envelope, asyncio.Future[None]]] = []
+        """The messages of the current `send`, with their receipts."""
+
+    def withdraw(self) -> None:
+        """See `GradualDestination`."""
+        self._process.outboxes.withdraw_jobs(_STOPPING)
+
+    def abandon(self) -> Sequence[Envelope]:
+        """See `GradualDestination`."""
+        self._process.outboxes.abandon(_STOPPING)
+        return [envelope for envelope, receipt in self._sent if not (receipt.cancelled() or receipt.exception())]
 
     async def send(self, batch: Sequence[Envelope], on_blocked: Callable[[str], None]) -> Outcome:
         """See `Destination`."""
-        receipts = asyncio.gather(*map(self._send, batch), return_exceptions=True)
+        self._sent = [(envelope, self._send(envelope)) for envelope in batch]
+        receipts = asyncio.gather(*(receipt for _, receipt in self._sent), return_exceptions=True)
         try:
             # The process reconnects and retransmits by itself, without duplicates.
             attached = True
@@ -122,6 +137,7 @@ class ThreadWriter:
                     on_blocked("" if attached else DETACHED)
         finally:
             receipts.cancel()
+        self._sent = []
         outcome = Outcome()
         for envelope, error in zip(batch, receipts.result(), strict=True):
             if error is None:

@@ -9,7 +9,7 @@ import structlog
 
 from forebay.runtime import Backoff, BackoffSettings, Clock
 from forebay.runtime.errors import ForebayError
-from forebay.shovel.endpoints import BATCH_MESSAGES, Destination, Envelope, OpenDestination, Outcome
+from forebay.shovel.endpoints import BATCH_MESSAGES, Destination, Envelope, GradualDestination, OpenDestination, Outcome
 from forebay.shovel.progress import EndpointHealth
 
 BACKOFF = BackoffSettings(0.1, 2.0)
@@ -27,6 +27,8 @@ class Remainder:
 
     expired: list[Envelope] = field(default_factory=list)
     undeliverable: list[tuple[Envelope, str]] = field(default_factory=list)
+    is_withdrawn: bool = False
+    """Whether `Sender.withdraw` has left further messages undelivered."""
 
 
 class Sender:
@@ -45,6 +47,17 @@ class Sender:
         self._connection = AsyncExitStack()
         self._destination: Destination | None = None
         self._window = 1
+        self._is_withdrawing = False
+
+    def withdraw(self) -> None:
+        """Make `deliver` return once the messages that have reached a receiver are confirmed."""
+        if isinstance(self._destination, GradualDestination):
+            self._is_withdrawing = True
+            self._destination.withdraw()
+
+    def abandon(self) -> Sequence[Envelope]:
+        """After `deliver` was cancelled, return the confirmed messages that it has not reported."""
+        return self._destination.abandon() if isinstance(self._destination, GradualDestination) else ()
 
     async def deliver(
         self, batch: Sequence[Envelope], confirmed: Callable[[Sequence[Envelope], int], None], *, give_up: bool
@@ -63,6 +76,9 @@ class Sender:
             if give_up:
                 remainder.undeliverable += outcome.undeliverable
             left = without(sent, [*done, *undeliverable] if give_up else done) if len(done) < len(sent) else []
+            if self._is_withdrawing and (left or unsent):
+                remainder.is_withdrawn = True
+                break
             stuck = outcome.undeliverable[0][1] if undeliverable and not give_up else ""
             if len(left) < len(sent):
                 # A destination that takes some messages is slow, not failing.

@@ -30,7 +30,9 @@ from forebay.shovel.pump import Pump
 
 SERVICE = pb.DESCRIPTOR.services_by_name["ShovelService"].full_name
 FINISH_SECONDS = 5.0
-"""Time for the batch in flight to be confirmed when the shovel stops. After that, the source delivers it again."""
+"""Time for the batch in flight to be confirmed when the shovel stops. Later, the source delivers its rest again."""
+ACKNOWLEDGE_SECONDS = 3.0
+"""Further time to acknowledge its confirmed part."""
 CERTIFICATES = "certificates"
 """Subdirectory for the certificates of remote Stores, which clients read from files."""
 
@@ -130,6 +132,8 @@ class ShovelService(BaseService[Shovel, Selection]):
         if self._pump and self._running:
             self._pump.stop()
             await asyncio.wait([self._running], timeout=FINISH_SECONDS)
+            if self._pump.give_up():
+                await asyncio.wait([self._running], timeout=ACKNOWLEDGE_SECONDS)
             await cancel_and_wait(self._running)
             await asyncio.to_thread(shutil.rmtree, self.directory / CERTIFICATES, ignore_errors=True)
         self._pump = self._running = None
