@@ -1,17 +1,20 @@
-"""Runs a command's coroutine in an event loop, and handles Ctrl-C."""
+"""Runs a command's coroutine in an event loop, and handles Ctrl-C and SIGTERM."""
 
+import asyncio
+import os
 import signal
+import sys
 import threading
 from collections.abc import Coroutine
+from contextlib import suppress
 from types import FrameType
 from typing import Any
 
 import uvloop
 
-from forebay.cli.errors import INTERRUPTED
 from forebay.client.signals import between_callbacks
 from forebay.runtime import configure_logs
-from forebay.util.termination import exit_now
+from forebay.util.termination import SIGNAL_EXIT_BASE, exit_now
 
 CLEANUP_SECONDS = 2.0
 """Time that a command gets after Ctrl-C, e.g. to send its acknowledgements."""
@@ -20,10 +23,45 @@ CLEANUP_SECONDS = 2.0
 def run_call(command: Coroutine[Any, Any, None]) -> None:
     """Run a client command to completion, logging only warnings and errors.
 
-    It exits soon after Ctrl-C, also if the service does not answer or nobody reads the output.
+    It exits soon after Ctrl-C or SIGTERM, also if the service does not answer or nobody reads the output.
     """
     configure_logs("warning")
-    run_loop(command, CLEANUP_SECONDS)
+    run_loop(_terminable(command), CLEANUP_SECONDS)
+
+
+async def _terminable(command: Coroutine[Any, Any, None]) -> None:
+    """Let SIGTERM cancel the command as Ctrl-C does, and then end the process as it would have at once."""
+    previous = signal.getsignal(signal.SIGTERM)
+    is_fatal = previous is signal.SIG_DFL or os.getpid() == 1
+    task = asyncio.current_task()
+    if not is_fatal or task is None or threading.current_thread() is not threading.main_thread():
+        await command
+        return
+    is_terminated = False
+
+    def terminate(number: int, frame: FrameType | None) -> None:
+        nonlocal is_terminated
+        if not is_terminated:  # Wrappers such as `timeout` send it twice.
+            is_terminated = True
+            _exit_after(CLEANUP_SECONDS, number)
+            task.get_loop().call_soon_threadsafe(task.cancel)
+
+    signal.signal(signal.SIGTERM, terminate)
+    try:
+        await command
+    finally:
+        if signal.getsignal(signal.SIGTERM) is terminate:  # A command may have a handler of its own.
+            signal.signal(signal.SIGTERM, previous)
+        if is_terminated:
+            with suppress(OSError, ValueError):
+                sys.stdout.flush()
+            signal.raise_signal(signal.SIGTERM)
+
+
+def _exit_after(seconds: float, signal_number: int) -> None:
+    deadline = threading.Timer(seconds, exit_now, [SIGNAL_EXIT_BASE + signal_number])
+    deadline.daemon = True
+    deadline.start()
 
 
 def run_loop(command: Coroutine[Any, Any, None], cleanup_seconds: float | None = None) -> None:
@@ -40,9 +78,7 @@ async def _interruptible(command: Coroutine[Any, Any, None], cleanup_seconds: fl
 
     def interrupt(number: int, frame: FrameType | None) -> None:
         if cleanup_seconds is not None:
-            deadline = threading.Timer(cleanup_seconds, exit_now, [INTERRUPTED])
-            deadline.daemon = True
-            deadline.start()
+            _exit_after(cleanup_seconds, number)
         cancel(number, frame)
 
     signal.signal(signal.SIGINT, interrupt)

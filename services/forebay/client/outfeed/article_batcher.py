@@ -42,6 +42,11 @@ class ArticleBatcher:
         self._not_full = asyncio.Event()
         self._ended = False
 
+    @property
+    def waiting(self) -> int:
+        """The number of articles that have been read, but not taken."""
+        return len(self._ready)
+
     async def fill(self) -> None:
         """Read the source to its end.
 

@@ -25,6 +25,7 @@ from forebay.client.size_probe import confirm_refusal
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceStub
 from forebay.runtime import ClientChannel, Clock, SystemClock
+from forebay.runtime.ending import log_unfinished
 from forebay.runtime.grpc.cancellation import is_cancelled
 
 CLOSE_SECONDS = 5.0
@@ -39,7 +40,7 @@ class OfferStream:
 
     The source is read only as fast as the service accepts articles. After a disconnect, articles without a verdict are
     sent again; the service deduplicates them by message ID. If you leave the loop early, articles without a verdict may
-    or may not have been accepted.
+    or may not have been accepted, and their number is logged.
 
     Errors from the source are raised once all earlier articles have their verdicts.
 
@@ -91,6 +92,14 @@ class OfferStream:
                     self._resending.note_failure(error, window.next)
                     await self._retrying.wait_after(error, self._channel, retry=is_proxy_refusal(error))
             await reading
+        except (GeneratorExit, asyncio.CancelledError):
+            log_unfinished(
+                "offer",
+                len(window) + self._batcher.waiting,
+                "articles have no verdict, so they may not have been accepted",
+                "end the source and read all verdicts, or offer the articles again",
+            )
+            raise
         finally:
             reading.cancel()
             await asyncio.gather(reading, return_exceptions=True)

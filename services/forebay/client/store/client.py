@@ -1,7 +1,9 @@
 """The client for the store service."""
 
+import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
+from types import TracebackType
 from typing import Any, Self, TypeVar
 from weakref import WeakSet
 
@@ -37,6 +39,7 @@ from forebay.runtime.arguments import (
     as_tls_directory,
 )
 from forebay.runtime.closing import Closing
+from forebay.runtime.ending import is_successful
 from forebay.runtime.errors import ArgumentError, ForebayError
 from forebay.runtime.grpc import proto_wire
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
@@ -81,6 +84,7 @@ class Store(TopologyCalls, Closing):
         self._publish_settings = publish_settings
         self._consume_settings = consume_settings
         self._publisher: Publisher | None = None
+        self._publishers: WeakSet[Publisher] = WeakSet()
         self._consumers: WeakSet[Consumer] = WeakSet()
         self._requesters: dict[str, Requester] = {}
         """One for each virtual host, by the name of `DIRECT_REPLY_TO` there."""
@@ -158,6 +162,16 @@ class Store(TopologyCalls, Closing):
     def problem(self) -> str:
         """Why calls are waiting, such as a refused connection or an alarm; empty if no reason is known."""
         return self._route.channel.problem
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        try:
+            if is_successful(error):
+                await asyncio.sleep(0)  # A task that was just created for `publish` has yet to submit its message.
+                await asyncio.gather(*[each._hand_over() for each in self._publishers if each._is_usable()])
+        finally:
+            await self.close()
 
     async def close(self) -> None:
         """Close all calls and connections. Messages that `publish` has not sent yet are discarded."""
@@ -501,7 +515,9 @@ class Store(TopologyCalls, Closing):
             The publisher, to be used with `async with`.
         """
         settings = settings or self._publish_settings
-        return Publisher(self._route, name, first, settings, exclusive=exclusive, keeps_key_order=keep_key_order)
+        publisher = Publisher(self._route, name, first, settings, exclusive=exclusive, keeps_key_order=keep_key_order)
+        self._publishers.add(publisher)
+        return publisher
 
     async def last_number(self, name: str) -> int:
         """Return the highest sequence number that any queue has stored from a named publisher.

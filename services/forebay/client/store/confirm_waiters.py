@@ -40,6 +40,16 @@ class ConfirmWaiters:
         self._first_address = ""
         self._may_arrive = False
 
+    @property
+    def unreported(self) -> int:
+        """The number of failures that `raise_if_failed` has yet to report."""
+        return self._failed
+
+    @property
+    def abandoned(self) -> int:
+        """The number of messages without an outcome whose callers have timed out or were cancelled."""
+        return sum(claims and waiter.done() for *_, claims, waiter in self._waiting)
+
     def wait_for_outcome(self, number: int, waiter: Waiter) -> None:
         """Have a waiter receive a message's confirm. The caller is responsible for handling a failure."""
         heapq.heappush(self._waiting, (number, next(self._order), True, waiter))

@@ -39,6 +39,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.protocols.held_messages import HELD_BACK
 from forebay.runtime import Clock, DeadlineExceededError, SystemClock, from_rpc_error
 from forebay.runtime.arguments import MAX_UINT64, Seconds, as_integer, as_name, as_seconds
+from forebay.runtime.ending import hand_over, is_successful, log_unfinished, until
 from forebay.runtime.errors import ForebayError
 from forebay.runtime.grpc.cancellation import is_cancelled
 from forebay.runtime.grpc.status import is_from_service
@@ -73,7 +74,7 @@ class Publisher:
 
     After a lost connection, unconfirmed messages are resent with the same name and numbers, so the store deduplicates
     them. Without `keep_key_order`, a refusal affects only its own message. Leaving the context calls `flush`, unless an
-    exception is propagating.
+    exception is propagating. After `sys.exit(0)`, it waits for up to five seconds, and logs what is not stored.
     """
 
     def __init__(
@@ -131,6 +132,8 @@ class Publisher:
         try:
             if error is None:
                 await self.flush()
+            elif is_successful(error):
+                await self._hand_over()
         finally:
             await self.close()
 
@@ -148,6 +151,27 @@ class Publisher:
     def _has_unconfirmed(self) -> bool:
         """Whether a message has been sent, and has no outcome."""
         return self._window.settled < self._window.sent_end
+
+    def _outstanding(self) -> int:
+        """Return the number of messages without an outcome, apart from those that their callers have given up."""
+        return len(self._window) + len(self._singles) - self._confirmations.abandoned
+
+    async def _hand_over(self) -> None:
+        """Give the outstanding messages time to be stored, and close. A failure is logged instead of raised."""
+        if self._ending:
+            return
+        await hand_over(until(lambda: self.over or not self._outstanding()))
+        if self.over and not self._ending:
+            self._log_unfinished()
+        await self.close()
+
+    def _log_unfinished(self) -> None:
+        log_unfinished(
+            f"publisher {self.name}",
+            self._outstanding() + self._confirmations.unreported,
+            "messages were refused or are unconfirmed, so they may not be stored",
+            "await each `publish`, or the publisher's `flush`, before closing",
+        )
 
     def _is_usable(self) -> bool:
         """Return whether the publisher is running on the caller's event loop."""
@@ -363,6 +387,8 @@ class Publisher:
         self._error = error if isinstance(error, Exception) else ClosedError("the publisher is closed")
         if isinstance(self._error, ForebayError):
             self._error.may_arrive = self._has_unconfirmed
+        if error is None or self._ending:  # Any other failure is raised by the next call.
+            self._log_unfinished()
         self._confirmations.fail(self._error)
         while self._singles:
             single, _ = self._singles.popitem(last=False)

@@ -7,6 +7,8 @@ import threading
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from concurrent.futures import CancelledError
+from functools import partial
+from types import TracebackType
 from typing import Any, Generic, Self, TypeVar
 
 from forebay.client.channels import parse_target
@@ -17,6 +19,7 @@ from forebay.client.secret import read_secret
 from forebay.runtime import DeadlineExceededError
 from forebay.runtime.arguments import Directory, Seconds, as_seconds, as_tls_directory
 from forebay.runtime.closing import Closing
+from forebay.runtime.ending import is_successful
 from forebay.runtime.grpc.process_checks import check_native_threads, check_not_forked
 
 C = TypeVar("C", bound=Closing)
@@ -143,8 +146,18 @@ class SyncClient(ABC, Generic[C]):
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    def __exit__(
+        self,
+        kind: type[BaseException] | None = None,
+        error: BaseException | None = None,
+        trace: TracebackType | None = None,
+    ) -> None:
+        try:
+            if self._client is not None and not self._closed and is_successful(error):
+                self._closed = True
+                LOOP.run(partial(self._client.__aexit__, kind, error, trace), None)
+        finally:
+            self.close()
 
     def close(self) -> None:
         """Close all calls and connections."""
