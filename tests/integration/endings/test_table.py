@@ -56,7 +56,8 @@ async def run_program(row, number, ending):
     log = process.log.read_text()
     assert process.status == row.statuses.get(ending, 0), log
     assert ending is not Ending.ERROR or "the program's own error" in log, log
-    return run, sum(map(int, re.findall(rf"{UNFINISHED}.*?\bmessages=(\d+)", log)))
+    warnings = "\n".join(line for line in log.splitlines() if UNFINISHED in line)
+    return run, sum(map(int, re.findall(r'\bmessages(?:=|": ?)(\d+)', warnings)))
 
 
 async def check_accounts(row, run, logged):
