@@ -6,6 +6,7 @@ from time import monotonic
 import pytest
 
 from forebay.client import Store
+from forebay.client.channels import FastReconnectSettings
 from integration.client.test_interrupted_jobs import LongJobs
 from support.common.eventually import eventually
 from support.common.forwarder import forwarder
@@ -18,6 +19,15 @@ pytestmark = pytest.mark.slow
 async def proxy(shared_store):
     async with forwarder(shared_store.address) as proxy:
         yield proxy
+
+
+@pytest.fixture
+def patient_dialing(monkeypatch):
+    """Keep gRPC from ever giving up an attempt, and the worker from ending its own on a busy machine."""
+    options = FastReconnectSettings.options
+    patience = {"grpc.min_reconnect_backoff_ms": 600_000}
+    monkeypatch.setattr(FastReconnectSettings, "options", lambda self: [*(dict(options(self)) | patience).items()])
+    monkeypatch.setattr("forebay.client.store.consumer.REDIAL_SECONDS", 60)
 
 
 @pytest.fixture
@@ -38,19 +48,29 @@ async def job(broker, proxy):
 
 
 async def test_job_is_lost_after_four_seconds_while_its_worker_keeps_dialing(proxy, job):
-    began = monotonic()
+    began, before = monotonic(), proxy.connections
     proxy.target = f"127.0.0.1:{free_port()}"
     proxy.abort()
     await eventually(lambda: job.lost)
     assert monotonic() - began >= 4
+    assert proxy.connections > before
 
-    async def dials_twice_a_second():
-        before = proxy.connections
-        await asyncio.sleep(1.5)
-        return proxy.connections - before >= 3
 
-    # By now, gRPC alone would wait about two seconds between its attempts.
-    await eventually(dials_twice_a_second, within=20)
+async def test_worker_dials_again_while_an_attempt_has_no_answer(patient_dialing, proxy, job):
+    target, before = proxy.target, proxy.connections
+    proxy.target = ""
+    proxy.abort()
+    await eventually(lambda: proxy.connections >= before + 3)
+    proxy.target = target
+
+
+@pytest.mark.long("an outage in real time")
+async def test_worker_dials_rarely_once_its_reservation_is_over(proxy, job):
+    began, before = monotonic(), proxy.connections
+    proxy.target = f"127.0.0.1:{free_port()}"
+    proxy.abort()
+    await asyncio.sleep(40)
+    assert proxy.connections - before < monotonic() - began
 
 
 @pytest.mark.long("waits for the real keepalive")

@@ -6,10 +6,12 @@ from ipaddress import ip_address
 import pytest
 from cryptography.x509 import DNSName, IPAddress
 
-from forebay.client import Store
+from forebay.client import Store, make_message
 from forebay.client.store import primary_discovery
+from forebay.protocols.referrals import WATCH
 from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
+from support.common.forwarder import forwarder
 from support.peers.reverse_proxies import run_proxy
 from support.store.pods import StorePods
 from support.store.server import POD_NAME
@@ -35,6 +37,17 @@ async def open_streams(pod):
 async def wait_for_streams(pod, count):
     async def has_count():
         return await open_streams(pod) == count
+
+    await eventually(has_count)
+
+
+async def open_watches(pod):
+    return (await pod.metrics()).get(("forebay_grpc_open_calls", WATCH.removeprefix("/")), 0)
+
+
+async def wait_for_watches(pod, count):
+    async def has_count():
+        return await open_watches(pod) == count
 
     await eventually(has_count)
 
@@ -67,7 +80,8 @@ async def test_primary_has_to_prove_the_name_that_the_client_was_given(tmp_path)
     authority, pods = CertificateAuthority(), StorePods(tmp_path, mirrors=1)
     client = authority.write(tmp_path / "client", "operator")
     pods.queue("orders")
-    pods.user("limited", "secret", limits={"maxConnections": 1})
+    for user in ("limited", "direct"):
+        pods.user(user, "secret", limits={"maxConnections": 1})
     for name, pod in pods.pods.items():
         names = DNSName(POD_NAME), DNSName(f"{name}.example"), IPAddress(ip_address("127.0.0.1"))
         pod.server_tls, pod.operator_tls = authority.write(pod.directory / "tls", "store", *names), client
@@ -81,6 +95,11 @@ async def test_primary_has_to_prove_the_name_that_the_client_was_given(tmp_path)
         async with limited, limited.consume("orders") as orders:
             await exchange_message(limited, orders, b"order")
             assert await limited.queue("orders"), "a unary call needs no second connection"
+        limited = Store.connect(pods.primary.address, client, username="direct", password="secret")
+        await wait_for_watches(mirror, 0)
+        async with limited, limited.consume("orders") as orders:
+            await wait_for_watches(mirror, 1)
+            await exchange_message(limited, orders, b"watched")
     finally:
         await pods.close()
 
@@ -122,3 +141,43 @@ async def test_streams_move_to_the_next_primary_after_a_handover(pods):
         await exchange_message(store, orders, b"after")
         await wait_for_streams(pods.primary, 2)
         await wait_for_streams(entry, 2 if entry is pods.primary else 0)
+
+
+async def test_clients_that_reached_the_primary_leave_it_when_a_mirror_reports_a_successor(short_leased):
+    pods, old = short_leased, short_leased.primary
+    entry = pods.mirrors()[1]
+    pods.user("app", "secret")
+    for pod in pods.pods.values():
+        await pod.applied()
+    async with (
+        forwarder(old.address) as service,
+        Store.connect(old.address) as direct,
+        Store.connect(old.address) as batches,
+        Store.connect(service.address, username="app", password="secret") as confined,
+        direct.consume("orders") as orders,
+    ):
+        await exchange_message(direct, orders, b"before")
+        await confined.publish("orders", "a password without TLS goes only to the given address")
+        await batches.publish_many([make_message("orders", "no stream stays open")])
+        service.target = entry.address
+        old.freeze()
+        try:
+            async with asyncio.timeout(BEFORE_KEEPALIVE):
+                await batches.publish_many([make_message("orders", "batch")])
+                await exchange_message(confined, orders, b"after")
+        finally:
+            await old.kill()
+
+
+async def test_lost_watch_ends_no_stream_and_moves_to_another_mirror(pods, caplog):
+    async def find_watched():
+        return [pod for pod in pods.mirrors() if await open_watches(pod)]
+
+    async with Store.connect(pods.primary.address) as store, store.consume("orders") as orders:
+        first, *_ = await eventually(find_watched)
+        [second] = [pod for pod in pods.mirrors() if pod is not first]
+        await first.stop()
+        await wait_for_watches(second, 1)
+        await second.kill()
+        await exchange_message(store, orders, b"alone")
+    assert "will be retried" not in caplog.text

@@ -32,6 +32,7 @@ from forebay.client.store.delivery import Delivery, SettlementBuffer
 from forebay.client.store.jobs import JobTracker
 from forebay.client.store.long_jobs import LongJobGuard
 from forebay.client.store.primary_discovery import PrimaryRoute, Redirect, cut_off
+from forebay.client.store.redialing import REDIAL_SECONDS, redial
 from forebay.client.store.settlement_pacer import SettlementPacer
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
@@ -63,6 +64,8 @@ class Consumer(Closing):
     """With `no_ack`: the number of broken streams, each of which may have lost the messages in transit."""
     _jobs: JobTracker | None = None
     """Present for a worker."""
+    _may_redial = True
+    """False once an outage has outlasted the worker's reservation."""
 
     def __init__(
         self,
@@ -403,12 +406,18 @@ class Consumer(Closing):
                 with suppress(TimeoutError):
                     async with asyncio.timeout(RESUME_SECONDS if self._jobs and self._jobs.expects_jobs else None):
                         await self._retrying.wait_after(error, endpoint.channel, led=redirect is Redirect.PRIMARY)
-                if self._jobs and self._jobs.expects_jobs:
-                    self._route.channel.skip_backoff()
+                await self._redial_for_jobs()
                 self._report_gap()
                 if timed_out:
                     # A stuck application must not take the messages away from other consumers again.
                     await self._wanted.wait()
+
+    async def _redial_for_jobs(self) -> None:
+        """Hurry to reconnect while jobs are reserved, but only at the beginning of an outage."""
+        self._may_redial |= self._connected_at is not None
+        if self._may_redial and self._jobs and self._jobs.expects_jobs:
+            seconds = min(REDIAL_SECONDS, self._settings.retry_timeout)
+            self._may_redial = await redial(self._route.bootstrap, seconds)
 
     def _note_stall(self, error: AioRpcError) -> None:
         """Let the retry timeout run on through streams that only repeat their deliveries."""

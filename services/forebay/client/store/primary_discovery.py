@@ -1,10 +1,10 @@
 """Finds a Store's primary by following the referrals and NOT_PRIMARY redirects of its mirrors."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
 from enum import IntEnum
-from functools import lru_cache, partial
+from functools import lru_cache
 from typing import NamedTuple
 
 import grpc
@@ -12,6 +12,7 @@ from grpc.aio import AioRpcError
 
 from forebay.client.errors import ClosedError
 from forebay.client.store.direct_link import DirectLink
+from forebay.client.store.failover_guard import FailoverGuard, Stream
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.protocols.referrals import ACCEPTS, ADDRESS, NOT_PRIMARY, POD
@@ -63,6 +64,7 @@ class PrimaryRoute:
         self._unreachable: set[str] = set()
         """The pods to which a link has failed since the last that worked."""
         self._links: set[DirectLink] = set()
+        self._guard = FailoverGuard(channel, None if self._server_name() is None else self._connect_to_pod)
 
     def endpoint(self) -> Endpoint:
         """Return the endpoint for the next call. Make it inside `cut_off`: another failure may close the channel."""
@@ -79,14 +81,15 @@ class PrimaryRoute:
         """The channel that the next call will use."""
         return self._primary or self._bootstrap
 
-    async def run_stream(self, stream: Callable[[StoreServiceStub], Awaitable[None]], endpoint: Endpoint) -> None:
+    async def run_stream(self, stream: Stream, endpoint: Endpoint) -> None:
         """Run a Publish or Consume stream at an endpoint, or at the primary to which that refers it.
 
         `stream` may be called again, but only if its call has had no response.
         """
         while not endpoint.address and self._may_accept_referral():
+            accepts = ((ACCEPTS, " ".join(["except", *self._unreachable])),)
             try:
-                return await stream(self._accepting_stub())
+                return await self._guard.run(stream, endpoint.stub, accepts)
             except AioRpcError as error:
                 referral = from_rpc_error(error)
                 if referral.reason != NOT_PRIMARY or POD not in referral.facts:
@@ -94,21 +97,12 @@ class PrimaryRoute:
             if await self._run_at_primary(stream, referral.facts[POD], referral.facts[ADDRESS]):
                 return None
             endpoint = self.endpoint()
-        return await stream(endpoint.stub)
+        return await self._guard.run(stream, endpoint.stub)
 
     def _may_accept_referral(self) -> bool:
         return self._accepts_referrals and self._server_name() is not None
 
-    def _accepting_stub(self) -> StoreServiceStub:
-        stub = _stub(self._bootstrap.get())
-        metadata = ((ACCEPTS, " ".join(["except", *self._unreachable])),)
-        for method in ("Publish", "Consume"):
-            vars(stub)[method] = partial(getattr(stub, method), metadata=metadata)
-        return stub
-
-    async def _run_at_primary(
-        self, stream: Callable[[StoreServiceStub], Awaitable[None]], pod: str, address: str
-    ) -> bool:
+    async def _run_at_primary(self, stream: Stream, pod: str, address: str) -> bool:
         """Run a stream at the pod of a referral. Returns False if that cannot be reached soon."""
         try:
             link = self._link_to(pod, address)
@@ -127,7 +121,7 @@ class PrimaryRoute:
                 return False
             self._has_been_direct = self._accepts_referrals = True
             self._unreachable.clear()
-            await stream(_stub(link.channel.get()))
+            await self._guard.run(stream, _stub(link.channel.get()), is_referred=True)
             return True
         finally:
             link.streams -= 1
@@ -177,6 +171,7 @@ class PrimaryRoute:
     async def close(self) -> None:
         """Close all calls and connections."""
         self._closed = True
+        await self._guard.close()
         await self._forget_primary()
         links = list(self._links)
         for link in links:

@@ -119,6 +119,8 @@ class ClientChannel:
         self._channel: grpc.aio.Channel | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
         self._closed = False
+        self._is_diverted = False
+        """Whether `_channel` leads to another target."""
 
     def get(self) -> grpc.aio.Channel:
         """Return the channel for the next call. Raises `ClientError` if it cannot work here, or is closed."""
@@ -132,7 +134,10 @@ class ClientChannel:
             if self._directory.current is not self._certificates:
                 self._certificates = self._directory.current
                 self._retire(self._close_when_idle)
+        if self._is_diverted and self._channel and self._channel.get_state() is not grpc.ChannelConnectivity.READY:
+            self._retire(self._close_when_idle)
         if self._channel is None:
+            self._is_diverted = False
             self._channel = self._create()
             if not ClientChannel._in_use_by:
                 warn_at_first_fork(self._in_use)
@@ -150,12 +155,17 @@ class ClientChannel:
         """
         self._retire(lambda channel: channel.close(self._settings.retire))
 
-    def skip_backoff(self) -> None:
-        """Make the next call try to connect. Between its own attempts, gRPC fails calls without trying."""
-        if self._closed or self._channel is None:
-            return
-        if self._channel.get_state() is grpc.ChannelConnectivity.TRANSIENT_FAILURE:
-            self.renew()
+    def duplicate(self) -> "ClientChannel":
+        """Return an equal channel with connections of its own."""
+        return ClientChannel(
+            self.target, self._directory, self._settings, self._interceptors, self._metadata, secure=self.secure
+        )
+
+    def adopt(self, other: "ClientChannel") -> None:
+        """Like `renew`, and take over another channel's connection. One to another target is used until it breaks."""
+        self.renew()
+        self._channel, other._channel = other._channel, None
+        self._is_diverted = other.target != self.target
 
     def _move_to(self, loop: asyncio.AbstractEventLoop) -> None:
         """Bind to a loop. A module-level client outlives each loop of `asyncio.run`, and each loop of a test run."""

@@ -13,6 +13,7 @@ from grpc.aio import EOF, ServicerContext
 
 from forebay.runtime.errors import InvalidArgumentError
 from forebay.runtime.grpc.heartbeats import HeartbeatWriter
+from forebay.runtime.grpc.login_metadata import Metadata
 from forebay.runtime.grpc.reads import read_request
 
 if TYPE_CHECKING:
@@ -69,6 +70,7 @@ class _ResponseWriter:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._has_begun = False
+        self.headers: Metadata = ()
         self.first_write: asyncio.Future[None] | None = None
         """The first write, while it lasts. An idle stream must not keep its task in memory."""
 
@@ -76,9 +78,15 @@ class _ResponseWriter:
         if self._has_begun:
             return self._context.write(response)
         self._has_begun = True
-        self.first_write = asyncio.ensure_future(self._context.write(response))
+        self.first_write = asyncio.ensure_future(self._write_first(response))
         self.first_write.add_done_callback(self._forget_first_write)
         return asyncio.shield(self.first_write)
+
+    async def _write_first(self, response: Any) -> None:
+        headers, self.headers = self.headers, ()
+        if headers:
+            await self._context.send_initial_metadata(headers)
+        await self._context.write(response)
 
     def _forget_first_write(self, _: object) -> None:
         self.first_write = None
@@ -98,6 +106,10 @@ class StreamContext:
     def write(self, response: Any) -> Awaitable[None]:
         """Send a response."""
         return self.responses.write(response)
+
+    def set_headers(self, headers: Metadata) -> None:
+        """Send these headers with the first response. Clients take their arrival to mean that the stream works."""
+        self._writer.headers = headers
 
     async def aclose(self) -> None:
         """Wait until the status can be sent."""

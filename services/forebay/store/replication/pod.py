@@ -47,7 +47,10 @@ class Pod:
         self.name = cluster.name
         self.volume = volume
         referrals = Referrals(
-            cluster.name, cluster.address, lambda: cluster.lease.record.cluster or volume.state.cluster
+            cluster.name,
+            cluster.address,
+            lambda: cluster.lease.record.cluster or volume.state.cluster,
+            lambda: max(cluster.lease.record.epoch, volume.state.epoch),
         )
         self.forwarder = forwarding.Forwarder(cluster.name, cluster.connect, referrals)
         self.mirror = Mirror(cluster.name, volume, cluster.lease, clock, self.forwarder.set_primary)
@@ -65,8 +68,8 @@ class Pod:
         self.volume.configure(spec)
         self._window_bytes = min(MAX_WINDOW_BYTES, int(spec.memory.limit * WINDOW_FRACTION))
         self.forwarder.publishers.shares = MemoryShares.of(spec)
-        self.forwarder.referrals.configure(spec)
         self._candidate.peers = self._cluster.peers(spec.mirrors)
+        self.forwarder.referrals.configure(spec, self._candidate.peers)
         self._relaxed = spec.fsync.mode is not FsyncMode.ALWAYS
         await self._configure_primary()
 

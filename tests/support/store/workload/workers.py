@@ -19,6 +19,7 @@ from forebay.backup.reader import ArchiveReader
 from forebay.backup.restore import restore
 from forebay.client import Delivery, Store, make_message
 from forebay.client.backup import BackupClient
+from forebay.store.queueing.delivery.reservations import RESERVATION_SECONDS
 from support.common.eventually import eventually
 from support.common.link_model import duplex
 from support.common.lossy_proxy import TcpProxy
@@ -26,6 +27,7 @@ from support.store.pods import StorePods
 from support.store.server import StoreServer
 
 WORKERS, CONCURRENCY, KEYS = 5, 4, 60
+DIRECT_WORKERS = 3
 FAULTS = ("roll out workers", "roll out pods", "kill primary")
 SECONDS = 240
 LEASE_SECONDS = 15.0
@@ -70,6 +72,10 @@ class WorkersWorkload:
         self._allowed = 0
         """Jobs beyond this many last until the next fault, so that a slow machine has jobs left for every fault."""
         self._proxies: list[TcpProxy] = []
+        self._spared: list[TcpProxy] = []
+        """Those that are not cut for now."""
+        self._pinned_port = 0
+        """If set, all new connections lead there."""
         self._workers: list[AsyncExitStack] = []
         self._backup = BytesIO()
         self.cuts = 0
@@ -119,9 +125,10 @@ class WorkersWorkload:
             await asyncio.sleep(0.1)
             running = [pod for pod in self._pods.pods.values() if pod.is_running]
             for proxy in self._proxies if running else ():
-                proxy.target = "127.0.0.1", self._random.choice(running).grpc_port
-            if tick % 6 == 0:  # Each worker is cut every three seconds.
-                self._proxies[self.cuts % WORKERS].cut()
+                proxy.target = "127.0.0.1", self._pinned_port or self._random.choice(running).grpc_port
+            proxy = self._proxies[tick // 6 % WORKERS]
+            if tick % 6 == 0 and proxy not in self._spared:  # Each worker is cut every three seconds.
+                proxy.cut()
                 self.cuts += 1
 
     async def _roll_out_workers(self) -> None:
@@ -138,6 +145,24 @@ class WorkersWorkload:
         name, pod = self._pods.holder, self._pods.primary
         await pod.kill()
         await self._pods.wait_for_failover(name)
+        await self._restart(pod)
+
+    async def _silence_primary(self) -> None:
+        """Lose the primary's node: no packet is answered, no socket closes, and the proxies still lead there."""
+        name, pod = self._pods.holder, self._pods.primary
+        # A cut would tell a worker what it must learn from a mirror.
+        self._spared = self._proxies[:DIRECT_WORKERS]
+        self._pinned_port = pod.grpc_port
+        for proxy in self._spared:
+            proxy.target = "127.0.0.1", pod.grpc_port
+            proxy.cut()
+        await asyncio.sleep(1)
+        self._pinned_port = 0
+        pod.freeze()
+        await self._pods.wait_for_failover(name)
+        await asyncio.sleep(3 * RESERVATION_SECONDS)  # By then, the jobs of an absent worker would run elsewhere.
+        self._spared = []
+        await pod.kill()
         await self._restart(pod)
 
     async def _restart(self, pod) -> None:

@@ -7,11 +7,23 @@ from unittest.mock import AsyncMock
 import pytest
 
 from forebay.api.v1alpha1.store import GrpcsListener, StoreListeners, StoreSpec, VirtualHost, VirtualHostLimits
-from forebay.protocols.referrals import ABOUT_POD, ACCEPTS, ADDRESS, ITSELF, MIRROR, POD
+from forebay.protocols.referrals import (
+    ABOUT_POD,
+    ACCEPTS,
+    ADDRESS,
+    EPOCH,
+    ITSELF,
+    MIRROR,
+    MIRRORS,
+    POD,
+    REPLACED,
+    ROLE,
+    for_any_caller,
+)
 from forebay.runtime.grpc.login_metadata import login_metadata
 from forebay.runtime.grpc.open_calls import OpenCall
 from forebay.runtime.security.access import Caller
-from forebay.store.replication.mirror.referrals import Referrals
+from forebay.store.replication.mirror.referrals import SERVING, Referrals
 
 PEER = "ipv4:192.0.2.1:1000"
 CALL = OpenCall("Publish", Caller(("app",), True, False), PEER, origin=PEER, metadata={ACCEPTS: "except"})
@@ -22,10 +34,11 @@ def short_probe(monkeypatch):
     monkeypatch.setattr("forebay.store.replication.mirror.referrals.PROBE_SECONDS", 0)
 
 
-def pod(name, primary="main-0", cluster="cluster"):
-    referrals = Referrals(name, lambda name: f"main.svc@{name}.pods.svc:7672", lambda: cluster)
+def pod(name, primary="main-0", cluster="cluster", epoch=5):
+    referrals = Referrals(name, lambda name: f"main.svc@{name}.pods.svc:7672", lambda: cluster, lambda: epoch)
     hosts = [VirtualHost(name="limited", limits=VirtualHostLimits(max_connections=5)), VirtualHost(name="free")]
-    referrals.configure(StoreSpec(listeners=StoreListeners(grpcs=GrpcsListener(port=7674)), virtual_hosts=hosts))
+    spec = StoreSpec(listeners=StoreListeners(grpcs=GrpcsListener(port=7674)), virtual_hosts=hosts)
+    referrals.configure(spec, sorted({"main-0", "main-1", "main-2"} - {name}))
     referrals.set_primary(primary)
     return referrals
 
@@ -88,3 +101,45 @@ async def test_watch_names_the_role_of_a_known_pod_and_ends_with_its_primary(nam
 )
 async def test_primary_confirms_a_referral_only_to_the_caller_that_the_mirror_saw(changes, expected):
     assert await role(pod("main-0"), replace(CALL, **changes)) == expected
+
+
+def description(name="main-0", call=CALL):
+    return dict(pod(name).describe_primary(call))
+
+
+async def reports(referrals, *changes, identity=None, call=CALL):
+    """Return what a watch for the successor of main-0 gets, while the pod learns of these primaries and then stops."""
+    names, received = iter(changes), []
+    call = replace(call, metadata=description())
+    async for response in referrals.watch(identity or description()[ABOUT_POD], call, AsyncMock()):
+        received.append(response)
+        referrals.set_primary(next(names, ""))
+    return received
+
+
+def test_each_pod_describes_the_same_primary():
+    assert description("main-1") == description() | {ROLE: MIRROR}
+    assert (description()[EPOCH], description()[MIRRORS]) == ("5", "main-1.pods.svc:7672 main-2.pods.svc:7672")
+    assert not description(call=replace(CALL, caller=Caller((), False, True)))[MIRRORS]
+
+
+@pytest.mark.parametrize(
+    ("state", "changes", "expected"),
+    [
+        pytest.param({}, ["main-2"], [SERVING, REPLACED], id="another is promoted"),
+        pytest.param({}, ["main-1"], [SERVING, REPLACED], id="it is promoted"),
+        pytest.param({}, [], [SERVING], id="it stops"),
+        pytest.param({"epoch": 6}, [], [SERVING], id="unfinished election"),
+        pytest.param({"primary": "main-2", "epoch": 6}, [], [REPLACED], id="late watch"),
+        pytest.param({"primary": "main-2"}, ["main-0"], [SERVING, SERVING], id="it knows only a predecessor"),
+        pytest.param({"cluster": "other"}, ["main-2"], [], id="another Store"),
+    ],
+)
+async def test_mirror_reports_only_a_successor(state, changes, expected):
+    assert await reports(pod("main-1", **state), *changes) == expected
+
+
+async def test_watch_that_may_bypass_a_proxy_needs_the_same_caller():
+    other = replace(CALL, origin="ipv4:192.0.2.2:1000")
+    assert not await reports(pod("main-1"), call=other)
+    assert await reports(pod("main-1"), call=other, identity=for_any_caller(description()[ABOUT_POD]))

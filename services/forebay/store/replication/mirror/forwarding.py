@@ -3,17 +3,17 @@
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractContextManager, nullcontext, suppress
-from functools import partial
-from typing import Any, NoReturn
+from functools import lru_cache, partial
+from typing import Any, NoReturn, cast
 
 import grpc
 from grpc.aio import AioRpcError
 
-from forebay.protocols.referrals import ABOUT_POD, WATCH
+from forebay.protocols.referrals import ABOUT_POD, WATCH, WATCHES
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.grpc.cancellation import raise_if_interrupted
 from forebay.runtime.grpc.channel import ClientChannel
-from forebay.runtime.grpc.handlers import HEARTBEATS, LOCAL, Context, Handler, shape_of
+from forebay.runtime.grpc.handlers import HEARTBEATS, LOCAL, Behavior, Context, Handler, StreamContext, shape_of
 from forebay.runtime.grpc.interceptor import REQUEST_ID, current_call, forwarded_caller
 from forebay.runtime.grpc.login_metadata import AUTHORIZATION, QUALIFIED_RESPONSES, VIRTUAL_HOST
 from forebay.runtime.grpc.status import DETAILS_KEY
@@ -79,6 +79,8 @@ class Forwarder:
         self._closing: set[asyncio.Future[None]] = set()
         self._local = False
         self._decided = asyncio.Event()
+        self._describing = lru_cache(maxsize=2)(self._with_description)
+        """Lets the streams of each method share a handler, which saves memory."""
 
     def set_primary(self, name: str) -> None:
         """Forward to another pod from now on. Without a name calls wait, and those in progress continue."""
@@ -117,6 +119,23 @@ class Forwarder:
         """Return the handler for a call: the local one, or one that forwards it."""
         if call.method == WATCH and (pod := dict(call.invocation_metadata or ()).get(ABOUT_POD)):
             return grpc.unary_stream_rpc_method_handler(partial(self._watch, str(pod)))
+        handler = await self._choose(call, handler)
+        if call.method in (PUBLISH, CONSUME) and WATCHES in dict(call.invocation_metadata or ()):
+            return self._describing(handler)
+        return handler
+
+    def _with_description(self, handler: Handler) -> Handler:
+        serve: Behavior = getattr(handler, shape_of(handler))
+
+        def describe_and_serve(requests: object, context: StreamContext) -> object:
+            context.set_headers(self.referrals.describe_primary(current_call()))
+            return serve(requests, cast("Context", context))
+
+        return grpc.stream_stream_rpc_method_handler(
+            describe_and_serve, handler.request_deserializer, handler.response_serializer
+        )
+
+    async def _choose(self, call: grpc.HandlerCallDetails, handler: Handler) -> Handler:
         if self._local or call.method.split("/")[1] not in SERVICES:
             return handler
         local = any(key == LOCAL for key, _ in call.invocation_metadata or ())

@@ -1,30 +1,47 @@
 """The mirror's side of referring clients to the primary. `forebay.protocols.referrals` describes the steps."""
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Collection
 from contextlib import suppress
 from hashlib import blake2b
 
 from grpc_health.v1.health_pb2 import HealthCheckResponse
 
 from forebay.api.v1alpha1.store import StoreSpec
-from forebay.protocols.referrals import ABOUT_POD, ACCEPTS, ADDRESS, ITSELF, MIRROR, NOT_PRIMARY, POD
+from forebay.protocols.referrals import (
+    ABOUT_POD,
+    ACCEPTS,
+    ADDRESS,
+    EPOCH,
+    ITSELF,
+    MIRROR,
+    MIRRORS,
+    NOT_PRIMARY,
+    POD,
+    REPLACED,
+    ROLE,
+    for_any_caller,
+)
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.grpc import heartbeats
 from forebay.runtime.grpc.handlers import Context
-from forebay.runtime.grpc.login_metadata import read_credentials, read_virtual_host
+from forebay.runtime.grpc.login_metadata import Metadata, read_credentials, read_virtual_host
 from forebay.runtime.grpc.open_calls import OpenCall
 from forebay.runtime.network.address import parse_address
 
 PROBE_SECONDS = 2.0
+"""Time for a client to end an answered watch. Its gRPC would discard headers that arrive together with the status."""
 SERVING = HealthCheckResponse(status=HealthCheckResponse.SERVING).SerializeToString()
 
 
 class Referrals:
     """Offers clients the primary's address, and tells them when that pod has been replaced."""
 
-    def __init__(self, name: str, address: Callable[[str], str], cluster_id: Callable[[], str]) -> None:
-        """`name` is that of this pod. `address` returns the address of any pod."""
+    def __init__(
+        self, name: str, address: Callable[[str], str], cluster_id: Callable[[], str], epoch: Callable[[], int]
+    ) -> None:
+        """`name` is that of this pod. `address` returns the address of any pod, and `epoch` the highest known one."""
+        self._peers: Collection[str] = ()
         self._login_port = 0
         """The port for clients that have a password instead of a certificate; 0 if there is none."""
         self._limited_hosts: set[str] = set()
@@ -32,17 +49,24 @@ class Referrals:
         self._name = name
         self._address = address
         self._cluster_id = cluster_id
+        self._epoch = epoch
         self._primary = ""
+        self._latest = ""
+        """The last known primary, which may be this pod."""
+        self._is_mirror = True
         self._replaced = asyncio.Event()
 
-    def configure(self, spec: StoreSpec) -> None:
-        """Apply the Store's listeners and limits."""
+    def configure(self, spec: StoreSpec, peers: Collection[str]) -> None:
+        """Apply the Store's listeners and limits, and the names of its other pods."""
+        self._peers = peers
         self._login_port = spec.listeners.grpcs.port if spec.listeners.grpcs else 0
         self._limited_hosts = {host.name for host in spec.virtual_hosts if host.limits.max_connections is not None}
 
     def set_primary(self, name: str) -> None:
         """End all watches, and refer to another pod. Without a name, refer to none."""
         self._primary = "" if name == self._name else name
+        self._latest = name or self._latest
+        self._is_mirror = bool(self._primary)
         self._replaced.set()
         self._replaced = asyncio.Event()
 
@@ -55,36 +79,88 @@ class Referrals:
         if call.has_connection_limit or call.tenant in self._limited_hosts:
             return None
         pod = self._identity(self._primary, call)
-        if pod in str(accepted).split():
+        address = self._address_for(self._primary, call)
+        if not address or pod in str(accepted).split():
             return None
+        problem = f"this pod is a mirror: connect to the primary, {self._primary}"
+        return UnavailableError(problem, reason=NOT_PRIMARY, retry_after=0.0, facts={ADDRESS: address, POD: pod})
+
+    def describe_primary(self, call: OpenCall) -> Metadata:
+        """Return the response headers with which a stream's client can watch the primary."""
+        if not (self._latest and self._peers):
+            return ()
+        addresses = [self._address_for(name, call) for name in (self._name, *self._peers) if name != self._latest]
+        return (
+            (ABOUT_POD, self._identity(self._latest, call)),
+            (EPOCH, str(self._epoch())),
+            (MIRRORS, " ".join(filter(None, addresses))),
+            (ROLE, ITSELF if self._latest == self._name else MIRROR),
+        )
+
+    def _address_for(self, name: str, call: OpenCall) -> str:
+        """Return the address at which a caller may use a pod; empty if there is none."""
         caller = call.caller
-        address = parse_address(self._address(self._primary).rpartition("@")[2])
+        address = parse_address(self._address(name).rpartition("@")[2])
         # Behind a port-forward or a sidecar, the caller has rights that its own connection would lack.
         if caller.loopback and not address.is_loopback:
-            return None
+            return ""
         if caller.secure and not caller.names and self._login_port:
             address = address._replace(port=self._login_port)
-        problem = f"this pod is a mirror: connect to the primary, {self._primary}"
-        return UnavailableError(problem, reason=NOT_PRIMARY, retry_after=0.0, facts={ADDRESS: str(address), POD: pod})
+        return str(address)
 
-    async def watch(self, pod: str, call: OpenCall, context: Context) -> AsyncIterator[bytes]:
-        """Serve a watch of a pod. It lasts for as long as this one would forward to that."""
+    def watch(self, pod: str, call: OpenCall, context: Context) -> AsyncIterator[bytes]:
+        """Serve a watch of a pod."""
+        try:
+            epoch = int(call.metadata.get(EPOCH, ""))
+        except ValueError:
+            return self._confirm_referral(pod, call, context)
+        return self._report_successor(self._name_of(pod, call), epoch, context)
+
+    async def _confirm_referral(self, pod: str, call: OpenCall, context: Context) -> AsyncIterator[bytes]:
+        """Serve a watch that lasts for as long as this pod would forward to the watched one."""
         replaced = self._replaced
         if pod == self._identity(self._name, call):
             await context.send_initial_metadata(((ABOUT_POD, ITSELF),))
             yield SERVING
-            # The client ends the call. Its gRPC would discard headers that arrive together with the status.
             await asyncio.sleep(PROBE_SECONDS)
         elif self._primary and pod == self._identity(self._primary, call):
             await context.send_initial_metadata(((ABOUT_POD, MIRROR),))
             while not replaced.is_set():
                 yield SERVING
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(heartbeats.HEARTBEAT_SECONDS):
-                        await replaced.wait()
+                await _wait_until_heartbeat(replaced)
+
+    async def _report_successor(self, name: str, epoch: int, context: Context) -> AsyncIterator[bytes]:
+        """Serve a watch that lasts until another pod has replaced the primary of an epoch, or this one stops."""
+        if not name:
+            return
+        await context.send_initial_metadata(((ABOUT_POD, MIRROR),))
+        has_followed = False
+        while self._latest in ("", name) or not (has_followed or self._epoch() > epoch):
+            if not self._is_mirror:
+                return
+            has_followed = self._latest == name
+            replaced = self._replaced
+            yield SERVING
+            await _wait_until_heartbeat(replaced)
+        yield REPLACED
+        await asyncio.sleep(PROBE_SECONDS)
+
+    def _name_of(self, pod: str, call: OpenCall) -> str:
+        """Return the name of the other pod that has an identity; empty if none has."""
+        for name in self._peers:
+            identity = self._identity(name, call)
+            if pod in (identity, for_any_caller(identity)):
+                return name
+        return ""
 
     def _identity(self, name: str, call: OpenCall) -> str:
         return f"{self._cluster_id()}/{name}/{_caller_digest(call)}"
+
+
+async def _wait_until_heartbeat(event: asyncio.Event) -> None:
+    with suppress(TimeoutError):
+        async with asyncio.timeout(heartbeats.HEARTBEAT_SECONDS):
+            await event.wait()
 
 
 def _caller_digest(call: OpenCall) -> str:
