@@ -23,7 +23,7 @@ from typing import cast
 
 from forebay.client.store.delivery import Delivery, SettlementBuffer
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.jobs import MAX_NAMED_JOBS, WORKER_ID_BYTES, checksum
+from forebay.protocols.jobs import MAX_NAMED_JOBS, WORKER_ID_BYTES, YIELDED_SHARE, checksum
 from forebay.util.library_log import LibraryLogger
 
 LOST_MARGIN_SECONDS = 1.0
@@ -50,6 +50,7 @@ class Job:
         "_is_counted",
         "_tracker",
         "buffer",
+        "expires_at",
         "key",
         "lost_at",
         "message",
@@ -74,6 +75,7 @@ class Job:
         self.outcome = pb.DISPOSITION_UNSPECIFIED
         self.retry_at: float | None = None
         """The end of a requeue's delay."""
+        self.expires_at = tracker.now() + delivery.expires_in_ms / 1000 if delivery.expires_in_ms else inf
         self.started_at = inf
         self.lost_at = inf
 
@@ -198,7 +200,7 @@ class JobTracker:
         """Return what the worker says at the start of a new stream."""
         self._streams += 1
         self._named = dict(enumerate(self._interrupted.values(), 1))
-        start = pb.WorkerStart(id=self._id, stream=self._streams, incarnation=self._incarnation)
+        start = pb.WorkerStart(id=self._id, stream=self._streams, incarnation=self._incarnation, yields_expiring=True)
         for job in self._named.values():
             name = start.jobs.add(running_ms=job.running_ms)
             name.position, name.taken_ms, name.checksum, name.deliveries = _NAME.unpack(job.name)
@@ -310,7 +312,7 @@ class JobTracker:
         self._remember_unconfirmed(buffer)
         for job in self._interrupted.values():
             if job.lost_at == inf:  # A failed attempt to reconnect does not change a reservation.
-                job.lost_at = now + self.reservation_seconds - LOST_MARGIN_SECONDS
+                job.lost_at = _earliest_loss(now - LOST_MARGIN_SECONDS, self.reservation_seconds, job.expires_at)
         if self.rules is None:
             self._interrupted.clear()
         elif timed_out:
@@ -380,6 +382,15 @@ class JobTracker:
         if self.rules.ordering_header:
             return message.headers.get(self.rules.ordering_header, "")
         return message.address if self.rules.ordered_by_address else ""
+
+
+def _earliest_loss(broken_at: float, reservation: float, expires_at: float) -> float:
+    """Return when another consumer can first get a message, if the Store notices the break at `broken_at` or later."""
+    end = broken_at + reservation
+    if expires_at <= broken_at:
+        return end
+    remaining = min(expires_at - broken_at, reservation)
+    return min(end, expires_at - remaining * YIELDED_SHARE)
 
 
 def _job_of(delivery: Delivery) -> Job:

@@ -48,7 +48,7 @@ class Queue(Protocol):
         """Remove a consumer and take back what it holds. `last_seen` is as in ConsumeRequest."""
         ...
 
-    def serialize(self, runs: Sequence[Run], first: int, credit_bytes: int) -> bytes:
+    def serialize(self, runs: Sequence[Run], first: int, credit_bytes: int, *, with_expiry: bool = False) -> bytes:
         """Return a serialized response with deliveries numbered from `first`."""
         ...
 

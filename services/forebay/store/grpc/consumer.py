@@ -88,6 +88,7 @@ class StreamConsumer:
         # The workers of every release arrive like this. A buffering consumer has more credit than prefetch.
         self._consumer.knows_its_handlers |= not is_automatic and 0 < start.credit <= start.prefetch
         self._reports_bytes = start.HasField("credit_bytes")
+        self._reports_expiry = start.worker.yields_expiring
         self._reported_active: bool | None = None
         self._reported_spec: object = None
         self._consumer.unreported = [] if start.quiet else None
@@ -243,7 +244,7 @@ class StreamConsumer:
     def _serialize(self, runs: Sequence[Run], first: int) -> bytes:
         used = sum(run.size_bytes for run in runs) if self._reports_bytes else 0
         try:
-            return self._queue.serialize(runs, first, used)
+            return self._queue.serialize(runs, first, used, with_expiry=self._reports_expiry)
         except UnavailableError:
             return b""
 

@@ -358,10 +358,12 @@ class QueueProcess:
             live.dispatcher.leave(consumer, last_seen)
             live.use()
 
-    def serialize(self, runs: Sequence[Run], first: int, credit_bytes: int) -> bytes:
+    def serialize(self, runs: Sequence[Run], first: int, credit_bytes: int, *, with_expiry: bool = False) -> bytes:
         """See `deliveries`."""
         with self.running() as live:
-            return deliveries(runs, first, live.core.backing.position, credit_bytes)
+            core = live.core
+            now_ms = core.now_ms if with_expiry and core.may_expire else None
+            return deliveries(runs, first, core.backing.position, credit_bytes, now_ms)
 
     def use(self) -> None:
         """Restart the time after which an unused queue expires."""

@@ -410,16 +410,18 @@ class ConsumeStart(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., consumer: _Optional[str] = ..., prefetch: _Optional[int] = ..., exclusive: _Optional[bool] = ..., no_ack: _Optional[bool] = ..., priority: _Optional[int] = ..., credit: _Optional[int] = ..., max_response_bytes: _Optional[int] = ..., credit_bytes: _Optional[int] = ..., unlimited_prefetch: _Optional[bool] = ..., quiet: _Optional[bool] = ..., auto_credit: _Optional[bool] = ..., backoff: _Optional[bool] = ..., reply_key: _Optional[bytes] = ..., forwarding: _Optional[bool] = ..., resuming: _Optional[bool] = ..., worker: _Optional[_Union[WorkerStart, _Mapping]] = ..., whole_prefetch: _Optional[bool] = ...) -> None: ...
 
 class WorkerStart(_message.Message):
-    __slots__ = ("id", "stream", "incarnation", "jobs")
+    __slots__ = ("id", "stream", "incarnation", "jobs", "yields_expiring")
     ID_FIELD_NUMBER: _ClassVar[int]
     STREAM_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     JOBS_FIELD_NUMBER: _ClassVar[int]
+    YIELDS_EXPIRING_FIELD_NUMBER: _ClassVar[int]
     id: bytes
     stream: int
     incarnation: str
     jobs: _containers.RepeatedCompositeFieldContainer[JobName]
-    def __init__(self, id: _Optional[bytes] = ..., stream: _Optional[int] = ..., incarnation: _Optional[str] = ..., jobs: _Optional[_Iterable[_Union[JobName, _Mapping]]] = ...) -> None: ...
+    yields_expiring: bool
+    def __init__(self, id: _Optional[bytes] = ..., stream: _Optional[int] = ..., incarnation: _Optional[str] = ..., jobs: _Optional[_Iterable[_Union[JobName, _Mapping]]] = ..., yields_expiring: _Optional[bool] = ...) -> None: ...
 
 class JobName(_message.Message):
     __slots__ = ("position", "taken_ms", "checksum", "deliveries", "running_ms")
@@ -502,16 +504,18 @@ class Settled(_message.Message):
     def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ...) -> None: ...
 
 class Delivery(_message.Message):
-    __slots__ = ("number", "deliveries", "position", "message")
+    __slots__ = ("number", "deliveries", "position", "message", "expires_in_ms")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     DELIVERIES_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    EXPIRES_IN_MS_FIELD_NUMBER: _ClassVar[int]
     number: int
     deliveries: int
     position: int
     message: Message
-    def __init__(self, number: _Optional[int] = ..., deliveries: _Optional[int] = ..., position: _Optional[int] = ..., message: _Optional[_Union[Message, _Mapping]] = ...) -> None: ...
+    expires_in_ms: int
+    def __init__(self, number: _Optional[int] = ..., deliveries: _Optional[int] = ..., position: _Optional[int] = ..., message: _Optional[_Union[Message, _Mapping]] = ..., expires_in_ms: _Optional[int] = ...) -> None: ...
 
 class GetRequest(_message.Message):
     __slots__ = ("queue", "count", "max_response_bytes")
@@ -1040,10 +1044,12 @@ class DeclareQueueRequest(_message.Message):
     def __init__(self, queue: _Optional[_Union[QueueDeclaration, _Mapping]] = ...) -> None: ...
 
 class DeclareQueueResponse(_message.Message):
-    __slots__ = ("status",)
+    __slots__ = ("status", "notice")
     STATUS_FIELD_NUMBER: _ClassVar[int]
+    NOTICE_FIELD_NUMBER: _ClassVar[int]
     status: QueueStatus
-    def __init__(self, status: _Optional[_Union[QueueStatus, _Mapping]] = ...) -> None: ...
+    notice: str
+    def __init__(self, status: _Optional[_Union[QueueStatus, _Mapping]] = ..., notice: _Optional[str] = ...) -> None: ...
 
 class DeleteQueueRequest(_message.Message):
     __slots__ = ("queue", "if_unused", "if_empty", "must_exist")

@@ -394,6 +394,8 @@ class DeliveryDispatcher:
         """
         if self.reservations.awaited and self.leads:
             self.reservations.search(self.order)
+        if self.reservations.expiring and (taker := self.consumers.next()):
+            self.reservations.yield_expiring(taker, is_alone=len(self.consumers) == 1)
         held_up: list[Consumer] = []
         is_able, ready = self._serve_in_turns(held_up, has_turn=has_turn)
         for consumer in held_up:
@@ -761,12 +763,12 @@ class DeliveryDispatcher:
         elif last_seen is not None:
             redelivery.failed(outstanding.take_all(), backoff=consumer.backoff, ended=True)
         elif outstanding.count:
-            self._take_back(consumer)
+            self._take_back(consumer, outstanding.take_all(), not consumer.resuming)
         self._core.wake()
 
-    def _take_back(self, consumer: Consumer) -> None:
-        """Return the deliveries of a consumer that has not said which it saw, and blame one for its end."""
-        held = self._core.backing.held(consumer.outstanding.take_all())
+    def _take_back(self, consumer: Consumer, spans: Sequence[Span], is_blamed: bool) -> None:
+        """Return deliveries of a consumer that has not said which it saw. With `is_blamed`, one has caused its end."""
+        held = self._core.backing.held(spans)
         limit = consumer.receive_limit
         # Applications take deliveries in order, so it is the oldest, unless one has broken the stream.
         suspect = next((run for run in held if not fits(max(run.sizes), limit)), held[0])
@@ -778,7 +780,7 @@ class DeliveryDispatcher:
         self.redelivery.uncertain([*others, *(span for span in around if span.count)])
         if not fits(blamed.size_bytes, limit):
             self.pass_over(blamed, in_order=consumer.exclusive)
-        elif consumer.resuming:
+        elif not is_blamed:
             self.redelivery.uncertain([blamed.span])
         else:
             # With a lifted limit, RabbitMQ sends only those messages to the back that a consumer requeues.

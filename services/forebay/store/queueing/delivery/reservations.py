@@ -14,6 +14,8 @@ So is one whose message has provably never been delivered, because the volume wa
 
 After a start, only delivery counts tell which of two workers has had a message last, and a `deliveryLimit` leaves some
 deliveries uncounted. Such a job is *contested*: it returns only once the other workers have had time to name it too.
+
+docs/contributing/store-queues.md has the table of all states and events.
 """
 
 from array import array
@@ -31,6 +33,7 @@ from forebay.store.backing.positions import get_levels
 from forebay.store.backing.protocol import set_deliveries
 from forebay.store.backing.run import Run, Span, spans_of
 from forebay.store.queueing.delivery.consumers import MAX_BATCH_BYTES, MAX_OUTSTANDING, Consumer
+from forebay.store.queueing.delivery.expiring_jobs import ExpiringJobs
 from forebay.store.queueing.delivery.key_order import KeyOrderedQueue
 from forebay.store.queueing.delivery.unowned import UnownedMessages, delivery_count
 from forebay.store.queueing.queue_core import QueueCore
@@ -61,6 +64,10 @@ class WorkerStream:
     """Once it has broken: when the `ackTimeout` of its oldest delivery began."""
     was_alone: bool = False
     """Whether it was the queue's only consumer when it broke."""
+    yields_expiring: bool = False
+    """See `WorkerStart`."""
+    yielded: tuple[int, ...] = ()
+    """The positions of the messages that have left its reservation early."""
 
 
 class NamedJob(NamedTuple):
@@ -99,12 +106,15 @@ class Reservations:
     """The workers of one queue.
 
     Args:
-        take_back: Returns the outstanding deliveries of a consumer that has ended to the queue.
+        take_back: Returns deliveries of a consumer that has ended to the queue, and blames one if so told.
         on_resumed: Called with a job that has become outstanding again, and its message.
     """
 
     def __init__(
-        self, core: QueueCore, take_back: Callable[[Consumer], None], on_resumed: Callable[[NamedJob, Run], None]
+        self,
+        core: QueueCore,
+        take_back: Callable[[Consumer, Sequence[Span], bool], None],
+        on_resumed: Callable[[NamedJob, Run], None],
     ) -> None:
         self._core = core
         self._take_back = take_back
@@ -116,6 +126,8 @@ class Reservations:
         """By position."""
         self._broken: dict[WorkerStream, float] = {}
         """The end of each reservation, ascending."""
+        self.expiring: dict[WorkerStream, ExpiringJobs] = {}
+        """For the broken streams that have any."""
         self._has_waited_for_rivals = False
         """From then on, `unowned` waits only for the jobs that follow contested ones."""
         self._last_awaited = 0
@@ -137,6 +149,7 @@ class Reservations:
         """Register a worker's new stream, and decide on the jobs that it names. `others` may hold deliveries."""
         self.unowned.begin_wait(RESERVATION_SECONDS)
         stream = WorkerStream(consumer, start.id, start.stream, array("Q", (name.position for name in start.jobs)))
+        stream.yields_expiring = start.yields_expiring
         consumer.worker_id = start.id
         consumer.outstanding.next += len(start.jobs)
         consumer.job_report = pb.JobReport(incarnation=incarnation, reservation_ms=int(RESERVATION_SECONDS * 1000))
@@ -162,7 +175,7 @@ class Reservations:
                 _report_outdated(job)
 
     def _take_over(self, earlier: WorkerStream, jobs: dict[int, NamedJob]) -> None:
-        """End a reservation whose worker is back. Leave only those in `jobs` that were still awaited."""
+        """End a reservation whose worker is back. Leave only those in `jobs` that were awaited or yielded."""
         outstanding = earlier.consumer.outstanding
         oldest = outstanding.oldest
         named_before = set(earlier.named)
@@ -175,7 +188,7 @@ class Reservations:
                 self._await(job._replace(busy_since=busy_since, was_reserved=True), span, is_certain=is_certain)
         for position in jobs.keys() & earlier.awaited:
             jobs[position] = jobs[position]._replace(was_reserved=self.awaited[position].was_reserved)
-        self._turn_down([jobs.pop(position) for position in jobs.keys() - earlier.awaited])
+        self._turn_down([jobs.pop(position) for position in jobs.keys() - earlier.awaited.union(earlier.yielded)])
         earlier.consumer.resuming = True  # No message has killed the worker.
         self._end(earlier)
 
@@ -193,25 +206,58 @@ class Reservations:
         stream.busy_since = busy_since
         stream.was_alone = was_alone
         self._broken[stream] = self._core.clock.monotonic() + RESERVATION_SECONDS
+        if stream.yields_expiring and self._core.may_expire:
+            expiring = ExpiringJobs(self._core, consumer.outstanding, RESERVATION_SECONDS)
+            if expiring.due_at is not None:
+                self.expiring[stream] = expiring
+
+    def yield_expiring(self, taker: Consumer, *, is_alone: bool) -> None:
+        """Return the reserved messages that are on offer to the queue, if a consumer that waits could take them."""
+        for stream, expiring in list(self.expiring.items()):
+            if not expiring.offered or stream not in self.expiring:
+                continue
+            keeps_some = len(expiring.offered) < stream.consumer.outstanding.count
+            if keeps_some and self.holds_up(taker, len(expiring.offered), is_alone=is_alone):
+                continue
+            if numbers := expiring.take(self._core.clock.monotonic()):
+                self._yield(stream, numbers)
+
+    def _yield(self, stream: WorkerStream, numbers: Sequence[int]) -> None:
+        """End a part of a reservation. As at its end, only the oldest job of the whole stream counts as failed."""
+        consumer = stream.consumer
+        has_oldest = numbers[0] == consumer.outstanding.oldest
+        is_blamed = has_oldest and not consumer.resuming
+        consumer.resuming |= has_oldest
+        spans = [span for number in numbers for span in consumer.outstanding.take(number, 1)]
+        stream.yielded += tuple(map(self._core.backing.position, spans))
+        if has_oldest:
+            stream.busy_since = inf
+        if self._core.spec.ordering_key:
+            self._note_former_owner(stream, spans)
+        self._take_back(consumer, spans, is_blamed)
 
     def forget(self, consumer: Consumer) -> None:
         """Forget a worker, before its outstanding deliveries return to the queue."""
         stream = self.streams.pop(consumer.worker_id)
         self._broken.pop(stream, None)
+        self.expiring.pop(stream, None)
         for position in stream.awaited:
             del self.awaited[position]
         if self._core.spec.ordering_key:
-            owners = self._former_owners
-            for _, span in consumer.outstanding.each():
-                position = self._core.backing.position(span)
-                owners[position] = NOBODY if position in stream.outdated else stream.id
-            for position in list(islice(owners, max(0, len(owners) - MAX_FORMER_OWNERS))):
-                del owners[position]
+            self._note_former_owner(stream, [span for _, span in consumer.outstanding.each()])
+
+    def _note_former_owner(self, stream: WorkerStream, messages: Iterable[Span]) -> None:
+        owners = self._former_owners
+        for position in map(self._core.backing.position, messages):
+            owners[position] = NOBODY if position in stream.outdated else stream.id
+        for position in list(islice(owners, max(0, len(owners) - MAX_FORMER_OWNERS))):
+            del owners[position]
 
     def _end(self, stream: WorkerStream) -> None:
-        self.forget(stream.consumer)
-        if stream.consumer.outstanding.count:
-            self._take_back(stream.consumer)
+        consumer = stream.consumer
+        self.forget(consumer)
+        if consumer.outstanding.count:
+            self._take_back(consumer, consumer.outstanding.take_all(), not consumer.resuming)
 
     @property
     def absent(self) -> list[Consumer]:
@@ -221,13 +267,20 @@ class Reservations:
     @property
     def due_at(self) -> float | None:
         """The monotonic time at which to call `expire`, if any."""
+        times = (self._next_end, *(each.due_at for each in self.expiring.values()))
+        return min((at for at in times if at is not None), default=None)
+
+    @property
+    def _next_end(self) -> float | None:
         times = (next(iter(self._broken.values()), None), self.unowned.until)
         return min((at for at in times if at is not None), default=None)
 
     def expire(self, now: float) -> bool:
-        """End the reservations that are over at a monotonic time, and return whether there were any."""
+        """End the reservations that are over at a monotonic time, and return whether to dispatch."""
         has_expired = False
-        while (at := self.due_at) is not None and at <= now:
+        for expiring in self.expiring.values() if now < inf else ():
+            has_expired |= expiring.advance(now)
+        while (at := self._next_end) is not None and at <= now:
             has_expired = True
             if at == self.unowned.until:
                 self._end_wait(now)
