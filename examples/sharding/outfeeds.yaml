@@ -8,6 +8,7 @@ spec:
     name: main
   storage:
     size: 1GiB
+    whenFull: refuse # the feeder keeps what a full shard cannot take
   listeners:
     grpc: {port: 7209}
     nntp: {port: 7210}
@@ -24,6 +25,7 @@ spec:
     name: main
   storage:
     size: 1GiB
+    whenFull: refuse # the feeder keeps what a full shard cannot take
   listeners:
     grpc: {port: 7219}
     nntp: {port: 7220}
@@ -40,6 +42,7 @@ spec:
     name: main
   storage:
     size: 1GiB
+    whenFull: refuse # the feeder keeps what a full shard cannot take
   listeners:
     grpc: {port: 7229}
     nntp: {port: 7230}

@@ -5,7 +5,7 @@ metadata:
   name: news
 spec:
   spillRef: {name: backlogs}
-  storage: {size: 1GiB}
+  storage: {size: 1GiB, whenFull: refuse}
   pod:
     resources:
       requests: {cpu: 50m, memory: 128MiB}

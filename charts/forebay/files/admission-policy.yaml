@@ -88,6 +88,14 @@ validations:
   messageExpression: '"StorePolicy/" + string(object.metadata.name) + ": spec.overflow: is not set, so a full queue drops
     confirmed messages; set it to RejectPublish, or add the annotation `forebay.dev/ignore-warnings: spec.overflow` to drop
     the oldest"'
+- expression: request.kind.kind != "StoreQueue" || "spec.deadLetter" in variables.ignored || !(has(variables.spec.deliveryLimit)
+    && !(has(variables.spec.deliveryLimit) && variables.spec.deliveryLimit == 0 || has(variables.spec.deadLetter)))
+  messageExpression: '"StoreQueue/" + string(object.metadata.name) + ": spec.deadLetter: is not set, so a message that reaches
+    deliveryLimit is deleted; set it to keep such messages, or add the annotation `forebay.dev/ignore-warnings: spec.deadLetter`"'
+- expression: request.kind.kind != "StorePolicy" || "spec.deadLetter" in variables.ignored || !(has(variables.spec.deliveryLimit)
+    && !(has(variables.spec.deliveryLimit) && variables.spec.deliveryLimit == 0 || has(variables.spec.deadLetter)))
+  messageExpression: '"StorePolicy/" + string(object.metadata.name) + ": spec.deadLetter: is not set, so a message that reaches
+    deliveryLimit is deleted; set it to keep such messages, or add the annotation `forebay.dev/ignore-warnings: spec.deadLetter`"'
 - expression: request.kind.kind != "Shovel" || "spec.destination.store.exchange" in variables.ignored || !(has(variables.spec.source)
     && has(variables.spec.source.store) && has(variables.spec.source.store.queue) && variables.spec.source.store.queue.matches("::")
     && has(variables.spec.destination) && has(variables.spec.destination.store) && !(has(variables.spec.destination) && has(variables.spec.destination.store)

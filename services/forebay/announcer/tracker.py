@@ -70,7 +70,7 @@ SYNC_TIMEOUT = 1.0
 FORWARDER_LOG_INTERVAL = 1.0
 """Seconds between checks for forwarder errors to log."""
 REPORT_INTERVAL = 10.0
-"""Seconds between warnings about detached and discarded jobs."""
+"""Seconds between warnings about detached, dropped and discarded jobs."""
 MIN_NUMWANT = 50
 """Fewest peers that a forwarder is asked for."""
 
@@ -268,12 +268,17 @@ class Tracker:
 
     async def _log_job_warnings(self) -> None:
         jobs, discarded, absent = self.dispatcher.jobs, 0, set[str]()
+        dropped = 0
         while True:
             await self._clock.sleep(REPORT_INTERVAL)
             if names := jobs.detached.forwarders - absent:
                 log.warning("jobs are retained for absent or paused forwarders", forwarders=sorted(names))
             if count := jobs.counters.discarded - discarded:
                 log.warning("waiting jobs were discarded: too old, not due, blocked, or over the limit", jobs=count)
+            if count := jobs.counters.dropped_full - dropped:
+                remedy = "raise spec.forwarding.queueSize, or remove the forwarders that are slow or failing"
+                log.warning("jobs were dropped: the queue or the retry schedule is full", jobs=count, remedy=remedy)
+            dropped = jobs.counters.dropped_full
             discarded, absent = jobs.counters.discarded, set(jobs.detached.forwarders)
 
     async def _expire(self) -> None:

@@ -96,6 +96,16 @@ def _silent_limit(kind: str, unchosen: Condition, alternative: str) -> WarningRu
     )
 
 
+def _deleting_limit(kind: str) -> WarningRule:
+    return WarningRule(
+        kind,
+        "deadLetter",
+        AllOf(Has("deliveryLimit"), Not(Equals("deliveryLimit", 0), Has("deadLetter"))),
+        "is not set, so a message that reaches deliveryLimit is deleted",
+        f"set it to keep such messages, or {how_to_ignore('deadLetter')}",
+    )
+
+
 def _other_virtual_host(field: str) -> WarningRule:
     is_elsewhere = Matches("source.store.queue", "::")
     return WarningRule(
@@ -168,6 +178,8 @@ DEFAULTS = (
     _silent_limit("StoreQueue", Unchosen("overflow", "DropHead"), "to DropHead"),
     # A stated DropHead could override the RejectPublish of another policy, or of a quorum queue.
     _silent_limit("StorePolicy", Not(Has("overflow")), how_to_ignore("overflow")),
+    _deleting_limit("StoreQueue"),
+    _deleting_limit("StorePolicy"),
     WarningRule(
         "StoreQueue",
         "alwaysPersistent",

@@ -25,7 +25,7 @@ from forebay.outfeed.incoming.routing import Routing
 from forebay.outfeed.token import Token, make_tokens, message_key
 from forebay.runtime.byte_budget import ByteBudget
 from forebay.runtime.clock import Clock, wall_ms
-from forebay.runtime.monitoring.throttled_log import DETAILED, ThrottledLog
+from forebay.runtime.monitoring.throttled_log import DETAILED, HOURLY, ThrottledLog
 
 if TYPE_CHECKING:
     from forebay.outfeed.peering.peerfeed import Peerfeed
@@ -115,6 +115,7 @@ class Masterfeed:
         self._budget = ByteBudget(MAX_INTAKE_BYTES)
         self._rejections = ThrottledLog("article rejected", clock.monotonic, DETAILED)
         self._refusals = ThrottledLog("articles refused", clock.monotonic, DETAILED)
+        self._unwanted = ThrottledLog("articles are discarded because no peer wants them", clock.monotonic, HOURLY)
         self._misaddressed = ThrottledLog("article addressed to an unknown peer", clock.monotonic, DETAILED)
 
     def name_peers(self, numbers: Mapping[str, int]) -> None:
@@ -367,6 +368,7 @@ class Masterfeed:
                     counts.duplicate += 1
                 case Verdict.NO_PEER:
                     counts.no_peer += 1
+                    self._unwanted.warn(total=counts.no_peer, remedy="check the groups and filters of the Peerfeeds")
                 case Verdict.REJECTED:
                     self.reject(verdict.message_id, verdict.reason)
         return verdicts

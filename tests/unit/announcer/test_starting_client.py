@@ -1,5 +1,6 @@
 """One client starts many torrents, and healthy trackers answer each request within a round."""
 
+import asyncio
 from itertools import islice
 
 import pytest
@@ -9,6 +10,7 @@ from structlog.testing import capture_logs
 from forebay.announcer.announce import Event
 from forebay.announcer.errors import RefusedError
 from forebay.announcer.forwarding.settings import ForwardingSettings
+from forebay.announcer.tracker import REPORT_INTERVAL
 from support.announcer.dispatcher_harness import DispatcherHarness, announce, spec
 from support.common.environment import CHECKOUT
 
@@ -51,3 +53,13 @@ async def test_refusals_cause_one_warning_that_names_the_setting(make_tracker):
     [warning] = logs
     assert (warning["log_level"], warning["reason"]) == ("warning", "TRACKER_BUSY")
     assert "raise spec.forwarding.workers" in warning["problem"]
+
+
+async def test_dropped_jobs_are_logged_once(make_tracker):
+    tracker = make_tracker(spec())
+    tracker.dispatcher.jobs.counters.dropped_full = 3
+    with capture_logs() as logs:
+        logging = asyncio.create_task(tracker._log_job_warnings())
+        await tracker._clock.run(3 * REPORT_INTERVAL)
+        logging.cancel()
+    assert [each["jobs"] for each in logs] == [3]

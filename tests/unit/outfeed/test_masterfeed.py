@@ -166,6 +166,12 @@ async def test_every_article_gets_its_verdict_in_order(intake):
     assert (counts.accepted, counts.duplicate, counts.no_peer, counts.rejected) == (2, 1, 1, 1)
 
 
+async def test_articles_that_no_peer_wants_are_logged_once(intake):
+    with capture_logs() as logs:
+        await offer(intake, content("a", group="comp.test"), content("b", group="comp.test"))
+    assert [each["event"] for each in logs] == ["articles are discarded because no peer wants them"]
+
+
 async def test_empty_offer_returns_no_verdicts(intake):
     assert await offer(intake) == []
 

@@ -12,6 +12,7 @@ from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime.arguments import MAX_UINT32, Seconds, as_name, as_seconds
 from forebay.runtime.errors import NotFoundError, UnavailableError, UnimplementedError
 from forebay.runtime.grpc.status import INTERRUPTED
+from forebay.util.library_log import LibraryLogger
 
 R = TypeVar("R")
 Arguments = Mapping[str, object]
@@ -20,9 +21,14 @@ TIMEOUT = 30.0
 """Timeout of unary calls, in seconds. Streams have none."""
 REPEAT_SECONDS = 0.05
 
+log = LibraryLogger(__name__)
+
 
 class TopologyCalls(ABC):
     """A base class of `Store`, with its calls for queues, exchanges, bindings, connections and MQTT sessions."""
+
+    _notices: frozenset[str] = frozenset()
+    """Those that have been logged."""
 
     async def declare_queue(
         self, name: str, *, durable: bool = True, auto_delete: bool = False, arguments: Arguments | None = None
@@ -47,7 +53,11 @@ class TopologyCalls(ABC):
             name=as_name("name", name), durable=durable, auto_delete=auto_delete, arguments=_to_json(arguments)
         )
         request = pb.DeclareQueueRequest(queue=queue)
-        return (await self._call(lambda stub: stub.DeclareQueue(request, timeout=TIMEOUT))).status
+        response: pb.DeclareQueueResponse = await self._call(lambda stub: stub.DeclareQueue(request, timeout=TIMEOUT))
+        if response.notice and response.notice not in self._notices:
+            self._notices |= {response.notice}
+            log.warning("queue arguments are ignored", queue=name, problem=response.notice)
+        return response.status
 
     async def delete_queue(
         self, name: str, *, if_unused: bool = False, if_empty: bool = False, must_exist: bool = False

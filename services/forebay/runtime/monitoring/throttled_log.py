@@ -1,7 +1,7 @@
 """A rate-limited warning, for events that a sender can cause at any rate."""
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from typing import NamedTuple
 
 import structlog
@@ -20,6 +20,9 @@ SUMMARY = LogRate(1, 10.0)
 """For warnings that state a total."""
 DETAILED = LogRate(100, 60.0)
 """For warnings that each have a subject of their own, such as an article."""
+HOURLY = LogRate(1, 3600.0)
+"""For warnings about something that may be intended."""
+MAX_SUBJECTS = 100
 
 
 class ThrottledLog:
@@ -54,3 +57,26 @@ class ThrottledLog:
         if self._suppressed and self._now() >= self._summary_at:
             log.warning("log entries were suppressed", entry=self._event, suppressed=self._suppressed)
             self._suppressed = 0
+
+
+class NoticeLog:
+    """Logs a warning about something that may be intended: once an hour for each subject, and for only a few."""
+
+    def __init__(self, event: str, now: Callable[[], float] = time.monotonic) -> None:
+        self._event = event
+        self._now = now
+        self._interval_end = float("-inf")
+        self._subjects: set[Hashable] = set()
+
+    def is_due(self, subject: Hashable) -> bool:
+        """Return whether `warn` would log."""
+        if (now := self._now()) >= self._interval_end:
+            self._interval_end = now + HOURLY.seconds
+            self._subjects.clear()
+        return subject not in self._subjects and len(self._subjects) < MAX_SUBJECTS
+
+    def warn(self, subject: Hashable, **fields: object) -> None:
+        """Log the warning if it is due."""
+        if self.is_due(subject):
+            self._subjects.add(subject)
+            log.warning(self._event, **fields)

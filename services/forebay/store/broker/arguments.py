@@ -24,6 +24,8 @@ REDECLARE = "; declare the same, or delete it"
 """Ends the error of an inequivalent declaration."""
 MAX_HASHES = 8
 """Bounds the time to match one pattern."""
+MAX_SHOWN, MAX_SHOWN_LENGTH = 10, 64
+"""Bound a warning about unknown arguments."""
 DELAYED_TYPE = "x-delayed-message"
 FORMERLY_IGNORED = ("x-dead-letter-strategy", "x-ordering-key", "x-deduplication-window")
 """Arguments that an earlier release stored without validating them."""
@@ -72,6 +74,23 @@ def parse(text: str) -> dict[str, Any]:
         pass
     expected = f"a JSON object of at most {MAX_ARGUMENTS_LENGTH} characters and {MAX_BRACKETS} arrays and objects"
     raise invalid("arguments", text, expected)
+
+
+def describe_ignored(queue: pb.QueueDeclaration) -> str:
+    """Return a warning about the arguments of a queue that have no effect; empty if it has none."""
+    ignored = sorted(parse(queue.arguments).keys() - BY_ARGUMENT.keys() - {HIGH_PRIORITY})
+    if not ignored:
+        return ""
+    shown = ", ".join(_with_equivalent(name) for name in ignored[:MAX_SHOWN])
+    return f"the Store does not know {shown}: correct or remove each of these arguments"
+
+
+def _with_equivalent(name: str) -> str:
+    """Quote an unknown argument. If it is a field of a StoreQueue or a key of a policy, add the right name."""
+    meant = [
+        argument for argument, each in BY_ARGUMENT.items() if name in (each.field.partition(".")[0], each.policy_key)
+    ]
+    return f"{name!r} (use {' and '.join(meant)})" if meant else repr(name[:MAX_SHOWN_LENGTH])
 
 
 def drop_invalid_arguments(queue: pb.QueueDeclaration) -> None:

@@ -13,6 +13,7 @@ from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamil
 from forebay.lifecycle.manager import LifecycleManager
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
+from forebay.runtime.monitoring.throttled_log import NoticeLog
 from forebay.runtime.tasks import Supervisor
 from forebay.store.access.principal import Principal
 from forebay.store.broker import arguments
@@ -88,6 +89,8 @@ class Broker:
         self.gates = defaultdict[str, PublishGate](partial(PublishGate, self.publisher, lambda: hub.blocked))
         """By virtual host."""
         self.payloads = Payloads()
+        self.ignored_arguments = NoticeLog("queue arguments are ignored", clock.monotonic)
+        self.unrouted = NoticeLog("AMQP messages are dropped because no queue takes them", clock.monotonic)
         self.table = Table(InternalQueue(hub, DEFINITIONS_QUEUE, lifecycle.allow_unmanaged), clock)
         self.delayed = InternalQueue(hub, DELAYED_QUEUE, lifecycle.allow_unmanaged)
         self.mqtt_state = Table(InternalQueue(hub, MQTT_STATE_QUEUE, lifecycle.allow_unmanaged), clock)

@@ -170,6 +170,8 @@ class Session:
             arguments.check_ordering_key(declaration)
             queues.add_defaults(declaration)
             await self._create_queue(declaration)
+        if problem := arguments.describe_ignored(declaration):
+            self.broker.ignored_arguments.warn((host, problem), queue=name, problem=problem)
         process = self.queue(name, None)
         if process.state == pb.QUEUE_STATE_RUNNING:
             process.use()

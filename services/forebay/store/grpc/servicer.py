@@ -20,6 +20,7 @@ from forebay.runtime.grpc.interceptor import current_client
 from forebay.runtime.grpc.response_size import BATCH_BYTES
 from forebay.runtime.memory import PROCESS
 from forebay.store.access.principal import UNRESTRICTED, Principal
+from forebay.store.broker.arguments import describe_ignored
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.listing import Listing
 from forebay.store.broker.session import Session
@@ -245,7 +246,8 @@ class StoreServicer(GeneratedServicer):
             raise invalid_field("queue.exclusive", "needs an AMQP connection: use auto_delete or x-expires")
         session = self._session(context)
         queue = await session.declare_queue(request.queue)
-        return pb.DeclareQueueResponse(status=session.broker.with_declaration(queue.status()))
+        status = session.broker.with_declaration(queue.status())
+        return pb.DeclareQueueResponse(status=status, notice=describe_ignored(request.queue))
 
     async def DeleteQueue(self, request: pb.DeleteQueueRequest, context: Context) -> pb.DeleteQueueResponse:
         """Delete a declared queue."""

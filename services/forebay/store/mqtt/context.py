@@ -7,6 +7,7 @@ from typing import Literal
 from forebay.api.v1alpha1 import BacklogOverflow, MqttSettings
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock, wall_ms
+from forebay.runtime.monitoring.throttled_log import NoticeLog
 from forebay.store.broker.mqtt_log import with_log
 from forebay.store.broker.table import Table
 from forebay.store.budgets.memory_budget import MemoryBudget
@@ -55,6 +56,9 @@ class Context:
         self.stopping = False
         """Set when connections end because the Store stops, so that their clients are expected back."""
         self._route = route
+        self._unrouted = NoticeLog(
+            "MQTT messages are dropped because no subscriber or queue takes them", clock.monotonic
+        )
         self.report = report
 
     def trims_offline(self) -> bool:
@@ -83,8 +87,16 @@ class Context:
     def route(self, message: pb.Message, retain: bool) -> tuple[str, ...]:
         """Like `targets`, and count a message that has none."""
         if not (targets := self.targets(message, retain)):
-            self.drops["unrouted"] += 1
+            self.count_unrouted(message)
         return targets
+
+    def count_unrouted(self, message: pb.Message) -> None:
+        """Count a message that neither a subscriber nor a queue takes."""
+        self.drops["unrouted"] += 1
+        if self._unrouted.is_due(message.exchange):
+            remedy = "to keep them, bind a queue to their routing key"
+            host, _ = split(message.exchange)
+            self._unrouted.warn(message.exchange, virtual_host=host, routing_key=message.address, remedy=remedy)
 
     def count_drops(self, client: ClientKey, cause: Drop, count: int = 1) -> None:
         """Count messages that a client has sent or should have received."""

@@ -247,7 +247,7 @@ class Publishing:
         if targets := envelope.targets:
             self._unconfirmed.append((packet_id, 0))
         else:
-            self._context.drops["unrouted"] += 1
+            self._context.count_unrouted(envelope.message)
             self._unconfirmed.append((packet_id, Reason.NO_MATCHING_SUBSCRIBERS))
         self._publisher.publish(self, envelope.message, content, targets)
 

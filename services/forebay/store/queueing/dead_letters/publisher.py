@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence, Set
 import structlog
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.monitoring.throttled_log import LogRate, ThrottledLog
+from forebay.runtime.monitoring.throttled_log import HOURLY, LogRate, ThrottledLog
 from forebay.store.backing.run import Run, Span, spans_of, total
 from forebay.store.backing.run_queue import count_fitting
 from forebay.store.queueing.commit.moves import Move
@@ -30,6 +30,13 @@ MAX_IN_FLIGHT = 16
 MAX_PER_TURN = 2000
 """Letters that are handled before the queue's other work continues."""
 WARNING_RATE = LogRate(1, 60.0)
+DELETIONS = {
+    deaths.DELIVERY_LIMIT: "messages are deleted at their delivery limit",
+    deaths.REJECTED: "messages are deleted because a consumer rejects them",
+    deaths.EXPIRED: "messages are deleted because they have expired",
+    deaths.MAXLEN: "messages are deleted because their queue is full",
+}
+KEEP_DELETED = "to keep them, give the queue a deadLetter target or the argument x-dead-letter-exchange"
 
 
 class DeadLetterPublisher:
@@ -80,6 +87,7 @@ class DeadLetterPublisher:
             runs, unwanted = self._rejections.split_waiting(runs) if reason != deaths.REJECTED else ((), runs)
             if unwanted:
                 self._remove(spans_of(unwanted), reason)
+                self._report_deleted(reason)
         if runs:
             self._had_own_target = core.spec.has_own_dead_letter_target
             core.begin_dead_lettering(runs)
@@ -308,9 +316,17 @@ class DeadLetterPublisher:
             self._core.counters.dead_letters_dropped += count
             self._warn("dead letters are dropped", count=count, reason=reason)
 
-    def _warn(self, event: str, **facts: object) -> None:
+    def _report_deleted(self, reason: Reason) -> None:
+        spec = self._core.spec
+        has_failed = reason in (deaths.DELIVERY_LIMIT, deaths.REJECTED)
+        # Clients give their private queues limits as a matter of course, and may create thousands.
+        if has_failed or not (spec.temporary or spec.internal):
+            rate = WARNING_RATE if reason == deaths.DELIVERY_LIMIT else HOURLY
+            self._warn(DELETIONS[reason], rate, remedy=KEEP_DELETED)
+
+    def _warn(self, event: str, rate: LogRate = WARNING_RATE, **facts: object) -> None:
         if event not in self._warnings:
-            self._warnings[event] = ThrottledLog(event, self._core.clock.monotonic, WARNING_RATE)
+            self._warnings[event] = ThrottledLog(event, self._core.clock.monotonic, rate)
         self._warnings[event].warn(queue=self._core.spec.name, **facts)
 
 
