@@ -108,6 +108,8 @@ class _Checker:
         """Return whether other resources show that a warning does not apply."""
         if field == "spec.overflow":
             return any(each.spec.overflow or each.spec.dead_letter for each in self._policies_of(queue))
+        if field == "spec.deadLetter":
+            return any(each.spec.dead_letter for each in self._policies_of(queue))
         if field == "spec.alwaysPersistent" and (store := self._stores.get(_store_of(queue))):
             # Only AMQP clients publish transient messages by default.
             return not (store.spec.listeners.amqp or store.spec.listeners.amqps)
@@ -132,13 +134,12 @@ def _unreachable_threshold(compaction: Compaction, spill: Spill | None) -> Itera
 
 
 def _unlimited_backlog(outfeed: Outfeed, peers: Sequence[Peerfeed]) -> Iterator[WarningRule]:
-    if len(peers) < 2:
-        return
+    effect = "stop the feed to all peers" if len(peers) > 1 else "fill the volume, which stops the intake"
     for peer in peers:
         backlog = apply_defaults(peer, outfeed)[0].spec.backlog
         if backlog.enabled and not (backlog.max_article_bytes or backlog.max_bytes or backlog.max_age):
             field = "storage.whenFull"
-            problem = f"is not set, so the unlimited backlog of {peer.metadata.name} can stop the feed to all peers"
+            problem = f"is not set, so the unlimited backlog of {peer.metadata.name} can {effect}"
             remedy = "set it to drop-oldest, or to refuse to drop nothing"
             yield WarningRule("Outfeed", field, Unchosen(field, "refuse"), problem, remedy)
             return
