@@ -2,7 +2,7 @@
 
 from urllib.parse import quote
 
-from forebay.api.v1alpha1 import Service, Store, StoreUser
+from forebay.api.v1alpha1 import ConduitNode, Service, Store, StoreUser
 from forebay.api.v1alpha1.store import MQTT_LISTENERS
 from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, Certificates
 from forebay.util.qualified_names import DEFAULT_HOST
@@ -23,6 +23,8 @@ def client_secret(service: Service, client: str, certificates: Certificates) -> 
     names, data = ServiceNames.of(service), _endpoint(service, certificates.authorities) | _identity(certificates)
     if isinstance(service, Store):
         data |= _encoded({DEFAULT_VIRTUAL_HOST: DEFAULT_HOST})
+    if isinstance(service, ConduitNode):
+        data |= _encoded({"FOREBAY_PODS": ",".join(_pod_addresses(service))})
     return secret(service, names.role, names.client(client), "kubernetes.io/tls", data)
 
 
@@ -49,6 +51,14 @@ def user_secret(
 
 def _host(service: Service) -> str:
     return server_name(ServiceNames.of(service).main, service.metadata.namespace)
+
+
+def _pod_addresses(node: ConduitNode) -> list[str]:
+    """Return each pod's address, verified against the Service's name: a user's certificate need have no other."""
+    names = ServiceNames.of(node)
+    domain = server_name(names.pods, names.namespace)
+    port = node.spec.listeners.grpc.port
+    return [f"{_host(node)}@{names.main}-{pod}.{domain}:{port}" for pod in range(node.spec.replicas)]
 
 
 def _endpoint(service: Service, trusted: bytes) -> dict[str, bytes]:

@@ -4,7 +4,7 @@ import hashlib
 import os
 import shutil
 import tempfile
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from functools import cache
@@ -20,6 +20,8 @@ from forebay.util.library_log import LibraryLogger
 from forebay.util.qualified_names import DEFAULT_HOST
 
 ADDRESS, URI = "FOREBAY_ADDRESS", "FOREBAY_URI"
+PODS = "FOREBAY_PODS"
+"""The addresses of a ConduitNode's pods as `NAME@HOST:PORT`, separated by commas. NAME is that of its Service."""
 VIRTUAL_HOST = "FOREBAY_DEFAULT_VIRTUAL_HOST"
 """Not FOREBAY_VIRTUAL_HOST, which is an option of `forebay store` and changes its output."""
 PEM_VARIABLES = {CHAIN: "FOREBAY_TLS_CRT", KEY: "FOREBAY_TLS_KEY", AUTHORITIES: "FOREBAY_CA_CRT"}
@@ -68,8 +70,8 @@ def read_secret(directory: Directory | None = None) -> Endpoint:
         AddressError: The Secret is unreadable, or has no address.
         CertificateError: The service uses TLS, but the Secret has no complete certificate.
     """
-    mount = None if directory is None else Path(directory).expanduser().absolute()
-    values = _read_mount(mount) if mount else os.environ
+    mount = mount_of(directory)
+    values = _read_mount(mount, (ADDRESS, URI, VIRTUAL_HOST, *PEM_VARIABLES)) if mount else os.environ
     endpoint = _read_endpoint(values, mount)
     host = values.get(VIRTUAL_HOST, "").rstrip("\n")
     if host in ("", DEFAULT_HOST):
@@ -77,6 +79,25 @@ def read_secret(directory: Directory | None = None) -> Endpoint:
     of_team = _TeamEndpoint(*endpoint)
     of_team.virtual_host = host
     return of_team
+
+
+def mount_of(directory: Directory | None) -> Path | None:
+    """Return the absolute path of a Secret's directory, if it has one."""
+    return None if directory is None else Path(directory).expanduser().absolute()
+
+
+def read_pods(address: str, mount: Path | None) -> list[str]:
+    """Return the pods that a Secret now lists behind an address. Raises `AddressError`."""
+    values = _read_mount(mount, [PODS]) if mount else os.environ
+    pods = values.get(PODS, "").strip().split(",")
+    name = address.rpartition(":")[0].partition("@")[0]
+    # The address may come from another Secret in `envFrom`, or from the user.
+    return pods if any(pod.startswith(f"{name}@") for pod in pods) else []
+
+
+def lists_pods_of(address: str, mount: Path) -> bool:
+    """Return whether a directory is a Secret that has this address, and its pods. Raises `AddressError`."""
+    return bool(read_pods(address, mount)) and _read_mount(mount, [ADDRESS]).get(ADDRESS, "").strip() == address
 
 
 def _read_endpoint(values: Mapping[str, str], mount: Path | None) -> Endpoint:
@@ -114,8 +135,8 @@ def _warn_daily(expires: datetime) -> None:
     timer.start()
 
 
-def _read_mount(mount: Path) -> Mapping[str, str]:
-    paths = (mount / key for key in (ADDRESS, URI, VIRTUAL_HOST, *PEM_VARIABLES))
+def _read_mount(mount: Path, keys: Iterable[str]) -> Mapping[str, str]:
+    paths = (mount / key for key in keys)
     try:
         return {path.name: path.read_text("utf-8", "replace") for path in paths if path.exists()}
     except OSError as error:

@@ -10,6 +10,7 @@ from cryptography.x509 import DNSName
 
 from support.common.eventually import eventually
 from support.conduit.server import ConduitProcess
+from support.peers.valkey import run_valkey
 from support.router.server import RouterServer
 from support.store.server import StoreServer
 
@@ -76,6 +77,22 @@ async def test_conduit_command_calls_the_selected_pod(deploy, call, plugin, name
     refused = await plugin(*words, "--pod", "other-0", "-n", namespace.name)
     assert refused.status == 2
     assert "Specify one of press-conduitnode-0, press-conduitnode-1." in refused.err
+
+
+@pytest.mark.long("a further way to reach the pods")
+async def test_subscription_commands_ask_all_pods_unless_one_is_selected(deploy, call, plugin, namespace, tmp_path):
+    async with run_valkey() as valkey:
+        await deploy(ConduitProcess(tmp_path, "press", valkey.url), ordinal=1, replicas=2)
+        create = "conduit", "subscriptions", "create", "press", "archive", "/plant/**"
+        refused = await plugin(*create, "-n", namespace.name)
+        assert (refused.status, "pod 0 does not answer" in refused.err) == (3, True)
+        await call(*create, "--pod", "press-conduitnode-1")
+        await call("conduit", "pub", "press", "/plant/oven", "181.5", "--durable", "--pod", "press-conduitnode-1")
+        read = await call("conduit", "sub", "press", "/plant/**", "--durable", "archive", "--limit", 1, "--raw")
+        assert read.out == "181.5\n"
+        # The fake port-forward leads to the same node, which thus looks like a pod with a copy.
+        await namespace.pod("press-conduitnode-0", "conduitnode", "press")
+        assert "pod 0, pod 1" in (await call("conduit", "subscriptions", "list", "press")).err
 
 
 async def test_router_command_attaches_through_the_port_forward(deploy, plugin, namespace, tmp_path):

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from forebay.cli.conduit.choices import ModeChoice, SlowChoice
+from forebay.cli.conduit.connection import durable_client
 from forebay.cli.errors import InputError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json_line
@@ -149,7 +150,7 @@ async def subscribe_durable(
     if embedded or options.history or options.mode is ModeChoice.PULL or options.slow is not SlowChoice.DROP:
         raise InputError("--durable cannot be combined with --join, --history, --mode or --slow")
     printer = SamplePrinter(options, output)
-    async with ConduitClient.connect(address, tls) as client:
+    async with durable_client(address, tls) as client:
         await client.create_subscription(name, options.pattern)
         async with client.consume(name, timeout=0) as consumer:
             # If all samples were lost, no delivery would report it.

@@ -4,11 +4,11 @@ from pathlib import Path
 
 from forebay.api.quantities import parse_size
 from forebay.cli.conduit.choices import OverflowChoice
+from forebay.cli.conduit.connection import durable_client
 from forebay.cli.errors import InputError
 from forebay.cli.options import Output
 from forebay.cli.output import message_to_dict, print_json, print_table
 from forebay.cli.terminal import echo
-from forebay.client.conduitservice import ConduitClient
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.util.plurals import Count
 
@@ -31,7 +31,7 @@ async def create_subscription(
     """Create or change a subscription, and print it. Raises `InputError`, `ServiceError`."""
     size = _parse_limit("--max-bytes", max_bytes)
     stored_size = _parse_limit("--max-stored-bytes", max_stored_bytes)
-    async with ConduitClient.connect(address, tls) as client:
+    async with durable_client(address, tls) as client:
         policy = OVERFLOWS[overflow] if overflow else None
         status = await client.create_subscription(
             name, pattern, max_samples=max_samples, max_bytes=size, overflow=policy, max_stored_bytes=stored_size
@@ -41,13 +41,13 @@ async def create_subscription(
 
 async def show_subscription(name: str, address: str, tls: Path | None, output: Output) -> None:
     """Print one subscription."""
-    async with ConduitClient.connect(address, tls) as client:
+    async with durable_client(address, tls) as client:
         _print(await client.subscription(name), output)
 
 
 async def list_subscriptions(address: str, tls: Path | None, output: Output) -> None:
     """Print all subscriptions."""
-    async with ConduitClient.connect(address, tls) as client:
+    async with durable_client(address, tls) as client:
         found = await client.subscriptions()
     if output is Output.JSON:
         print_json([message_to_dict(each) for each in found])
@@ -61,7 +61,7 @@ async def list_subscriptions(address: str, tls: Path | None, output: Output) -> 
 
 async def delete_subscription(name: str, address: str, tls: Path | None) -> None:
     """Delete a subscription and report how many samples it had."""
-    async with ConduitClient.connect(address, tls) as client:
+    async with durable_client(address, tls) as client:
         samples = await client.delete_subscription(name)
     echo(f"Deleted subscription {name} and its {Count(samples, 'sample')}.", err=True)
 

@@ -51,21 +51,25 @@ def mount_command(
     register = parent.command(
         path.split()[-1], help=command.help, epilog=example, hidden=command.hidden, rich_help_panel=panel
     )
-    register(_through_tunnel(command.callback, group))
+    register(_through_tunnel(command.callback, group, path))
 
 
 def _name(command: CommandInfo) -> str:
     return command.name or get_command_name(getattr(command.callback, "__name__", ""))
 
 
-def _through_tunnel(command: Command, group: ServiceGroup) -> Command:
+def _through_tunnel(command: Command, group: ServiceGroup, path: str) -> Command:
     parameters = signature(command).parameters
 
     @wraps(command)
     def run(*, service_name: str, service_pod: str, service_client: str, kubectl: Kubectl, **arguments: Any) -> None:
         from forebay.cli.kubectl.service_connection import connect
 
-        with connect(kubectl, service_name, group.kinds, service_client, service_pod) as (address, tls):
+        all_pods = _uses_subscriptions(path, arguments)
+        with connect(kubectl, service_name, group.kinds, service_client, service_pod, all_pods=all_pods) as (
+            address,
+            tls,
+        ):
             if "addresses" in parameters:
                 command(addresses=[address], tls=tls, **arguments)
             else:
@@ -84,6 +88,11 @@ def _through_tunnel(command: Command, group: ServiceGroup) -> Command:
         ],
     )
     return cluster_options(run)
+
+
+def _uses_subscriptions(path: str, arguments: dict[str, Any]) -> bool:
+    """Return whether a command concerns durable subscriptions, which any pod of a ConduitNode can have."""
+    return path.startswith("conduit subscriptions ") or (path == "conduit sub" and bool(arguments["durable"]))
 
 
 def _service_argument(kinds: tuple[str, ...]) -> object:

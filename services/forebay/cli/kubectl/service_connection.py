@@ -3,20 +3,21 @@
 import asyncio
 import signal
 from collections.abc import Awaitable, Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager
-from dataclasses import dataclass, field
+from contextlib import AbstractContextManager, ExitStack, contextmanager
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from forebay.api.v1alpha1 import Service, Store
 from forebay.cli.errors import CliError, InputError, UnreachableError
 from forebay.cli.kubectl.background_tunnel import BackgroundTunnel
 from forebay.cli.kubectl.cluster import PLURALS, ServiceNotFoundError, resolve_service
-from forebay.cli.kubectl.credentials import certificate_files
+from forebay.cli.kubectl.credentials import certificate_files, write_files
 from forebay.cli.kubectl.kubectl import LOOPBACK, Kubectl
 from forebay.cli.kubectl.objects import Pod, Resource
 from forebay.cli.kubectl.primaries import lease_holders
 from forebay.cli.kubectl.problems import pod_step
 from forebay.cli.kubectl.shared_store import choose_user, read_login, relayed, users_of_shared_store
+from forebay.client.secret import ADDRESS, PODS
 from forebay.runtime import PermissionDeniedError, UnavailableError
 from forebay.util.termination import SIGNAL_EXIT_BASE, TERMINATION_SIGNALS, always_cleaning_up
 
@@ -53,7 +54,7 @@ class ServiceConnection:
 
 
 def connect(
-    kubectl: Kubectl, text: str, kinds: Sequence[str], client: str, pod: str
+    kubectl: Kubectl, text: str, kinds: Sequence[str], client: str, pod: str, *, all_pods: bool = False
 ) -> AbstractContextManager[tuple[str, Path]]:
     """Find a service of the namespace, or else a shared Store, and return what `forwarded` does. Raises `CliError`."""
     try:
@@ -65,6 +66,8 @@ def connect(
         if pod:
             raise InputError(f"--pod does not apply to the shared Store {error.name}", "Omit it.") from None
         return relayed(kubectl, read_login(kubectl, choose_user(users, client)))
+    if all_pods and not pod and len(pod_names(service)) > 1:
+        return _forwarded_to_all_pods(kubectl, service, client)
     return forwarded(prepare_connection(kubectl, service, client, pod))
 
 
@@ -130,6 +133,22 @@ def forwarded(connection: ServiceConnection) -> Iterator[tuple[str, Path]]:
     with always_cleaning_up(background.close), _with_remedies(connection):
         port, directory = background.open()
         yield f"{connection.server}@{LOOPBACK}:{port}", directory
+
+
+@contextmanager
+def _forwarded_to_all_pods(kubectl: Kubectl, service: Service, client: str) -> Iterator[tuple[str, Path]]:
+    """Like `forwarded`, with a directory that lists a tunnel to each pod, as a mounted Secret lists the pods."""
+    names = pod_names(service)
+    running = [pod.name for pod in map(Pod, kubectl.items("pods", *names)) if pod.running]
+    first = prepare_connection(kubectl, service, client, next(iter(running), names[0]))
+    with ExitStack() as tunnels:
+        address, directory = tunnels.enter_context(forwarded(first))
+        # A pod that is not running gets an address that never answers, so that it is not taken for an empty one.
+        pods = {name: f"unix:{directory}/{name}" for name in names} | {first.pod: address}
+        for name in running[1:]:
+            pods[name], _ = tunnels.enter_context(forwarded(replace(first, primary=name)))
+        write_files(directory, {ADDRESS: address.encode(), PODS: ",".join(pods.values()).encode()})
+        yield address, directory
 
 
 async def cancel_on_signal(work: Awaitable[None]) -> None:

@@ -3,17 +3,21 @@
 import math
 from collections.abc import AsyncIterator
 from datetime import timedelta
-from typing import cast
+from functools import partial
+from typing import Self
 
 from google.protobuf.duration_pb2 import Duration
 
-from forebay.client.channels import CurrentStub, service_errors
+from forebay.client.channels import service_errors
 from forebay.client.conduitservice.attachment import Attachment
 from forebay.client.conduitservice.consumer import Consumer
+from forebay.client.conduitservice.pods import Pods, Purpose, stub_of
+from forebay.client.secret import mount_of, read_pods, read_secret
 from forebay.client.service_client import ServiceClient
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
-from forebay.runtime.arguments import Seconds, as_integer, as_seconds
+from forebay.runtime import ClientChannel
+from forebay.runtime.arguments import Directory, Seconds, as_integer, as_seconds
 from forebay.runtime.errors import UnimplementedError
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
 from forebay.util.misuse import FROM_HEX, refuse_text
@@ -39,6 +43,37 @@ class ConduitClient(ServiceClient):
     """
 
     message_limit = LARGE_MESSAGE_LIMIT
+
+    def __init__(self, channel: ClientChannel) -> None:
+        """Take ownership of `channel`. Applications use `connect` or `from_secret`."""
+        super().__init__(channel)
+        self._pods = Pods(channel)
+
+    @classmethod
+    def from_secret(cls, directory: Directory | None = None) -> Self:
+        """Create a client from a Secret that the operator wrote. It connects on first use.
+
+        The client finds each durable subscription on the pod that has it, and creates new ones on pod 0.
+
+        Args:
+            directory: Where the Secret is mounted. If None, read the environment.
+
+        Returns:
+            The client.
+
+        Raises:
+            AddressError: The Secret has no valid address.
+            CertificateError: The Secret has no valid certificate.
+        """
+        address, tls = read_secret(directory)
+        client = cls.connect(address, tls)
+        client._pods = Pods(client._channel, partial(read_pods, address, mount_of(directory)), tls)
+        return client
+
+    async def close(self) -> None:
+        """Cancel all calls and close the connections."""
+        await super().close()
+        await self._pods.close()
 
     def attach(
         self, program: str = "", *, retry_timeout: Seconds = math.inf, patience: float | None = None
@@ -205,8 +240,9 @@ class ConduitClient(ServiceClient):
             overflow=overflow,
             max_stored_bytes=max_stored_bytes,
         )
-        with service_errors(self._channel):
-            status = (await self._stub().CreateSubscription(request, timeout=TIMEOUT)).subscription
+        channel, *_ = await self._pods.locate(name, Purpose.CREATE)
+        with service_errors(channel):
+            status = (await stub_of(channel).CreateSubscription(request, timeout=TIMEOUT)).subscription
         if max_stored_bytes and not status.max_stored_bytes:
             raise UnimplementedError(
                 f"the node ignored max_stored_bytes, and limits subscription {name} to {status.max_samples} samples "
@@ -228,8 +264,9 @@ class ConduitClient(ServiceClient):
             ServiceError: The call failed.
         """
         request = pb.GetSubscriptionRequest(name=name)
-        with service_errors(self._channel):
-            return (await self._stub().GetSubscription(request, timeout=TIMEOUT)).subscription
+        channel, *_ = await self._pods.locate(name, Purpose.MANAGE)
+        with service_errors(channel):
+            return (await stub_of(channel).GetSubscription(request, timeout=TIMEOUT)).subscription
 
     async def subscriptions(self) -> list[pb.SubscriptionStatus]:
         """List the durable subscriptions.
@@ -240,6 +277,8 @@ class ConduitClient(ServiceClient):
         Raises:
             ServiceError: The call failed.
         """
+        if (found := await self._pods.subscriptions()) is not None:
+            return found
         request = pb.ListSubscriptionsRequest()
         with service_errors(self._channel):
             return list((await self._stub().ListSubscriptions(request, timeout=TIMEOUT)).subscriptions)
@@ -258,8 +297,9 @@ class ConduitClient(ServiceClient):
             ServiceError: The call failed.
         """
         request = pb.DeleteSubscriptionRequest(name=name)
-        with service_errors(self._channel):
-            return (await self._stub().DeleteSubscription(request, timeout=TIMEOUT)).samples
+        channel, *_ = await self._pods.locate(name, Purpose.MANAGE)
+        with service_errors(channel):
+            return (await stub_of(channel).DeleteSubscription(request, timeout=TIMEOUT)).samples
 
     def consume(self, name: str, *, prefetch: int = 0, timeout: Seconds = math.inf) -> Consumer:
         """Create the consumer of a durable subscription. A subscription has one at a time.
@@ -273,8 +313,12 @@ class ConduitClient(ServiceClient):
             The consumer, for use with `async with`.
         """
         return Consumer(
-            self._stub(), name, as_integer("prefetch", prefetch or 0, 0, MAX_PREFETCH), as_seconds("timeout", timeout)
+            self._stub(),
+            name,
+            as_integer("prefetch", prefetch or 0, 0, MAX_PREFETCH),
+            as_seconds("timeout", timeout),
+            pods=self._pods,
         )
 
     def _stub(self) -> ConduitServiceStub:
-        return cast("ConduitServiceStub", CurrentStub(self._channel, ConduitServiceStub))
+        return stub_of(self._channel)

@@ -2,6 +2,7 @@
 
 - After a reconnect, the node sends the unacknowledged samples again. Those that were already received are skipped.
 - A subscription that was created again has a new incarnation, so earlier positions no longer apply.
+- It stays with the pod on which it has found the subscription.
 """
 
 import asyncio
@@ -16,12 +17,13 @@ from grpc.aio import AioRpcError
 
 from forebay.client.channels import channel_of, service_errors
 from forebay.client.conduitservice.attachment_stream import BACKOFF, TIMEOUT
+from forebay.client.conduitservice.pods import Pods, Purpose, stub_of
 from forebay.client.errors import ClosedError
 from forebay.client.handshake import handshake
 from forebay.client.retrying import StreamRetry
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
-from forebay.runtime import SystemClock, from_rpc_error
+from forebay.runtime import ServiceError, SystemClock, from_rpc_error
 from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
 
@@ -58,13 +60,22 @@ class Consumer:
     acknowledged when it closes go to the next consumer.
     """
 
-    def __init__(self, stub: ConduitServiceStub, name: str, prefetch: int = 0, timeout: float = math.inf) -> None:
+    def __init__(
+        self,
+        stub: ConduitServiceStub,
+        name: str,
+        prefetch: int = 0,
+        timeout: float = math.inf,
+        *,
+        pods: Pods | None = None,
+    ) -> None:
         """`timeout` is the number of seconds to keep retrying while the service or its Spill is unavailable."""
         self.incarnation = ""
         """The subscription's incarnation."""
         self.dropped = 0
         """Samples that the subscription has dropped since it was created, as of the latest delivery."""
         self._stub = stub
+        self._pods = pods
         self._request = pb.ConsumeRequest(name=name, prefetch=prefetch, max_response_bytes=LARGE_MESSAGE_LIMIT)
         self._timeout = timeout
         self._call: Any = None
@@ -77,9 +88,19 @@ class Consumer:
 
     async def __aenter__(self) -> Self:
         """Open the stream. Raises `ServiceError` if the subscription does not exist or has a consumer."""
-        with service_errors(channel_of(self._stub)):
-            await self._receive()
-        self._open = True
+        stubs = [self._stub]
+        if self._pods:
+            stubs = [stub_of(each) for each in await self._pods.locate(self._request.name, Purpose.CONSUME)]
+        while not self._open:
+            self._stub = stubs.pop(0)
+            try:
+                with service_errors(channel_of(self._stub)):
+                    await self._receive()
+            except ServiceError as error:
+                if not stubs or error.reason != "CONSUMER_ATTACHED":
+                    raise
+            else:
+                self._open = True
         return self
 
     async def __aexit__(

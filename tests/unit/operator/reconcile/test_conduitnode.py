@@ -2,6 +2,7 @@
 
 import pytest
 
+from forebay_operator.configuration import secret_texts
 from forebay_operator.kube.kinds import CONDUIT_NODE, JOB, POD, SECRET, SERVICE, SPILL, STATEFUL_SET
 from forebay_operator.permissions import PERMISSIONS
 from forebay_operator.queue import Depth
@@ -186,3 +187,14 @@ async def test_conduitnode_gets_server_and_client_certificates(without_spill):
     await without_spill.settle()
     for name in ("press-conduitnode-tls", "press-conduitnode-client-kubectl", "press-conduitnode-client-robot"):
         assert without_spill.kube.get(SECRET, name)["type"] == "kubernetes.io/tls"
+
+
+async def test_client_secret_keeps_its_address_and_follows_the_pods(without_spill):
+    without_spill.apply(conduitnode(replicas=2))
+    await without_spill.settle()
+    texts = secret_texts(without_spill.kube.get(SECRET, "press-conduitnode-client-kubectl"))
+    domain = f"{PRESS.namespace}.svc"
+    assert texts["FOREBAY_ADDRESS"] == f"press-conduitnode.{domain}:7449"
+    assert texts["FOREBAY_PODS"].split(",") == [
+        f"press-conduitnode.{domain}@press-conduitnode-{pod}.press-conduitnode-pods.{domain}:7449" for pod in (0, 1)
+    ]
