@@ -114,6 +114,7 @@ nav:
       - conduit/operations.md
   - Spill queues and compaction:
       - operations/redis.md
+      - operations/spill-recovery.md
       - operations/compaction.md
   - Deploy:
       - operations/installation.md

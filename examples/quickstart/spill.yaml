@@ -5,4 +5,5 @@ metadata:
   name: main
 spec:
   managed:
-    storage: 1GiB
+    memory: 320MiB
+    storage: 1GiB  # at least three times the memory

@@ -83,7 +83,8 @@ groups:
             ; {{ .Labels.backlog }} takes {{ .Value | humanize1024 }}B{{ end }}.
           runbook: >-
             Restore the receivers, pack the backlogs with a Compaction that has a threshold, or raise the Spill's
-            spec.managed.memory (or maxmemory on your own Redis). `kubectl describe spill` covers all of its services.
+            spec.managed.memory (or maxmemory on your own Redis), with a volume of three times that size.
+            `kubectl describe spill` covers all of its services.
       - alert: ForebaySpillFull
         expr: forebay_spill_full == 1
         for: 5m
@@ -92,8 +93,19 @@ groups:
         annotations:
           summary: "The Redis server of {{ $labels.namespace }}/{{ $labels.pod }} is full."
           runbook: >-
-            Raise the Spill's spec.managed.memory (or maxmemory on your own Redis), restore the slow peer, or set
-            spec.backlog.maxBytes on the Peerfeed that fills it. A Compaction that has a threshold frees most of the memory.
+            Restore the slow receiver, limit its backlog, or add a Compaction that has a threshold. Otherwise, raise the
+            Spill's spec.managed.memory (or maxmemory on your own Redis), with a volume of three times that size. If the
+            Degraded condition shows that the volume is full, raise only spec.managed.storage.
+      - alert: ForebaySpillAtRisk
+        expr: forebay_spill_warning{reason=~"SpillRewriteFailed|SubscriptionFilling"} == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The backlogs of {{ $labels.namespace }}/{{ $labels.pod }} will soon be unable to grow: {{ $labels.reason }}."
+          runbook: >-
+            The pod's log gives details. SpillRewriteFailed: raise the Spill's spec.managed.storage to three times its
+            memory. SubscriptionFilling: consume the durable subscription, raise its limit, or delete it.
       - alert: ForebayFeedLogNearlyFull
         expr: forebay_outfeed_log_backlog_bytes / forebay_outfeed_log_limit_bytes > 0.8
         for: 5m

@@ -8,7 +8,14 @@ from typing import TYPE_CHECKING
 from forebay.api.v1alpha1.status import MAX_BACKLOG_NAME
 from forebay.runtime.service import LISTED_BACKLOGS
 from forebay.util.sizes import KIBIBYTE
-from forebay.util.spill_usage import FILLING_PERCENT, FILLING_REASON, SpillUsage, combined_usage, describe_filling
+from forebay.util.spill_usage import (
+    FILLING_PERCENT,
+    FILLING_REASON,
+    REWRITE_REASON,
+    SpillUsage,
+    combined_usage,
+    describe_filling,
+)
 from forebay_operator.body import Body
 from forebay_operator.conditions.common import (
     FALSE,
@@ -49,7 +56,9 @@ def spill_status(
     """
     in_use = any("detachedAt" not in service for service in services)
     states = {"Ready": spill_ready(spill, in_use, workload, views, issue)}
-    if "managed" in spill["spec"]:
+    if failure := _warnings(views).get(REWRITE_REASON):
+        states["Degraded"] = ConditionState(TRUE, REWRITE_REASON, failure)
+    elif "managed" in spill["spec"]:
         states["Degraded"] = ConditionState(FALSE, "AsExpected", "no volume problems detected")
     summary = {"services": list(services), "serviceCount": len(services)}
     usage = combined_usage(view.spill_usage for view in reachable_pods(views))
@@ -97,11 +106,21 @@ def spill_ready(
         return last_reported_ready(spill) or ConditionState(
             UNKNOWN, "ServiceUnreachable", "no service that uses this Spill is responding"
         )
-    return (
-        state
-        if state.status != TRUE
-        else ConditionState(TRUE, "Connected", "the services that use this Spill are connected")
-    )
+    if state.status != TRUE:
+        return state
+    # The other two have conditions of their own.
+    notes = [
+        f"{reason}: {text}"
+        for reason, text in _warnings(views).items()
+        if reason not in (FILLING_REASON, REWRITE_REASON)
+    ]
+    return ConditionState(TRUE, "Connected", "; ".join(["the services that use this Spill are connected", *notes]))
+
+
+def _warnings(views: Sequence["PodView"]) -> dict[str, str]:
+    """Return a message for each reason for which the services warn of their Spill."""
+    warnings = (each for view in reachable_pods(views) for each in view.warnings)
+    return {each.reason: each.message for each in warnings if each.kind == "Spill"}
 
 
 def _malformed(spill: Body) -> ResourceIssue | None:

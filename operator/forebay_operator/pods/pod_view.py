@@ -72,6 +72,7 @@ class PodView:
     packable_bytes: int = 0
     """The most that a compaction could pack in one of its backlogs."""
     spill_usage: SpillUsage | None = None
+    warnings: tuple[Degradation, ...] = ()
 
     def result_of(self, kind: str, uid: str) -> ResourceResult | None:
         """Return a resource's apply result, or None if it is not in the applied configuration."""
@@ -178,6 +179,7 @@ def build_view(
         spill_backlogs=tuple(status.spill_backlogs),
         packable_bytes=status.packable_bytes,
         spill_usage=reported_spill_usage(status),
+        warnings=tuple(Degradation(each.reason, each.message, each.kind, each.name) for each in status.warnings),
     )
 
 

@@ -6,7 +6,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from forebay.api import Manifests, Violation
-from forebay.api.conditions import Unchosen
+from forebay.api.conditions import AllOf, Unchosen
 from forebay.api.inheritance import apply_defaults
 from forebay.api.quantities import format_size
 from forebay.api.v1alpha1 import (
@@ -26,7 +26,7 @@ from forebay.api.warning_rules import DEFAULTS, EXPOSURES, WarningRule, warnings
 from forebay.runtime.errors import FieldError
 from forebay.store.policies.matching import Policy, PolicyMatcher
 from forebay.util.qualified_names import split
-from forebay.util.spill_usage import FILLING_PERCENT
+from forebay.util.spill_usage import FILLING_PERCENT, VOLUME_FACTOR
 
 MAX_SHOWN = 10
 
@@ -48,9 +48,10 @@ def unchosen_defaults(manifests: Manifests) -> list[Risk]:
 
 
 def cluster_risks(manifests: Manifests) -> list[Risk]:
-    """Like `unchosen_defaults`, and add what a cluster would expose without authentication, or to its clients."""
+    """Like `unchosen_defaults`, and add what matters only in a cluster: open access, and small volumes."""
     exposed = [Risk(each, violation) for each in manifests.resources for violation in warnings_of(each, EXPOSURES)]
-    return [*exposed, *_access_risks(manifests), *unchosen_defaults(manifests)]
+    small = [Risk(each, found) for each in manifests.of(Spill) for found in warnings_of(each, _small_volume(each))]
+    return [*exposed, *small, *_access_risks(manifests), *unchosen_defaults(manifests)]
 
 
 def _access_risks(manifests: Manifests) -> Iterator[Risk]:
@@ -119,6 +120,15 @@ class _Checker:
 def _store_of(resource: StoreQueue | StorePolicy) -> tuple[str, str]:
     reference = resource.spec.store_ref
     return reference.namespace or resource.metadata.namespace, reference.name
+
+
+def _small_volume(spill: Spill) -> Iterator[WarningRule]:
+    managed = spill.spec.managed
+    if managed and managed.storage < VOLUME_FACTOR * managed.memory:
+        sizes = f"is {format_size(managed.storage)}, less than {VOLUME_FACTOR} times the memory"
+        problem = f"{sizes}, so the volume can fill, and backlogs can then not even be read"
+        remedy = f"set it to {format_size(VOLUME_FACTOR * managed.memory)} or more, or lower spec.managed.memory"
+        yield WarningRule("Spill", "managed.storage", AllOf(), problem, remedy)
 
 
 def _unreachable_threshold(compaction: Compaction, spill: Spill | None) -> Iterator[Violation]:

@@ -50,6 +50,8 @@ class RouterService(SpillingService[Router, Selection]):
 
     name = "router"
     kind = "Router"
+    outage_effect = "senders retain messages that exceed the queues"
+    loss_effect = "senders resend the messages that they keep, and others are lost"
     watched = (f"{SERVICE}/GetRouter", f"{SERVICE}/ListAlarms")
 
     def __init__(
@@ -187,16 +189,19 @@ class RouterService(SpillingService[Router, Selection]):
 
     def collect(self) -> Iterable[Metric]:
         """Return the current metrics."""
-        return service_metrics(self.node) if self.node else ()
+        return [*service_metrics(self.node), *self._spill_metrics()] if self.node else ()
 
     def degradations(self) -> Sequence[Degradation]:
         """Return the current degradations."""
         if self.node is None or self._applied is None:
             return [NOT_CONFIGURED]
-        return degradations(self.node, self._applied)
+        return [*degradations(self.node), *self._spill_degradations()]
+
+    def _backlog_problem(self) -> str:
+        return self.node.spill_problem if self.node else ""
 
     def warnings(self) -> Sequence[Degradation]:
-        """Report the alarms, and a Spill that is filling."""
+        """Report the alarms, and the warnings about the Spill."""
         return [*self._alarm_warnings(), *super().warnings()]
 
     def _alarm_warnings(self) -> Sequence[Degradation]:
@@ -219,17 +224,13 @@ def _restart_required(router: Router, node: RouterNode) -> Iterable[FieldViolati
         yield FieldViolation("spec.domain", f"cannot change while running (still {running}): restart the service")
 
 
-def degradations(node: RouterNode, router: Router) -> list[Degradation]:
+def degradations(node: RouterNode) -> list[Degradation]:
     """Return the degradations of a configured router."""
     found = [_link_degradation(name, problem) for name, problem in node.problems()]
     found += node.switch.refusals.degradations()
     if node.switch.queue_memory.is_short:
         problem = "memory is short, so the queues are limited further: speed up their readers, or raise spec.memory"
         found.append(Degradation("MemoryNearLimit", problem))
-    if node.overflow_pump:
-        found += node.overflow_pump.losses.degradations(
-            "senders resend the messages that they keep, and others are lost"
-        )
     lost_at = node.switch.group_loss_at
     if lost_at is not None and node.switch.clock.monotonic() - lost_at < GROUP_LOSS_SECONDS:
         problem = (
@@ -237,13 +238,6 @@ def degradations(node: RouterNode, router: Router) -> list[Degradation]:
             "see `forebay router alarms` and forebay_router_dropped_total"
         )
         found.append(Degradation("GroupMessagesLost", problem))
-    spill = router.spec.spill_ref
-    if spill and node.overflow_pump is None:
-        problem = "cannot resolve the Redis URL: fix the Spill's errors; senders retain messages that exceed the queues"
-        found.append(Degradation("SpillUnavailable", problem, "Spill", spill.name))
-    elif spill and (cause := node.spill_problem):
-        problem = f"messages cannot be spilled ({cause}); senders retain messages that exceed the queues"
-        found.append(Degradation("SpillUnavailable", problem, "Spill", spill.name))
     return found
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 from support.common.processes import LIBC
 
 CLONE_NEWNS, MS_REC, MS_PRIVATE, MNT_DETACH = 0x20000, 0x4000, 0x40000, 2
+MS_REMOUNT = 0x20
 
 
 def enter_mount_namespace() -> None:
@@ -26,6 +27,10 @@ def small_volume(path: Path, size: int) -> Iterator[None]:
         yield
     finally:
         LIBC.umount2(bytes(path), MNT_DETACH)
+
+
+def resize_volume(path: Path, size: int) -> None:
+    _check(LIBC.mount(b"none", bytes(path), b"tmpfs", MS_REMOUNT, b"size=%d" % size), "resizing a tmpfs")
 
 
 def _check(result: int, action: str) -> None:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:605b7f8cdb7c340fb41e706cc4dcb7a36f20122a2573378196178ae230f5405b
+    forebay.dev/checksum: sha256:98e7c02cf14394836a807f189af86cf0ffe26ff986eecbe39b56a7e0cb2dfbe0
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -117,7 +117,8 @@ spec:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                       message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   storage:
-                    description: Size of the server's volume in Kubernetes.
+                    description: Size of the server's volume in Kubernetes. It needs three times `memory` to rewrite its append-only
+                      file.
                     anyOf:
                     - type: integer
                     - type: string
@@ -131,7 +132,7 @@ spec:
                     default: 8GiB
                   memory:
                     description: Memory for spilled entries. When it is full, the server refuses new entries. An Outfeed then
-                      keeps them on its own disk.
+                      keeps them on its own disk. If you raise it, keep `storage` at three times this size or more.
                     anyOf:
                     - type: integer
                     - type: string

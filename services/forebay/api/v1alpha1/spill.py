@@ -82,11 +82,12 @@ class ManagedSpill(VolumeOptions):
     )
 
     storage: Annotated[int, Size("1GiB", "64TiB")] = 8 * GIBIBYTE
-    """Size of the server's volume in Kubernetes."""
+    """Size of the server's volume in Kubernetes. It needs three times `memory` to rewrite its append-only file."""
     memory: Annotated[int, Size("64MiB", "1TiB")] = 512 * MEBIBYTE
     """Memory for spilled entries.
 
-    When it is full, the server refuses new entries. An Outfeed then keeps them on its own disk.
+    When it is full, the server refuses new entries. An Outfeed then keeps them on its own disk. If you raise
+    it, keep `storage` at three times this size or more.
     """
     image: Annotated[str, Text(WORD, "a container image name", max_length=512)] | None = None
     """Container image of the server in Kubernetes. Defaults to Forebay's image."""

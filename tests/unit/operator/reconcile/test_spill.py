@@ -1,15 +1,18 @@
 from dataclasses import replace
 
 import pytest
+import yaml
 
 from forebay.api.v1alpha1.status import SpillStatus
 from forebay.pb.config.v1.config_pb2 import SpillBacklog
+from forebay.runtime import Degradation
 from forebay.util.spill_usage import SpillUsage
 from forebay_operator.errors import ForbiddenError
 from forebay_operator.kube.kinds import ANNOUNCER, JOB, OUTFEED, POD, SECRET, SPILL, STATEFUL_SET
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile.secret_store import secret_bytes
 from forebay_operator.resources import SpillNames
+from support.common.environment import CHECKOUT
 from support.kube.operator_harness import HUB, MAIN, OperatorHarness, announcer, outfeed, spill
 
 
@@ -263,3 +266,46 @@ async def test_filling_spill_gets_one_event_and_stays_healthy(managed):
         assert (status.fill, states) == (used, {"Ready": "True", "Degraded": "False", "Filling": str(used >= 75)})
     assert "peer east of Outfeed hub (8.6 MiB)" in status.conditions[-1].message
     assert managed.kube.events().count(("main", "SpillFilling")) == 1
+
+
+async def test_failed_rewrite_degrades_a_spill_and_other_warnings_are_only_noted(managed):
+    observed = managed.reconciler.outfeeds.states[HUB]
+    for reason, degraded in (("SpillRewriteFailed", "True"), ("SpillSyncSlow", "False")):
+        warnings = (Degradation(reason, "the remedy", "Spill", "main"),)
+        observed.views = [replace(view, warnings=warnings) for view in observed.views]
+        await managed.reconciler.spills.reconcile(MAIN, Depth.OBSERVE)
+        conditions = managed.kube.get(SPILL, "main")["status"]["conditions"]
+        assert {each["type"]: each["status"] for each in conditions} == {"Ready": "True", "Degraded": degraded}
+        assert sum("the remedy" in each["message"] for each in conditions) == 1
+
+
+@pytest.mark.slow
+async def test_spill_can_be_recreated_as_an_external_one_while_its_service_is_stopped(managed):
+    services = managed.kube.get(SPILL, "main")["status"]["services"]
+    managed.annotate(OUTFEED, "hub", **{"forebay.dev/paused": "true"})
+    await managed.settle()
+    before = managed.kube.get(STATEFUL_SET, "hub-outfeed")
+    managed.apply(before | {"spec": before["spec"] | {"replicas": 0}})
+    managed.delete(SPILL, "main")
+    await managed.settle()
+    managed.apply(spill(url="redis+sentinel://sentinel:26379/forebay/0"))
+    await managed.verify()
+    assert managed.kube.get(STATEFUL_SET, "hub-outfeed")["spec"]["replicas"] == 0
+    managed.annotate(OUTFEED, "hub", **{"forebay.dev/paused": "false"})
+    await managed.settle()
+    after = managed.kube.get(STATEFUL_SET, "hub-outfeed")
+    assert after["spec"]["replicas"] == 1
+    assert after["spec"]["template"] != before["spec"]["template"]
+    assert managed.kube.get(SPILL, "main")["status"]["services"] == services
+
+
+@pytest.mark.parametrize("example", ["quickstart", "sharding"])
+async def test_example_applies_over_its_released_version_without_resizing_the_volume(env, example):
+    current = yaml.safe_load((CHECKOUT / "examples" / example / "spill.yaml").read_text())["spec"]["managed"]
+    claims = []
+    for managed in ({"storage": "1GiB"}, current):
+        env.apply(spill(managed=managed))
+        await env.settle()
+        claims.append(env.kube.get(STATEFUL_SET, "main-valkey")["spec"]["volumeClaimTemplates"])
+    assert claims[0] == claims[1]
+    assert env.condition(SPILL, "main", "Degraded")[0] == "False"
