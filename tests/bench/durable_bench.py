@@ -15,6 +15,7 @@ from integration.conduit.service.waiting import wait_for_recovery
 from support.conduit.readings import consume, pack_node, readings
 from support.conduit.server import ConduitProcess
 from support.peers.valkey import run_valkey
+from support.spill.failover import run_replicated
 
 
 class Case(NamedTuple):
@@ -24,6 +25,8 @@ class Case(NamedTuple):
     batch: int = 1
     subscriptions: int = 1
     is_packed: bool = False
+    replicas: int = 0
+    """With any, the node finds its Valkey through a Sentinel."""
 
 
 CASES = {
@@ -32,6 +35,9 @@ CASES = {
     "single-packed": Case(50, 40, is_packed=True),
     "batches": Case(4, 100, 200),
     "batches-packed": Case(4, 100, 200, is_packed=True),
+    "one-publisher-replica": Case(1, 2000, replicas=1),
+    "single-replica": Case(50, 40, replicas=1),
+    "batches-replica": Case(4, 100, 200, replicas=1),
     "10-subscriptions": Case(10, 100, subscriptions=10),
     "500-subscriptions": Case(500, 2, subscriptions=500),
 }
@@ -75,8 +81,10 @@ async def measure(case: Case, node: ConduitProcess, valkey) -> tuple[float, floa
 async def main(names: list[str]) -> None:
     os.environ["PYTHONPATH"] = os.environ.get("NODE_CODE", "")
     for name in names:
-        async with run_valkey() as valkey:
-            node = ConduitProcess(valkey.directory, "press", valkey.url, limits={"durableSubscriptions": 500})
+        replicas = CASES[name].replicas
+        async with run_replicated(replicas=replicas) if replicas else run_valkey() as redis:
+            valkey = redis.master if replicas else redis
+            node = ConduitProcess(valkey.directory, "press", redis.url, limits={"durableSubscriptions": 500})
             node._command = True
             try:
                 await node.start()

@@ -42,6 +42,15 @@ def test_a_service_with_default_settings_works_through_bursts_and_faults(service
     run_workload("support.workload", service)
 
 
+@pytest.mark.external
+@pytest.mark.long("failovers in real time")
+@pytest.mark.parametrize("service", ["announcer", "conduit", "outfeed", "router"])
+def test_a_service_loses_nothing_in_planned_failovers_of_its_spill(service):
+    if os.geteuid():
+        missing("mounting a tmpfs needs root")
+    run_workload("support.workload", service, "failovers")
+
+
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("seed", long_except(CONDUIT_SEEDS[:3], CONDUIT_SEEDS, "a further seed"))
 def test_conduit_applications_handle_or_count_every_confirmed_sample(seed):

@@ -1,4 +1,7 @@
-"""Runs workloads, as root: `python -m support.workload SERVICE [FIRST COUNT]`. Without seeds, it runs CI's plan."""
+"""Runs workloads, as root: `python -m support.workload SERVICE [FIRST COUNT]`.
+
+Without seeds, it runs CI's plan. With `failovers` in their place, it runs only planned failovers.
+"""
 
 import os
 import subprocess
@@ -21,6 +24,8 @@ if __name__ == "__main__":
     processes.PRELOADED[:] = [module.__name__]
     workload = getattr(module, f"{service.capitalize()}Workload")
     make_plan = workload.make_plan if seeds else lambda _: workload.fixed_plan
+    if seeds == ["failovers"]:
+        seeds, make_plan = [], lambda _: workload.failover_plan()
     first, count = seeds or (0, 1)
     failed = uvloop.run(run_seeds(make_plan, workload.run, int(first), int(count)))
     if service == "conduit" and seeds:

@@ -51,7 +51,7 @@ class AnnouncerWorkload(Workload):
     lasting = frozenset({"ForwarderUnavailable", "SpillDataLost", "SnapshotFailed"})
 
     async def start(self):
-        self.server = AnnouncerServer(self.directory, self.redis.url)
+        self.server = AnnouncerServer(self.directory, self.redis_url)
         self.stack.enter_context(small_volume(self.server.data, VOLUME))
         self.upstream = Upstream()
         silent = HttpTracker()

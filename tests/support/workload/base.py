@@ -13,6 +13,7 @@ from forebay_spark.compaction.stats import CompactionStats
 from support.common.eventually import eventually
 from support.common.harness import ServiceHarness
 from support.peers.valkey import Valkey, run_valkey
+from support.spill.failover import Replicated, run_replicated
 from support.spill.packing import NO_LIMITS, compaction_task, run_compaction
 
 ROUNDS = 4
@@ -20,6 +21,8 @@ DEADLINE_SECONDS = 120.0
 """For each step, on a busy machine."""
 RESTARTS = ("restart", "kill", "start_without_redis")
 REDIS_FAULTS = ("restart_redis", "stop_redis", "fill_redis", "flush_redis")
+FAILOVER = "fail_over"
+"""Unlike those faults, a planned failover excuses no loss."""
 
 
 class Round(NamedTuple):
@@ -46,9 +49,13 @@ class Workload:
     """The plan for CI. Unlike that of a seed, it does not change when a fault is added."""
     server: ServiceHarness
 
-    def __init__(self, directory: Path, redis: Valkey, stack: AsyncExitStack) -> None:
+    def __init__(
+        self, directory: Path, redis: Valkey, stack: AsyncExitStack, replicated: Replicated | None = None
+    ) -> None:
         self.directory = directory
         self.redis = redis
+        self.replicated = replicated
+        self.redis_url = (replicated or redis).url
         self.stack = stack
         self.redis_is_down = False
         self._earlier_reports = []
@@ -71,16 +78,27 @@ class Workload:
     @classmethod
     def make_plan(cls, seed: int) -> list[Round]:
         random = Random(seed)
-        faults = [random.choice(random.choice([RESTARTS, REDIS_FAULTS, cls.faults])) for _ in range(ROUNDS)]
+        faults = [
+            random.choice(random.choice([RESTARTS, (*REDIS_FAULTS, FAILOVER), cls.faults])) for _ in range(ROUNDS)
+        ]
         plan = [Round(*random.choice(cls.bursts), fault, random.choice([0, 0.02, 0.2])) for fault in faults]
         return [step._replace(packing=random.random() < 0.5) for step in plan]
+
+    @classmethod
+    def failover_plan(cls) -> list[Round]:
+        """Return a plan with a burst after a promotion, and one during it."""
+        return [Round(*cls.bursts[2], FAILOVER, 0), Round(*cls.bursts[1], FAILOVER, 0.02, packing=True)]
 
     @classmethod
     async def run(cls, plan: list[Round]) -> str:
         async with AsyncExitStack() as stack:
             directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="workload-")))
-            redis = await stack.enter_async_context(run_valkey("--maxmemory-policy", "volatile-lru"))
-            workload = cls(directory, redis, stack)
+            options = ("--maxmemory-policy", "volatile-lru")
+            if failovers := sum(step.fault == FAILOVER for step in plan):
+                replicated = await stack.enter_async_context(run_replicated(*options, replicas=min(failovers, 2)))
+                workload = cls(directory, replicated.master, stack, replicated)
+            else:
+                workload = cls(directory, await stack.enter_async_context(run_valkey(*options)), stack)
             try:
                 return await workload._run(plan)
             except Exception as error:
@@ -93,6 +111,8 @@ class Workload:
             async with self._packing() if step.packing else nullcontext():
                 await self._run_round(step)
         summary = await self.check_end()
+        if all(step.fault == FAILOVER for step in plan):
+            assert not self.server.logged("Redis lost data"), "a planned failover has lost data"
         await until(self._assert_healthy)
         exceptions = [line for line in self.server.log_text().splitlines() if "Traceback" in line]
         assert not exceptions, f"the service has logged an exception: {exceptions[0]}"
@@ -101,9 +121,14 @@ class Workload:
     async def _run_round(self, step: Round) -> None:
         self._earlier_reports = await self.server.degradations()
         async with deadline(f"the burst of {step}"), asyncio.TaskGroup() as tasks:
-            tasks.create_task(self.burst(step))
-            await asyncio.sleep(step.delay)
-            await getattr(self, step.fault)()
+            if step.fault == FAILOVER and not step.delay:
+                # A short burst would be over before the promotion, after which the old master discards writes.
+                await self.fail_over()
+                await self.burst(step)
+            else:
+                tasks.create_task(self.burst(step))
+                await asyncio.sleep(step.delay)
+                await getattr(self, step.fault)()
         await self._restore_redis()
         async with deadline(f"the check of {step}"):
             await self.check_round(step)
@@ -111,7 +136,7 @@ class Workload:
     async def run_compaction(self, limits=NO_LIMITS, owners=()) -> CompactionStats:
         kind, name = self.server.kind, self.server.name
         uid = self.server.uids[f"{kind}/{name}"]
-        return await run_compaction(compaction_task(self.redis.url, kind.lower(), uid, limits), owners)
+        return await run_compaction(compaction_task(self.redis_url, kind.lower(), uid, limits), owners)
 
     @asynccontextmanager
     async def _packing(self) -> AsyncIterator[None]:
@@ -158,6 +183,8 @@ class Workload:
             await self.redis.start()
             self.redis_is_down = False
         await self.redis.command("CONFIG", "SET", "maxmemory", 0)
+        if self.replicated:
+            await self.replicated.rejoin()
 
     # Faults
 
@@ -180,6 +207,10 @@ class Workload:
     async def stop_redis(self) -> None:
         await self.redis.kill()
         self.redis_is_down = True
+
+    async def fail_over(self) -> None:
+        await self.replicated.fail_over()
+        self.redis = self.replicated.master
 
     async def fill_redis(self) -> None:
         await self.redis.command("CONFIG", "SET", "maxmemory", 1)

@@ -45,7 +45,7 @@ class ConduitWorkload(Workload):
 
     async def start(self):
         enter = self.stack.enter_async_context
-        self.server = ConduitProcess(self.directory, "hub", self.redis.url)
+        self.server = ConduitProcess(self.directory, "hub", self.redis_url)
         for setting in FAST:
             del self.server.spec[setting]
         self.stack.push_async_callback(self.server.close)

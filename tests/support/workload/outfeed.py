@@ -56,7 +56,7 @@ class OutfeedWorkload(Workload):
     lasting = frozenset({"ArticlesDropped"})
 
     async def start(self):
-        self.server = DefaultOutfeed(self.directory, self.redis.url)
+        self.server = DefaultOutfeed(self.directory, self.redis_url)
         self.stack.enter_context(small_volume(self.server.data, VOLUME))
         self.healthy = await self._peer("healthy")
         self.unsteady = await self._peer("unsteady", maxSize=SMALL)

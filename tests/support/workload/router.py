@@ -80,7 +80,7 @@ class RouterWorkload(Workload):
         return [step._replace(**OVERFLOWING) if step.fault in BACKLOG_FAULTS else step for step in plan]
 
     async def start(self):
-        self.server = RouterProcess(self.directory, "main", self.redis.url)
+        self.server = RouterProcess(self.directory, "main", self.redis_url)
         self.stack.push_async_callback(self.server.close)
         await self.server.start()
         self.sent = 0

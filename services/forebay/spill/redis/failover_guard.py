@@ -121,6 +121,7 @@ class FailoverGuard:
             self._may_wait = False
             return 0
         if isinstance(answer, ResponseError):
+            self._sentinels.note_failover()  # Only a replica rejects it.
             self._fail(f"Redis rejected WAIT: {answer}")
         return int(answer)
 
