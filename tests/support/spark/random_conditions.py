@@ -22,9 +22,24 @@ ADDED_COLUMNS = "added INT, note STRING"
 INTEGERS = [-3, 0, 1, 2, 10, 42]
 WIDE = [-1, 42, 2**53, 2**53 + 1, 2**63 - 1]
 FRACTIONS = [Decimal(each) for each in ("-1.5", "-0.0", "0", "0.1", "0.3", "2", "10.25")]
-NAMES = ["", "ann", "Ann", "joann", "a_n", "a%", "it's", "a\\n", "é", "x" * 70 + "a", "x" * 70 + "b"]
+NAMES = [
+    "",
+    "ann",
+    "Ann",
+    " Ann ",
+    "\tann",
+    "É",
+    "joann",
+    "a_n",
+    "a%",
+    "it's",
+    "a\\n",
+    "é",
+    "x" * 70 + "a",
+    "x" * 70 + "b",
+]
 CODES = ["42", "042", "5", "10", "-3", "1.5", "x", "10-b", "2019-05-01"]
-PATTERNS = ["%", "", "ann", "%ann", "a%", "%n%", "a_n", r"a\_n", r"a\%", r"a\\n", "_", "%'%", "x%b", "4_"]
+PATTERNS = ["%", "", "ann", "%ann", "AN_", "é", "a%", "%n%", "a_n", r"a\_n", r"a\%", r"a\\n", "_", "%'%", "x%b", "4_"]
 QUEUES = ["orders", "returns"]
 INTERVALS = [
     (90, "second"),
@@ -174,6 +189,10 @@ class Generator:
             Field(Sql("headers['id']", lambda row: dict(row["headers"]).get("id")), "text", CODES),
             Field(Sql("customer.id", lambda row: (row["customer"] or {}).get("id")), "int", INTEGERS),
             Field(Sql("try_element_at(tags, 2)", lambda row: element(row["tags"], 2)), "text", NAMES),
+            Field(Sql("lower(name)", with_null(column("name"), str.lower)), "text", NAMES),
+            Field(Sql("UPPER(note)", with_null(column("note"), str.upper)), "text", [each.upper() for each in NAMES]),
+            Field(Sql("trim(name)", with_null(column("name"), lambda text: text.strip(" "))), "text", NAMES),
+            Field(constant("lower(trim(' Ann'))", "ann"), "text", NAMES),
             Field(first_sku, "int", INTEGERS),
             Field(Sql("try_cast(body AS STRING)", body_text), "text", NAMES),
             Field(Sql("try_cast(code AS DOUBLE)", lambda row: as_number(row["code"])), "double", FRACTIONS),
@@ -321,6 +340,9 @@ class Generator:
         if self._random.random() < 0.3:
             return Sql(f"contains({field.sql.text}, {quoted(name)})", with_null(field.sql, lambda text: name in text))
         pattern = self._pick(PATTERNS)
+        if self._random.random() < 0.5:
+            matches = with_null(field.sql, lambda text: like(pattern.lower(), text.lower()))
+            return self._maybe_negated(field.sql.text, f"ILIKE {quoted(pattern)}", matches)
         return self._maybe_negated(
             field.sql.text, f"LIKE {quoted(pattern)}", with_null(field.sql, partial(like, pattern))
         )

@@ -13,8 +13,9 @@ import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable, QueryBuilder, write_deltalake
 from numpy.typing import NDArray
 
+from forebay_spark.archive.conditions.dialects import explain_missing_function
 from forebay_spark.archive.conditions.syntax import DATE, MALFORMED
-from forebay_spark.archive.conditions.text import find_unchecked, prepare
+from forebay_spark.archive.conditions.text import Reading, find_unchecked, prepare
 from forebay_spark.archive.conditions.times import at_time
 from forebay_spark.archive.conditions.values import NOT_DAYS
 from forebay_spark.archive.delta.actions import ENGINE
@@ -45,7 +46,8 @@ class Doubts(NamedTuple):
 
     unchecked: list[str]
     """Its parts that are outside the checked language."""
-    orders_text_by_number: bool
+    readings: list[Reading]
+    """The other readings that can select other rows."""
 
 
 class ConditionError(StorageError):
@@ -88,11 +90,11 @@ def find_doubts(schema: pa.Schema, condition: str) -> Doubts:
         type_of = cache(partial(_type_of, engine))
         prepared = prepare(condition, schema.names, type_of)
         _matching_rows(engine, prepared)
-        textual = prepare(condition, schema.names, type_of, textual_order=True)
-        return Doubts(find_unchecked(condition, schema.names, type_of), prepared != textual)
+        readings = [each for each in Reading if prepare(condition, schema.names, type_of, each) != prepared]
+        return Doubts(find_unchecked(condition, schema.names, type_of), readings)
 
 
-def remaining_rows(rows: pa.Table, condition: str, *, textual_order: bool = False) -> NDArray[np.bool_]:
+def remaining_rows(rows: pa.Table, condition: str, reading: Reading | None = None) -> NDArray[np.bool_]:
     """Return whether each row stays. Raises `ConditionError` or `StorageError`.
 
     This is a query, because deltalake's `delete` ignores the text after a typing error, drops the fraction of a number
@@ -101,7 +103,7 @@ def remaining_rows(rows: pa.Table, condition: str, *, textual_order: bool = Fals
     stays = np.ones(len(rows), np.bool_)
     with _engine(rows) as engine:
         type_of = cache(partial(_type_of, engine))
-        prepared = prepare(condition, rows.column_names, type_of, textual_order=textual_order)
+        prepared = prepare(condition, rows.column_names, type_of, reading)
         stays[_matching_rows(engine, prepared)] = False
     return stays
 
@@ -116,8 +118,10 @@ def _engine(rows: pa.Table) -> Iterator[QueryBuilder]:
         try:
             yield engine
         except StorageError as error:
-            if f"string '{NOT_DAYS}'" in str(error):
+            if f"string '{NOT_DAYS}'" in str(error.__context__):  # the error itself may be cut off before that
                 raise ConditionError(f"cannot apply the condition: {NOT_DAYS}") from None
+            if remedy := explain_missing_function(str(error)):
+                raise ConditionError(f"cannot apply the condition: {remedy}") from None
             is_malformed = "ParserError" in str(error)  # its message points at the words around the condition
             raise ConditionError(f"cannot apply the condition: {MALFORMED}" if is_malformed else str(error)) from None
         except ValueError as error:

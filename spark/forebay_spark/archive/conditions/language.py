@@ -30,6 +30,8 @@ _FIELD = (
     rf"{_PATH}|try_element_at\({_PATH}, [1-9]\d*\)(?:{_KEY})*"
     rf"|try_cast\(body +AS +STRING\)|try_cast\({_PATH} +AS +DOUBLE\)"
 )
+_TEXT_FUNCTIONS = ("LOWER", "UPPER", "TRIM")
+_LIKE = ("LIKE", "ILIKE")
 _NOW = r"(?:now\(\)|current_timestamp(?:\(\))?)"
 
 
@@ -89,9 +91,9 @@ class _Checker:
         match expression:
             case [*subject, operator, last] if _is_word(operator, "IS", "IS NOT") and _is_word(last, "NULL"):
                 return self._field_type(subject) is not None
-            case [*subject, negation, operator, pattern] if _is_word(negation, "NOT") and _is_word(operator, "LIKE"):
+            case [*subject, negation, operator, pattern] if _is_word(negation, "NOT") and _is_word(operator, *_LIKE):
                 return self._is_search(subject, [pattern])
-            case [*subject, operator, pattern] if _is_word(operator, "LIKE"):
+            case [*subject, operator, pattern] if _is_word(operator, *_LIKE):
                 return self._is_search(subject, [pattern])
             case [Group([subject, value], "(", function)] if word(function) == "CONTAINS":
                 return self._is_search(subject, value)
@@ -128,6 +130,9 @@ class _Checker:
         return False
 
     def _field_type(self, expression: Expression) -> pa.DataType | None:
+        match expression:
+            case [Group([inner], "(", function)] if word(function) in _TEXT_FUNCTIONS:
+                return pa.string() if _matches(TEXT, inner) or self._field_type(inner) in TEXT_TYPES else None
         is_field = _matches(_FIELD, expression) and not _value_kind(expression)
         return self._type_of(expression) if is_field else None
 

@@ -15,6 +15,7 @@
 import re
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
+from enum import Enum, auto
 from itertools import pairwise
 
 import pyarrow as pa  # type: ignore[import-untyped]
@@ -50,12 +51,21 @@ _RANDOM_FUNCTIONS = {"RANDOM", "RAND", "UUID"}
 _WORDS_BEFORE_ARRAY = {"ARRAY", "AND", "OR", "NOT", "CASE", "WHEN", "THEN", "ELSE", "FROM"}
 
 
+class Reading(Enum):
+    """Another meaning that the author of a condition may have in mind. It only decides about a warning."""
+
+    TEXTUAL_ORDER = auto()
+    """A number beside a text is ordered as text."""
+    NULL_ELEMENTS = auto()
+    """A null element may be the one that `array_contains` seeks, as in Spark."""
+
+
 def prepare(
-    condition: str, columns: Iterable[str], type_of: Callable[[str], pa.DataType], *, textual_order: bool = False
+    condition: str, columns: Iterable[str], type_of: Callable[[str], pa.DataType], reading: Reading | None = None
 ) -> str:
     """Return the text to evaluate, given the type of each expression. Raises `ValueError`."""
     try:
-        text = _Writer(type_of, textual_order=textual_order).text(_read(condition, columns))
+        text = _Writer(type_of, reading).text(_read(condition, columns))
     except RecursionError:
         raise ValueError(MALFORMED) from None
     tokens = tokenize(text)
@@ -77,6 +87,20 @@ def used_names(condition: str) -> set[str]:
     """Return the words of a condition that can name a column or a member, in lowercase."""
     pairs = pairwise(["", *map(str.strip, tokenize(condition))])
     return {token.strip("'\"`").lower() for previous, token in pairs if previous == "[" or not token.startswith("'")}
+
+
+def sought_values(condition: str) -> set[str]:
+    """Return the texts and the integers of a condition, except its subscripts."""
+    pairs = pairwise(["", *map(str.strip, tokenize(condition))])
+    tokens = [token for previous, token in pairs if previous != "["]
+    texts = {each[1:-1].replace("''", "'").strip("%") for each in tokens if re.fullmatch(TEXT, each)}
+    return {*filter(None, texts), *filter(str.isdecimal, tokens)}
+
+
+def reads_body_as_text(condition: str) -> bool:
+    """Return whether a condition casts the body, or matches it with a pattern."""
+    pairs = pairwise(map(word, tokenize(condition)))
+    return any(name == "BODY" and after in ("AS", ":", "LIKE", "ILIKE") for name, after in pairs)
 
 
 def skipping_predicate(condition: str, columns: Iterable[str]) -> str:
@@ -110,8 +134,8 @@ def _subscripts(tokens: list[str]) -> Iterator[str]:
 class _Writer:
     """Turns an expression back into text."""
 
-    def __init__(self, type_of: Callable[[str], pa.DataType], *, textual_order: bool = False) -> None:
-        self._textual_order = textual_order
+    def __init__(self, type_of: Callable[[str], pa.DataType], reading: Reading | None = None) -> None:
+        self._reading = reading
         self._type_of = type_of
 
     def text(self, expression: Expression) -> str:
@@ -145,7 +169,7 @@ class _Writer:
         return (
             self._age(left, operator, second)
             or self._age(right, mirrored(operator), first)
-            or comparison(first, operator, second, textual_order=self._textual_order)
+            or comparison(first, operator, second, textual_order=self._reading is Reading.TEXTUAL_ORDER)
         )
 
     def _age(self, age: Expression, operator: str, bound: Side) -> str:
@@ -171,6 +195,9 @@ class _Writer:
             array = self.text(group.items[0])
             element = Side(f"({array})[1]", self._type_of)
             items = [array, self._side(group.items[1]).beside(element)]
+            if self._reading is Reading.NULL_ELEMENTS:
+                has_null = f"array_position({array}, NULL) IS NOT NULL"
+                return f" (array_has({', '.join(items)}) OR nullif({has_null}, true))"
         else:
             items = [self.text(item) for item in group.items]
         if function in ("DATE_FORMAT", "TO_CHAR") and len(items) == 2 and not Side(items[0], self._type_of).is_span:

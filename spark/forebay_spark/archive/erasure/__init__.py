@@ -1,5 +1,6 @@
 """Deletes rows from a table and from its rejected rows, beside running jobs."""
 
+import logging
 from typing import TYPE_CHECKING
 
 from forebay_spark.errors import OptionError
@@ -8,14 +9,20 @@ from forebay_spark.runtime.locations import Location
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
+log = logging.getLogger(__name__)
+
 
 def delete_rows(
-    table: str | Location, condition: str, *, spark: "SparkSession | None" = None, dry_run: bool = False
+    table: str | Location,
+    condition: str,
+    *,
+    spark: "SparkSession | None" = None,
+    dry_run: bool = False,
+    force: bool = False,
 ) -> int:
     """Delete the rows that match a condition, including those that a constraint has kept out of the table.
 
-    It logs a warning if the condition is outside the manual's checked language, or if rows are older than one of its
-    columns and need a backfill.
+    It logs a warning if the condition is outside the manual's checked language, or may miss rows that have its values.
 
     Args:
         table: The path or URI of an archive's Delta table.
@@ -23,12 +30,13 @@ def delete_rows(
         spark: A session whose executors rewrite the files, and whose settings for S3 apply. Without one, this process
             rewrites them.
         dry_run: Only count the matching rows that are in the table, and log the warnings.
+        force: Also delete the rows that match only because no backfill has filled a column from their bodies.
 
     Returns:
         The number of deleted rows.
 
     Raises:
-        OptionError: The condition is empty, or the table is no archive.
+        OptionError: The condition is empty, the table is no archive, or a backfill would spare a matching row.
         BusyError: Other writers keep committing first.
         OSError: The location cannot be accessed, or the condition is invalid.
     """
@@ -39,7 +47,8 @@ def delete_rows(
     from forebay_spark.archive.destination import Destination
     from forebay_spark.archive.erasure.deletion import TableDeletion
     from forebay_spark.archive.erasure.rejected_rows import RejectedRows
-    from forebay_spark.archive.erasure.review import review_condition, review_older_rows
+    from forebay_spark.archive.erasure.review import review_condition, review_older_rows, review_selection
+    from forebay_spark.archive.table import table_schema
 
     condition = condition.rstrip().removesuffix(";")
     if not condition.strip():
@@ -49,9 +58,15 @@ def delete_rows(
     audit = Audit(destination, delta_log)
     if not dry_run:
         audit.repeat_lost_commits(thorough=True)
+    deletion = TableDeletion(destination, delta_log, condition)
     with delta_log.latest() as latest:
         review_condition(destination, latest, condition)
-    deletion = TableDeletion(destination, delta_log, condition)
+        files = [] if force else deletion.candidates(latest, table_schema(latest))
+        objection = review_selection(destination, latest, files, condition)
+    if objection and not dry_run:
+        raise OptionError(f"nothing was deleted, since {objection}")
+    if objection:
+        log.warning("%s", objection)
     if dry_run:
         count = deletion.count()
     else:

@@ -70,7 +70,7 @@ class TableDeletion:
         """Return the number of rows that match, and change nothing."""
         with self._log.latest() as table:
             schema = table_schema(table)
-            files = [StoredFile(each.location, *each.partition) for each in self._candidates(table, schema)]
+            files = [StoredFile(each.location, *each.partition) for each in self.candidates(table, schema)]
         return sum(kept.false_count for _, kept in kept_rows(self._destination, schema, files, [self._condition]))
 
     def _pass(self) -> bool:
@@ -78,7 +78,7 @@ class TableDeletion:
         with self._log.latest() as table:
             schema = table_schema(table)
             has_feed = has_change_feed(table)
-            files = {StoredFile(each.location, *each.partition): each for each in self._candidates(table, schema)}
+            files = {StoredFile(each.location, *each.partition): each for each in self.candidates(table, schema)}
         tag = uuid4().hex[:12]
         tasks = {}
         for file, kept in kept_rows(self._destination, schema, list(files), [self._condition]):
@@ -94,7 +94,7 @@ class TableDeletion:
         self._clean.update(file.location for rewrite in replaced for file in rewrite.new)
         return len(replaced) == len(tasks)
 
-    def _candidates(self, table: DeltaTable, schema: pa.Schema) -> list[TableFile]:
+    def candidates(self, table: DeltaTable, schema: pa.Schema) -> list[TableFile]:
         """Return the files that are not examined yet, unless their statistics rule out a match."""
         files = [each for each in table_files(table, self._root) if each.location not in self._clean]
         try:

@@ -17,7 +17,7 @@ import pyarrow.parquet as pq  # type: ignore[import-untyped]
 from numpy.typing import NDArray
 
 from forebay.api.table_schema import Column
-from forebay_spark.archive.columns import TABLE_SCHEMA, typed_schema
+from forebay_spark.archive.columns import TABLE_SCHEMA, conform_array, typed_schema
 from forebay_spark.archive.files import open_parquet, read_columns
 from forebay_spark.archive.schemas.history import SchemaHistory
 from forebay_spark.archive.schemas.kept_values import keep_values
@@ -47,7 +47,7 @@ def count_older_rows(
     """Examine the columns and members that have these lowercase names. Raises `ForebayError` or `OSError`."""
     found = OlderRows(Counter(), Counter())
     file_system = access.open()
-    searches = cache(partial(_searches, history, names))
+    searches = cache(partial(column_searches, history, names))
     parsed_rows = Counter[str]()
     parsed_bytes = Counter[str]()
     for file in files:
@@ -62,16 +62,17 @@ def count_older_rows(
                     parsed_rows[search.name] += len(rows)
                     parsed_bytes[search.name] += rows.nbytes
                     found.unfilled[search.name] += search.count_unfilled(rows)
-                    found.undecided[search.name] += search.count_undecided(rows)
+                    found.undecided[search.name] += int(search.is_undecided(rows).sum())
     return OlderRows(+found.unfilled, +found.undecided)
 
 
-def _searches(history: SchemaHistory, names: Collection[str], queue: str) -> list["_Search"]:
+def column_searches(history: SchemaHistory, names: Collection[str], queue: str) -> list["ColumnSearch"]:
+    """Return a search for each column of a queue that has one of these lowercase names."""
     columns = (each for each in history.current(queue).columns if each.name.lower() in names and not each.hidden)
-    return [_Search(history, queue, column, names) for column in columns]
+    return [ColumnSearch(history, queue, column, names) for column in columns]
 
 
-class _Search:
+class ColumnSearch:
     """The search for one column in the files of one queue."""
 
     def __init__(self, history: SchemaHistory, queue: str, column: Column, names: Collection[str]) -> None:
@@ -98,8 +99,16 @@ class _Search:
         others = [] if self._column.expression else ["body"]
         schema = pa.schema([*self._typed, *map(TABLE_SCHEMA.field, ["body_error", *others])])
         for rows in _read(file, schema):
-            is_misfit = _mask(pc.match_substring_regex(rows["body_error"], rf"column \Q{self.name}\E\W"))
-            yield rows.filter(self._may_lack_value(rows) & ~is_misfit)
+            yield rows.filter(self._is_candidate(rows))
+
+    def fill(self, rows: pa.RecordBatch) -> tuple[pa.Array, NDArray[np.bool_]]:
+        """Return the column with the values of the bodies in place of nulls, and the rows that this changes."""
+        stored = rows[self.name]
+        is_candidate = self._is_candidate(rows)
+        if self._column.expression or not is_candidate.any():
+            return stored, np.zeros(len(rows), np.bool_)
+        parsed = self._rules.read_column(pc.if_else(is_candidate, rows["body"], None), self._column)
+        return keep_values(conform_array(parsed, stored.type), stored)
 
     def count_unfilled(self, rows: pa.RecordBatch) -> int:
         """Count the candidates to which a backfill would add a value."""
@@ -110,21 +119,25 @@ class _Search:
         lacking = [keep_values(in_body, stored, None)[1] for in_body, stored in pairs]
         return int(np.any(lacking, axis=0).sum())
 
-    def count_undecided(self, rows: pa.RecordBatch) -> int:
-        """Count the candidates from before the column whose value cannot be derived here."""
-        tests = [self._is_older(rows), self._has_null(rows)]
+    def is_undecided(self, rows: pa.RecordBatch) -> NDArray[np.bool_]:
+        """Find the candidates from before the column whose value cannot be derived here."""
+        tests = [self._is_candidate(rows), self._is_older(rows), self._has_null(rows)]
         if not self._column.expression:
             if self._is_in_first_schema:  # bodies are dropped only once there is a schema
-                return 0
+                return np.zeros(len(rows), np.bool_)
             tests.append(_mask(rows["body"].is_null()))
         elif self._is_in_first_schema:  # a row from before any schema has neither values nor errors
             tests += (_mask(rows[name].is_null()) for name in (*self._typed.names, "body_error"))
-        return int(np.all(tests, axis=0).sum())
+        return np.asarray(np.all(tests, axis=0))
 
     def count_older_nulls(self, file: pq.ParquetFile) -> int:
         """Count the rows from before the column that may lack a value, without reading their bodies."""
         batches = _read(file, typed_schema([self._column]))
         return sum(int((self._is_older(rows) & self._may_lack_value(rows)).sum()) for rows in batches)
+
+    def _is_candidate(self, rows: pa.RecordBatch) -> NDArray[np.bool_]:
+        is_misfit = _mask(pc.match_substring_regex(rows["body_error"], rf"column \Q{self.name}\E\W"))
+        return self._may_lack_value(rows) & ~is_misfit
 
     def _is_older(self, rows: pa.RecordBatch) -> NDArray[np.bool_]:
         return _mask(pc.less(rows["timestamp"], self._defined))

@@ -8,9 +8,12 @@ import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable
 
 from forebay.util.plurals import Count
+from forebay_spark.archive.conditions.dialects import known_differences
 from forebay_spark.archive.conditions.evaluation import find_doubts, remaining_rows
-from forebay_spark.archive.conditions.text import has_array_subscript, used_names
+from forebay_spark.archive.conditions.text import Reading, has_array_subscript, used_names
 from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.erasure.backfill_preview import BackfillPreview
+from forebay_spark.archive.erasure.near_misses import NearMisses
 from forebay_spark.archive.erasure.older_rows import count_older_rows
 from forebay_spark.archive.erasure.row_filter import StoredFile, read_chunks
 from forebay_spark.archive.schemas.history import SchemaHistory
@@ -19,6 +22,16 @@ from forebay_spark.archive.table import TableFile, table_files, table_schema
 log = logging.getLogger(__name__)
 
 MAX_QUOTED_LENGTH = 300
+OTHER_READINGS = {
+    Reading.TEXTUAL_ORDER: (
+        "the condition compares text with a number numerically, and the textual order would differ in %s: "
+        "quote the number to compare texts, or write try_cast(FIELD AS DOUBLE), and check with dry_run=True"
+    ),
+    Reading.NULL_ELEMENTS: (
+        "array_contains is false for an array that has a null and lacks the value, but null in Spark SQL, which would "
+        "differ in %s: add AND array_position(ARRAY, NULL) IS NULL to spare them, and check with dry_run=True"
+    ),
+}
 
 
 def review_condition(destination: Destination, table: DeltaTable, condition: str) -> None:
@@ -31,36 +44,65 @@ def review_condition(destination: Destination, table: DeltaTable, condition: str
             "count its rows with dry_run=True before you delete them",
             "; ".join(doubts.unchecked)[:MAX_QUOTED_LENGTH],
         )
+    for difference in known_differences(condition):
+        log.warning("unlike in Spark SQL, %s", difference)
     if has_array_subscript(condition):
         log.warning(
             "ARRAY[N] counts from 1 here, but from 0 in Spark SQL: try_element_at(ARRAY, N) is the same in both"
         )
-    if doubts.orders_text_by_number:
-        with _failure_as_warning():
-            _review_text_order(destination, schema, table_files(table, destination.root), condition)
+    with _failure_as_warning():
+        files = [StoredFile(each.location, *each.partition) for each in table_files(table, destination.root)]
+        for reading in doubts.readings:
+            _warn_of_rows(OTHER_READINGS[reading], _count_differing(destination, schema, files, condition, reading))
+        for warning, count in NearMisses(destination, schema, condition).count(files).items():
+            _warn_of_rows(warning, count)
+
+
+def review_selection(destination: Destination, table: DeltaTable, files: Sequence[TableFile], condition: str) -> str:
+    """Return why a backfill should precede the deletion, or "". Warn of selected rows for which that is unknown."""
+    with _failure_as_warning("a backfill would spare some of the selected rows"):
+        history = SchemaHistory.from_properties(table.metadata().configuration)
+        preview = BackfillPreview(destination, table_schema(table), history, condition)
+        spared = preview.count_spared(files)
+        for column, count in preview.undecided.items():
+            log.warning(
+                "the condition selects %s with null from before the column %s, whose value cannot be checked: "
+                "if the column is computed, a backfill may spare such rows",
+                f"{Count(count, 'row'):,}",
+                column,
+            )
+        if spared:
+            columns = " ".join(f"--column {name}" for name in sorted(preview.filled))
+            return (
+                f"the condition selects at least {Count(spared, 'row'):,} only because a column lacks the value that "
+                f"the body has: run forebay spark backfill --output {destination.root} {columns}, and call "
+                "delete_rows again. To delete such rows anyway, pass force=True"
+            )
+    return ""
+
+
+def _warn_of_rows(warning: str, count: int) -> None:
+    if count:
+        log.warning(warning, f"{Count(count, 'row'):,}")
 
 
 @contextmanager
-def _failure_as_warning() -> Iterator[None]:
+def _failure_as_warning(question: str = "the condition misses rows") -> Iterator[None]:
     try:
         yield
     except Exception as error:  # noqa: BLE001 - a review reads files and bodies that the deletion does not need
-        log.warning("cannot tell whether the condition misses rows: %s", str(error) or type(error).__name__)
+        log.warning("cannot tell whether %s: %s", question, str(error) or type(error).__name__)
 
 
-def _review_text_order(destination: Destination, schema: pa.Schema, files: Sequence[TableFile], condition: str) -> None:
-    stored = [StoredFile(each.location, *each.partition) for each in files]
+def _count_differing(
+    destination: Destination, schema: pa.Schema, files: Sequence[StoredFile], condition: str, reading: Reading
+) -> int:
     differing = 0
-    for chunk in read_chunks(destination, schema, stored, [condition]):
+    for chunk in read_chunks(destination, schema, files, [condition]):
         rows = pa.Table.from_batches([batch for _, batch in chunk])
-        differs = remaining_rows(rows, condition) != remaining_rows(rows, condition, textual_order=True)
+        differs = remaining_rows(rows, condition) != remaining_rows(rows, condition, reading)
         differing += int(differs.sum())
-    if differing:
-        log.warning(
-            "the condition compares text with a number numerically, and the textual order would differ in %s: "
-            "quote the number to compare texts, or write try_cast(FIELD AS DOUBLE), and check with dry_run=True",
-            f"{Count(differing, 'row'):,}",
-        )
+    return differing
 
 
 @_failure_as_warning()

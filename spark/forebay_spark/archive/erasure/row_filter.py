@@ -66,12 +66,13 @@ def read_chunks(
     """Yield the rows of files in portions to evaluate, with only the columns that the conditions name."""
     text = " ".join(conditions).lower()
     needed = pa.schema([field for field in schema if field.name == "position" or field.name.lower() in text])
-    return _chunks(_read(destination, needed, files))
+    return in_chunks(read_files(destination, needed, files))
 
 
-def _read(
+def read_files(
     destination: "Destination", schema: pa.Schema, files: Iterable[StoredFile]
 ) -> Iterator[tuple[StoredFile, pa.RecordBatch]]:
+    """Yield the rows of files in a schema."""
     access = destination.arrow_files()
     file_system = access.open()
     for file in files:
@@ -80,7 +81,9 @@ def _read(
                 yield file, rows
 
 
-def _chunks(batches: Iterable[tuple[StoredFile, pa.RecordBatch]]) -> Iterator[list[tuple[StoredFile, pa.RecordBatch]]]:
+def in_chunks(
+    batches: Iterable[tuple[StoredFile, pa.RecordBatch]],
+) -> Iterator[list[tuple[StoredFile, pa.RecordBatch]]]:
     """Combine the rows of small files, since each evaluation has a fixed cost."""
     chunk = []
     size = 0

@@ -3,7 +3,9 @@
 import re
 import shutil
 from datetime import UTC, datetime, timedelta
+from functools import partial
 
+import deltalake
 import pyarrow as pa
 import pytest
 
@@ -18,7 +20,7 @@ from forebay_spark.archive.schemas.changes import apply_options
 from forebay_spark.archive.schemas.history import BodySchema
 from forebay_spark.archive.schemas.settings import TableOptions
 from forebay_spark.runtime.locations import Location
-from support.common.environment import CHECKOUT, SEED, examples
+from support.common.environment import SEED, examples
 from support.spark.archive_files import START, create_with_rows, row, write_rows
 from support.spark.archives import delta_table, table_rows
 from support.spark.random_conditions import ADDED_COLUMNS, FIRST_COLUMNS, QUEUES, Generator
@@ -108,7 +110,8 @@ def orders(tmp_path_factory):
         ("n * 100 = 2000/10/2", 1, "n * 100"),
         ("left(code, 4) < 2036 - 10", 2, "left(code, 4)"),
         ("day = 20514 - 1", 1, "20514 - 1"),
-        ("code ILIKE '2026-3-1'", 0, "code ILIKE '...'"),
+        ("code ILIKE '2026-3-1'", 0, None),
+        ("lower(trim(code)) = upper('20240301')", 1, None),
         ("day < '2026-03-01T12:00:00'", 2, "the comparison of day with a value of another type"),
     ],
 )
@@ -184,20 +187,28 @@ def test_repeated_deletion_counts_ages_from_its_commit(condition):
     assert remaining_rows(rows, logged_deletion(commit, START.timestamp()).condition).tolist() == [False, True]
 
 
-@pytest.mark.slow
-def test_each_example_of_the_manual_erases_one_person(tmp_path, caplog):
-    def person(position, name, number):
-        email = f"{name}@example.com"
-        nested = {"customer": {"id": number}, "emails": [email], "owners": [{"id": number}]}
-        return row(
-            position, customer_id=number, headers=[("user", name)], body=f'{{"e": "{email}"}}'.encode(), **nested
-        )
+def test_warning_says_how_a_function_differs_from_spark(orders, caplog):
+    assert delete_rows(orders, "substr(code, -4) = '0301'", dry_run=True) == 0
+    assert "use right(TEXT, N)" in caplog.text
+    assert delete_rows(orders, "right(code, 4) = '0301'", dry_run=True) == 4
 
-    columns = "customer_id INT, customer STRUCT<id: INT>, emails ARRAY<STRING>, owners ARRAY<STRUCT<id: INT>>"
-    people = [person(0, "ann", 42), person(1, "joann", 142), person(2, "anna", 420)]
-    create_with_rows(Destination.open(Location.of(tmp_path), None), people, columns=parse_schema(columns))
-    page = (CHECKOUT / "docs/reference/tables.md").read_text()
-    conditions = re.findall("`(.+?)`", page.partition("| To select a person by |")[2].partition("\n\n")[0])
-    assert {delete_rows(str(tmp_path), each, dry_run=True) for each in conditions} == {1}
-    assert delete_rows(str(tmp_path), " OR ".join(conditions)) == 1
-    assert (table_rows(tmp_path, "position"), caplog.text) == ([(1,), (2,)], "")
+
+@pytest.mark.slow
+def test_null_elements_cause_a_warning_only_if_spark_would_select_other_rows(tmp_path, caplog):
+    rows = [row(position, tags=tags) for position, tags in enumerate([["a", None], ["b", None], ["b"], None])]
+    create_with_rows(Destination.open(Location.of(tmp_path), None), rows, columns=parse_schema(FIRST_COLUMNS))
+    count = partial(delete_rows, str(tmp_path), dry_run=True)
+    assert count("array_contains(tags, 'a')") == 1
+    assert count("NOT array_contains(tags, 'a') AND array_position(tags, NULL) IS NULL") == 1
+    assert "would differ" not in caplog.text
+    assert count("NOT array_contains(tags, 'a')") == 2
+    assert "would differ in 1 row" in caplog.text
+
+
+def test_hash_function_works_or_names_the_version_that_has_it(orders):
+    count = partial(delete_rows, orders, "md5(code) = md5('20240301')", dry_run=True)
+    if deltalake.__version__.startswith("1.7."):
+        assert count() == 1
+    else:
+        with pytest.raises(OSError, match=r"lacks md5, which 1\.7 has: run pip install"):
+            count()

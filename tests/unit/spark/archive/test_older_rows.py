@@ -16,6 +16,7 @@ from forebay_spark.archive.schemas.changes import apply_options
 from forebay_spark.archive.schemas.history import BodySchema
 from forebay_spark.archive.schemas.rows import TableRows
 from forebay_spark.archive.schemas.settings import TableOptions
+from forebay_spark.errors import OptionError
 from forebay_spark.jobs.backfill import backfill
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import create_with_rows, row
@@ -103,17 +104,57 @@ def test_nulls_beyond_the_limit_are_counted_without_their_bodies(tmp_path, caplo
     assert "finds null in 2 rows from before the column Customer" in caplog.text
 
 
-def test_bodies_are_parsed_after_the_deletion_and_a_failure_is_a_warning(tmp_path, caplog, monkeypatch):
+@pytest.mark.slow_except("null")
+@pytest.mark.parametrize(
+    ("first", "condition", "is_merged"),
+    [
+        pytest.param(FIRST, "customer IS NULL", True, id="null"),
+        ("", "customer IS DISTINCT FROM 42", False),
+        (FIRST, "coalesce(buyer.id, 0) = 0", False),
+        (FIRST, "try_element_at(lines, 1)['owner'] IS NULL", True),
+    ],
+)
+def test_nothing_is_deleted_if_a_backfill_would_spare_a_selected_row(tmp_path, caplog, first, condition, is_merged):
+    table = create(tmp_path, [order(0, 42), order(1, None)], first, SECOND)
+    if is_merged:
+        maintain(table)
+    with pytest.raises(OptionError, match=r"nothing was deleted, .* at least 1 row") as refusal:
+        delete_rows(table.root, condition)
+    assert delete_rows(table.root, condition, dry_run=True) == 2
+    assert "force=True" in caplog.text
+    [command] = re.findall("run forebay spark (.*), and", str(refusal.value))
+    assert not backfill(build_parser(["backfill"]).parse_args(command.split()), table).failures
+    assert delete_rows(table.root, condition) == 1
+    assert table_rows(tmp_path, "position") == [(0,)]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("condition", "force"), [("customer IS NULL", True), ("customer IS DISTINCT FROM 7", False)])
+def test_older_row_is_deleted_if_that_is_meant_or_its_body_agrees(tmp_path, caplog, condition, force):
+    table = create(tmp_path, [order(0, 42)], FIRST, SECOND)
+    assert (delete_rows(table.root, condition, force=force), caplog.text) == (1, "")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("added", "body"), [("id INT", None), ("n INT, id INT AS (n + 1)", b"{}")])
+def test_undecided_row_is_deleted_with_a_warning(tmp_path, caplog, added, body):
+    table = create(tmp_path, [row(0, n=1, body=body)], FIRST, added)
+    assert delete_rows(table.root, "id IS NULL") == 1
+    assert "selects 1 row with null from before the column id" in caplog.text
+
+
+def test_unselected_bodies_are_parsed_after_the_deletion_and_a_failure_is_a_warning(tmp_path, caplog, monkeypatch):
     remaining = []
 
     def fail(*_):
-        remaining.extend(table_rows(tmp_path, "position"))
+        remaining[:] = table_rows(tmp_path, "position")
         raise MemoryError
 
     table = create(tmp_path, [order(0, 42), order(1, 42)], FIRST, SECOND)
     monkeypatch.setattr(TableRows, "read_column", fail)
     assert delete_rows(table.root, "customer = 42 OR position = 1") == 1
     assert remaining == [(0,)]
+    assert "cannot tell whether a backfill would spare some of the selected rows: MemoryError" in caplog.text
     assert "cannot tell whether the condition misses rows: MemoryError" in caplog.text
 
 
