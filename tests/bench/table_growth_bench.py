@@ -78,7 +78,7 @@ def measure_table(directory, files, commits):
     fill(destination, files, commits)
     ledger = open_ledger(destination)
     settings = Settings.parse({"path": str(directory)})
-    planner = Planner(settings, table_schema(delta_table(directory)), Tails({}))
+    planner = Planner(settings, table_schema(delta_table(directory)), Tails())
     offset = Offset(planner.available(Offset({}, None)), None)
     committed, planned = [], []
     for position in range(files, files + RUNS):

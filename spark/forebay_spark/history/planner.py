@@ -91,9 +91,11 @@ class Planner:
         self.awaited: Frontier | None = None
         """The source whose archive some of them wait for."""
         check_queues(settings.root, settings.queues, self._known_queues)
-        self._check_table()
         if settings.stores:
-            tails.check_names(self._snapshot, self._queues())
+            names = {store for queue in self._queues() for store in self._snapshot.record(queue)}
+            self._settings = settings.with_store_names(names)
+            tails.follow(self._settings.stores, names)
+        self._check_table()
 
     def available(self, start: Offset) -> Mapping[Series, int]:
         """Return the present end of each series that has unread messages."""

@@ -38,7 +38,7 @@ class TableReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
     def __init__(self, options: Mapping[str, str], schema: StructType, cores: int = 1) -> None:
         self._settings = Settings.parse(options, cores)
         self._schema = to_arrow_schema(schema, timezone="UTC")
-        self._tails = Tails(self._settings.stores)
+        self._tails = Tails()
         self._opened: Planner | None = None
         self._available_now = False
         self._limits: Mapping[Series, int] | None = None

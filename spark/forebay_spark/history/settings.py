@@ -1,13 +1,13 @@
 """The options of the source `forebay.table`."""
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import Self
 
 from forebay.api.quantities import parse_duration
 from forebay_spark.archive.reading import microseconds
-from forebay_spark.archive.sources import resolve_stores
+from forebay_spark.archive.sources import DEFAULT_STORE, resolve_stores
 from forebay_spark.connector.connection import StoreEndpoint
 from forebay_spark.connector.options import SourceOptions, parse_count, parse_flag, parse_names
 from forebay_spark.connector.schema import OPTIONAL_FIELDS
@@ -42,6 +42,12 @@ class Settings:
     cores: int
     max_archive_delay: timedelta
     """How long newer rows wait for a queue whose archive is overdue."""
+
+    def with_store_names(self, names: Collection[str]) -> Self:
+        """Give a single address without a name that of the table's Store, if there is only one."""
+        if list(self.stores) == [DEFAULT_STORE] and len(names) == 1:
+            return replace(self, stores=dict.fromkeys(names, self.stores[DEFAULT_STORE]))
+        return self
 
     @classmethod
     def parse(cls, values: Mapping[str, str], cores: int = 1) -> Self:

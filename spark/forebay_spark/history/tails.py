@@ -53,15 +53,15 @@ def archived_series(snapshot: Snapshot, queue: str) -> dict[Series, Archived]:
 class Tails:
     """The Stores that a query follows. Methods raise `ForebayError`."""
 
-    def __init__(self, endpoints: Mapping[str, StoreEndpoint]) -> None:
-        self._endpoints = endpoints
+    def __init__(self) -> None:
+        self._endpoints: Mapping[str, StoreEndpoint] = {}
         self._connections: dict[str, StoreConnection] = {}
         self._missing: set[tuple[str, str]] = set()
         """The Stores and queues that were not found at the last look."""
 
-    def check_names(self, snapshot: Snapshot, queues: Collection[str]) -> None:
-        """Raise `OptionError` unless the archive reads one of the queues from each Store."""
-        names = {store for queue in queues for store in snapshot.record(queue)}
+    def follow(self, endpoints: Mapping[str, StoreEndpoint], names: Collection[str]) -> None:
+        """Set the Stores. Raises `OptionError` unless each has one of the `names` from which the archive reads."""
+        self._endpoints = endpoints
         if unknown := self._endpoints.keys() - names:
             raise OptionError(
                 f"option store names the Store {min(unknown)}, but these queues are archived from "

@@ -346,6 +346,15 @@ def test_renamed_store_repeats_no_message(table, start):
     assert query.batches() == [[2]]
 
 
+def test_address_without_a_name_is_that_of_the_only_store(table, start):
+    address = table.store.server.address
+    publish(table.store, table.queue, 0)
+    job = "--store", f"main={address}", "--queue", table.queue, "--format", "delta"
+    assert not run_archive(*job, "--output", table.path, *SCHEMA).failures
+    publish(table.store, table.queue, 1)
+    assert start(table.path, store=address).batches() == [[0, 1]]
+
+
 def test_recreated_queue_stops_the_query_until_the_archive_has_accepted_it(table, start):
     add(table, 0, 1)
     query = start(table.path, **table.store.options)
