@@ -16,6 +16,29 @@ if TYPE_CHECKING:
 FORMAT = "forebay.store"
 
 
+def start_session(builder: "SparkSession.Builder | None" = None) -> "SparkSession":
+    """Do what `builder.getOrCreate()` does, and `register` the formats.
+
+    It uses the Java of the `spark` extra if there is no other, and is safe after calls of a Forebay client.
+
+    Args:
+        builder: The session's settings. Default: `SparkSession.builder`.
+
+    Returns:
+        The session.
+
+    Raises:
+        JavaMissingError: There is no usable Java.
+    """
+    from pyspark.sql import SparkSession
+
+    from forebay_spark.runtime.session import start_own_session
+
+    spark = start_own_session(builder or SparkSession.builder)
+    register(spark)
+    return spark
+
+
 def register(spark: "SparkSession") -> None:
     """Make the formats `forebay.store` and `forebay.table` available in a session."""
     # Spark plans a source in a process that has no session, so the class must carry the number of cores there.

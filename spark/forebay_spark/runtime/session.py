@@ -4,10 +4,12 @@ import atexit
 import os
 import shlex
 import shutil
+import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
+from importlib import import_module
 from importlib.resources import as_file, files
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -23,9 +25,10 @@ if TYPE_CHECKING:
 
 Settings = dict[str, bool | float | int | str | None]
 
+DAEMON: Settings = {"spark.python.daemon.module": "forebay_spark.daemon"}
 COMMON: Settings = {
+    **DAEMON,
     "spark.sql.execution.arrow.pyspark.enabled": "true",
-    "spark.python.daemon.module": "forebay_spark.daemon",
     "spark.sql.session.timeZone": "UTC",
     # List files on the driver: an executor reports a directory that it cannot see as empty.
     "spark.sql.sources.parallelPartitionDiscovery.threshold": 2**31 - 1,
@@ -43,6 +46,8 @@ JVM_OPTIONS = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
 """Python does most of the work on the same cores, so the optimizing JIT and parallel GC would only slow it down."""
 SUBMIT_VARIABLE = "PYSPARK_GATEWAY_PORT"
 """Set by spark-submit, which has already started the JVM with its own settings."""
+MASTER_VARIABLES = ("MASTER", "PYSPARK_SUBMIT_ARGS", "SPARK_CONF_DIR", "SPARK_HOME")
+"""Through these, a session can get a master that its program does not name."""
 JAVA_WRAPPER = """#!/bin/sh
 for word do
   shift
@@ -103,12 +108,41 @@ def _start_session(job: str, master: str, conf: Mapping[str, str], *, s3: bool) 
                 "spark.driver.extraJavaOptions": f"{JVM_OPTIONS} -Dlog4j2.configurationFile={logging.as_uri()}",
             }
             builder = builder.master(master).config(map=options)
-        session = builder.config(map=dict(conf)).getOrCreate()
+        session = _get_or_create(builder.config(map=dict(conf)))
     if direct and SUBMIT_VARIABLE in os.environ:
         # This JVM was started with the former variables. The property takes precedence over them.
         jvm: Any = session.sparkContext._jvm
         jvm.System.getProperties().putIfAbsent("http.nonProxyHosts", direct["no_proxy"].replace(",", "|"))
     return session
+
+
+def start_own_session(builder: "SparkSession.Builder") -> "SparkSession":
+    """Start the session of a user's program, without any setting that changes results. Raises `JavaMissingError`."""
+    options = builder._options
+    has_jvm = "spark.remote" in options or os.environ.keys() & {SUBMIT_VARIABLE, "SPARK_REMOTE"}
+    if not has_jvm:
+        master = options.get("spark.master", "" if os.environ.keys() & MASTER_VARIABLES else "local")
+        _prepare_environment(master)
+        if _is_local(master) and os.environ["PYSPARK_PYTHON"] == sys.executable:
+            builder = builder.config(map=DAEMON | options)
+    return _get_or_create(builder)
+
+
+def _get_or_create(builder: "SparkSession.Builder") -> "SparkSession":
+    """Start Java without a fork, in which gRPC's handlers can crash: https://github.com/grpc/grpc/issues/43055."""
+    gateway: Any = import_module("pyspark.java_gateway")
+    gateway.Popen = _spawn_ignoring_interrupts
+    try:
+        return builder.getOrCreate()
+    finally:
+        gateway.Popen = subprocess.Popen
+
+
+def _spawn_ignoring_interrupts(command: list[str], **options: Any) -> "subprocess.Popen[bytes]":
+    """PySpark needs `preexec_fn`, which forces a fork, only to keep Ctrl-C from Java. A shell can do that too."""
+    if options.pop("preexec_fn", None):
+        command = ["bash", "-c", 'trap "" INT; exec "$@"', "bash", *command]
+    return subprocess.Popen(command, **options)
 
 
 def _is_local(master: str) -> bool:

@@ -3,13 +3,11 @@
 import os
 import re
 import subprocess
+from pathlib import Path
 
 import pytest
 import yaml
 
-from forebay_spark.runtime.java import java_home
-from forebay_spark.runtime.s3_libraries import spark_jars
-from forebay_spark.runtime.session import _home_without_archives
 from support.common.environment import CACHE, CHECKOUT, FOREBAY
 from support.common.manual import DOCS, assert_shown_output, blocks, shell_script
 from support.common.prerequisites import missing
@@ -70,6 +68,15 @@ def test_manifest_in_the_tour_is_that_of_its_example(heading, file):
     assert shown in yaml.safe_load_all((CHECKOUT / "examples" / "tour" / file).read_text())
 
 
+def programs_without_java(tmp_path):
+    directory = tmp_path / "programs"
+    directory.mkdir()
+    for each in Path("/usr/bin").iterdir():
+        if each.name != "java":
+            (directory / each.name).symlink_to(each)
+    return directory
+
+
 def run_isolated(script, tmp_path):
     """Run a script that starts services in its own network namespace, and return its output."""
     if os.geteuid():
@@ -91,10 +98,7 @@ def run_isolated(script, tmp_path):
     environment = {"PATH": f"{FOREBAY.parent}:/usr/bin:/bin:/usr/sbin:{CACHE}/clients/bin", "HOME": str(tmp_path)}
     environment["JAVA_TOOL_OPTIONS"] = JAVA_OPTIONS
     if "SparkSession" in script:
-        # As Forebay's jobs do. Otherwise each of Spark's Python processes compiles PySpark from a zip file.
-        environment["SPARK_HOME"] = str(_home_without_archives(spark_jars().parent))
-    if home := java_home(environment):
-        environment["JAVA_HOME"] = home
+        environment["PATH"] = f"{FOREBAY.parent}:{programs_without_java(tmp_path)}:/usr/sbin"
     result = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stdout[-2000:] + result.stderr[-4000:]
     return result.stdout
