@@ -182,6 +182,11 @@ test-threads: venv ## Run the quick tests with a delay before each call in a thr
 test-package: venv ## Install the distributions from wheels and git URLs outside the checkout, without the lock file, and run them
 	$(BIN)/pytest tests/package $(SELECTION)
 
+.PHONY: test-newest-tables
+test-newest-tables: venv ## Run the quick tests of the tables with the newest libraries that forebay-spark allows
+	$(BIN)/uv pip install --quiet --python $(BIN)/python --upgrade --target $(VENV)/newest --requirements spark/pyproject.toml
+	PYTHONPATH="$(abspath $(VENV))/newest" $(QUICK_TESTS) tests/unit/spark
+
 .PHONY: test-delta-spark
 test-delta-spark: venv ## Read and change an archive's table with delta-spark; needs Java 17 or 21, and Maven Central
 	$(BIN)/uv pip install --quiet --python $(BIN)/python --no-deps --target build/pyspark pyspark==4.0.1
