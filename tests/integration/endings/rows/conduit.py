@@ -6,6 +6,7 @@ import re
 from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.client.conduitservice import ConduitClient
 from forebay.protocols.conduit.unmatched import UNREAD
+from integration.endings.command_row import CommandRow
 from integration.endings.program import Ending
 from integration.endings.row import Row
 from support.common.eventually import eventually
@@ -179,7 +180,49 @@ class Consumer(Receiver):
             await consuming
 
 
-ROWS = [Publisher, ClosedMergingPublisher, StoringPublisher, EmbeddedPublisher, EmbeddedCallback, Subscriber, Consumer]
+class PublishCommand(CommandRow, Publisher):
+    covers = ("conduit pub",)
+    endings = (Ending.RETURN,)
+    """It confirms its samples only by its successful end."""
+    usual = ()
+
+    async def arguments(self, run):
+        async with self.client.attach() as attachment:
+            await eventually((await attachment.publisher(URI)).matched)
+        self.journal.note("sent", *run.items)
+        return [URI, *(item.decode().ljust(PADDED_BYTES) for item in run.items)]
+
+
+class SubscribeCommand(CommandRow, Receiver):
+    covers = ("conduit sub",)
+    endings = (Ending.RETURN, Ending.SIGTERM, Ending.CTRL_C, Ending.RESTART)
+    is_durable = True
+    may_lose = usual = ()
+    may_repeat = (Ending.SIGTERM, Ending.CTRL_C)
+
+    async def arguments(self, run):
+        return [URI, "--durable", "orders", *(() if self.is_interrupted(run) else ("--limit", self.count // 2))]
+
+    async def is_busy(self, run):
+        return bool(self.output.read_bytes())
+
+    async def collect(self):
+        for output in self.directory.glob("output-*"):
+            self.journal.note("handled", *re.findall(rb"item-\S+", output.read_bytes()))
+        await super().collect()
+
+
+ROWS = [
+    Publisher,
+    ClosedMergingPublisher,
+    StoringPublisher,
+    EmbeddedPublisher,
+    EmbeddedCallback,
+    Subscriber,
+    Consumer,
+    PublishCommand,
+    SubscribeCommand,
+]
 EXEMPT = {
     "It holds no samples.": (
         "conduit close",
