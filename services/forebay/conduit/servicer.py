@@ -34,6 +34,7 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceServicer as GeneratedServicer
 from forebay.protocols.conduit.declarations.declaration_registry import KnownDeclaration, inventory
 from forebay.protocols.conduit.errors import UnknownPeerError, UnknownPublisherError
+from forebay.runtime.ending import until
 from forebay.runtime.errors import FailedPreconditionError, NotFoundError, UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
 from forebay.runtime.grpc.handlers import send_heartbeats
@@ -47,7 +48,6 @@ from forebay.runtime.monitoring.audit import record_action
 Context = grpc.aio.ServicerContext[Any, Any]
 
 SERVICE = pb.DESCRIPTOR.services_by_name["ConduitService"].full_name
-QUERY_POLL_INTERVAL = 0.02
 DEFAULT_PAGE_SIZE = 100
 MAX_PAGE_SIZE = 1000
 DEFAULT_CLOSE_REASON = "closed at a client's request"
@@ -85,8 +85,7 @@ class ConduitServicer(GeneratedServicer):
         for stream in self._streams:
             if isinstance(stream, AnswerStream):
                 stream.refuse_queries()
-        while self.has_queries:  # noqa: ASYNC110 (only during a shutdown)
-            await asyncio.sleep(QUERY_POLL_INTERVAL)
+        await until(lambda: not self.has_queries)
 
     def end(self) -> None:
         """End all long-running streams."""

@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
-from forebay.runtime.errors import ForebayError
 from forebay.util.library_log import LibraryLogger
 
 HANDOVER_SECONDS = 5.0
@@ -27,6 +26,8 @@ def is_successful(error: BaseException | None) -> bool:
 
 async def hand_over(work: Awaitable[object], seconds: float = HANDOVER_SECONDS) -> None:
     """Wait for `work`, and cancel it after `seconds`. Its failure is not raised, so that the exit status stays."""
+    from forebay.runtime.errors import ForebayError  # It needs gRPC, which an embedded conduit node may lack.
+
     with suppress(TimeoutError, ForebayError):
         async with asyncio.timeout(seconds):
             await work

@@ -32,7 +32,7 @@ from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 from forebay.protocols.conduit.unmatched import UnmatchedWarning
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.protocols.conduit.wire.properties import DEFAULT_NUMBER_BITS
-from forebay.runtime.ending import is_successful
+from forebay.runtime.ending import is_successful, until
 from forebay.util.misuse import MisuseError
 
 if TYPE_CHECKING:
@@ -54,8 +54,6 @@ OFFERED = Extra.QUERIES | Extra.LIVELINESS | Extra.HISTORY | Extra.SELECTIVE_ACK
 PEER_ID_BYTES = 16
 REASSEMBLY_BYTES = 8 << 20
 """Minimum reassembly memory per peer."""
-CALLBACK_POLL_INTERVAL = 0.005
-"""Seconds between two checks whether the callbacks of a closing node have finished."""
 
 
 class Node:
@@ -143,12 +141,12 @@ class Node:
     async def finish_callbacks(self) -> None:
         """Take no more samples from peers, and wait until the callbacks have handled the others. Internal."""
         self._is_finishing = True
-        while True:
-            self.gatherer.flush()
-            self._runtime.core.deliver_locally(time.monotonic())
-            if not self._callbacks.busy:
-                return
-            await asyncio.sleep(CALLBACK_POLL_INTERVAL)
+        await until(self._have_callbacks_finished)
+
+    def _have_callbacks_finished(self) -> bool:
+        self.gatherer.flush()
+        self._runtime.core.deliver_locally(time.monotonic())
+        return not self._callbacks.busy
 
     def _take(self, subscription: Subscription, delivery: Delivery) -> int:
         """Queue samples. A closing node takes only its own, which one callback may have written for another."""
