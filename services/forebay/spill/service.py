@@ -15,6 +15,8 @@ from forebay.spill.binding import SpillBinding
 from forebay.spill.service_metrics import spill_metrics
 from forebay.util.spill_usage import FILLING_REASON, SpillUsage
 
+UNAVAILABLE_REASON = "SpillUnavailable"
+
 R = TypeVar("R", bound=Announcer | ConduitNode | Outfeed | Router)
 
 
@@ -73,7 +75,7 @@ class SpillingService(BaseService[R, S]):
             cause = spill.problem or self._backlog_problem() or spill.write_problem
         if not cause:
             return []
-        return self._about_spill({"SpillUnavailable": f"Redis cannot be used ({cause}); {self.outage_effect}"})
+        return self._about_spill({UNAVAILABLE_REASON: f"Redis cannot be used ({cause}); {self.outage_effect}"})
 
     def _spill_losses(self) -> list[Degradation]:
         spill = self._spill.spill

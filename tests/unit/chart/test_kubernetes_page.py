@@ -11,10 +11,12 @@ from forebay.conduit import peer_problems
 from forebay.lifecycle import losses
 from forebay.router import switch
 from forebay.runtime.grpc.refusals import DEGRADATIONS
+from forebay.spill.redis.server_watch import FAILOVER_REASON, SYNC_REASON
+from forebay.spill.service import UNAVAILABLE_REASON
 from forebay.store.listeners.connections import DEGRADATIONS as LISTENER_REASONS
 from forebay.store.replication import minimum_replicas
 from forebay.store.service_metrics import KINDS
-from forebay.util.spill_usage import FILLING_REASON
+from forebay.util.spill_usage import FILLING_REASON, REWRITE_REASON
 from forebay_operator.conditions.common import to_reason
 from forebay_operator.reconcile.config_publisher import TOO_LARGE
 from support.common.environment import CHECKOUT
@@ -30,6 +32,7 @@ REASON_PATTERN = re.compile(
 )
 KUBERNETES_OWN = {"Unschedulable"}
 LOSSES = {losses.DAMAGE, losses.DATA_MISSING, losses.MESSAGES_LOST}
+SPILLS = {FAILOVER_REASON, FILLING_REASON, REWRITE_REASON, SYNC_REASON, UNAVAILABLE_REASON}
 ALARMS = {f"{kind.capitalize()}Alarm" for kind in (*KINDS, minimum_replicas.KIND)}
 
 NEVER_BLOCKING = {FailureCause.NAME_SERVER_AWAY, FailureCause.FAILURE_REASON, FailureCause.INTERNAL}
@@ -57,7 +60,7 @@ def test_every_condition_reason_is_documented():
         reason for each in (DEGRADATIONS, switch.DEGRADATIONS, tracker.DEGRADATIONS) for reason in each.values()
     }
     refusals |= set(LISTENER_REASONS.values())
-    constants = KUBERNETES_OWN | LOSSES | ALARMS | CAUSES | {FILLING_REASON}
+    constants = KUBERNETES_OWN | LOSSES | ALARMS | CAUSES | SPILLS
     assert set(documented) == reasons_in_code() | conduit | refusals | constants
 
 

@@ -7,7 +7,7 @@ connection, and a lease is tied to one server process, so this connection never 
 import asyncio
 import ssl
 from collections import deque
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Iterator, Sequence
 from functools import lru_cache
 from typing import Any
 
@@ -26,6 +26,8 @@ from forebay.util.private_file import PrivateFile
 
 KEEPALIVE_SECONDS = 2.0
 """Interval of the commands that keep a server or proxy from closing a connection as idle."""
+WRITE_BYTES = 16 << 10
+"""Size up to which the commands of a batch share one write to the socket."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -122,14 +124,26 @@ class PipelinedConnection:
 
     async def _send(self) -> None:
         while True:
-            for command in await self._to_send.get():
-                # Packed one by one, so that a large batch does not block the event loop.
-                packed = self._connection.pack_command(*command)
+            for packed in self._pack(await self._to_send.get()):
                 try:
                     await self._connection.send_packed_command(packed, check_health=False)
                 except RuntimeError as error:
                     # uvloop's error for a socket that has just closed: https://github.com/MagicStack/uvloop/issues/506
                     raise RedisConnectionError("the socket is closed") from error
+
+    def _pack(self, commands: Sequence[Command]) -> Iterator[list[bytes]]:
+        """Yield the data of each write. It is packed on demand, so that a large batch does not block the event loop."""
+        packed: list[bytes] = []
+        nbytes = 0
+        for command in commands:
+            parts = self._connection.pack_command(*command)
+            packed += parts
+            nbytes += sum(map(len, parts))
+            if nbytes >= WRITE_BYTES:
+                yield packed
+                packed, nbytes = [], 0
+        if packed:
+            yield packed
 
     async def _receive(self) -> None:
         while True:

@@ -75,7 +75,7 @@ class Sentinels:
 
     async def close(self) -> None:
         """Close all connections."""
-        await asyncio.gather(*(link.close() for link in self._links))
+        await finished(asyncio.gather(*(link.close() for link in self._links)))
 
 
 def _reports(questions: list[Question]) -> list[MasterReport]:
