@@ -86,7 +86,7 @@ class WorkersWorkload:
             forward, backward = duplex()
             proxy = TcpProxy(("127.0.0.1", self._pods.primary.grpc_port), forward=forward, backward=backward)
             self._proxies.append(await self._stack.enter_async_context(proxy))
-            self._workers.append(await self._start_worker(proxy))
+            self._workers.append(await self._start_worker(proxy.address))
         self._stack.callback(asyncio.create_task(self._route_and_cut()).cancel)
         share = self._plan.jobs // (len(self._plan.faults) + 1)
         for fault in self._plan.faults:
@@ -103,7 +103,7 @@ class WorkersWorkload:
             await store.publish_many(make_message(key, str(number)) for number, key in enumerate(self._keys))
             await backups.backup(receive)
 
-    async def _start_worker(self, proxy: TcpProxy) -> AsyncExitStack:
+    async def _start_worker(self, address: str) -> AsyncExitStack:
         is_stopping = asyncio.Event()
 
         async def handle(job: Delivery) -> None:
@@ -115,7 +115,7 @@ class WorkersWorkload:
             self._events[job.address].append(("end", number))
 
         stack = await self._stack.enter_async_context(AsyncExitStack())
-        store = await stack.enter_async_context(Store.connect(proxy.address, username="worker", password="secret"))
+        store = await stack.enter_async_context(Store.connect(address, username="worker", password="secret"))
         await stack.enter_async_context(store.worker("jobs", handle, concurrency=CONCURRENCY))
         stack.callback(is_stopping.set)
         return stack
@@ -133,7 +133,7 @@ class WorkersWorkload:
 
     async def _roll_out_workers(self) -> None:
         for at, proxy in enumerate(self._proxies):
-            old, self._workers[at] = self._workers[at], await self._start_worker(proxy)
+            old, self._workers[at] = self._workers[at], await self._start_worker(proxy.address)
             await old.aclose()
 
     async def _roll_out_pods(self) -> None:
@@ -150,17 +150,23 @@ class WorkersWorkload:
     async def _silence_primary(self) -> None:
         """Lose the primary's node: no packet is answered, no socket closes, and the proxies still lead there."""
         name, pod = self._pods.holder, self._pods.primary
+        await eventually(lambda: self._started >= self._allowed + WORKERS * CONCURRENCY, within=SECONDS)
         # A cut would tell a worker what it must learn from a mirror.
         self._spared = self._proxies[:DIRECT_WORKERS]
         self._pinned_port = pod.grpc_port
         for proxy in self._spared:
             proxy.target = "127.0.0.1", pod.grpc_port
             proxy.cut()
-        await asyncio.sleep(1)
+        await asyncio.sleep(4)  # So would the loss of a ping, which gRPC sends after it has received data.
         self._pinned_port = 0
         pod.freeze()
         await self._pods.wait_for_failover(name)
-        await asyncio.sleep(3 * RESERVATION_SECONDS)  # By then, the jobs of an absent worker would run elsewhere.
+        await asyncio.sleep(1.5 * RESERVATION_SECONDS)
+        # All workers are busy. A further one would now get the jobs of those that have not returned.
+        started = self._started
+        spare = await self._start_worker(self._pods.primary.address)
+        await eventually(lambda: self._started > started, within=SECONDS)
+        await spare.aclose()
         self._spared = []
         await pod.kill()
         await self._restart(pod)
