@@ -3,7 +3,7 @@
 1. Subscribers acknowledge their deliveries, and calls get their answers. Processes and links still work.
 2. Peers learn that the processes are moving, and keep their messages from then on.
 3. Processes stop sending, and read what is queued for them.
-4. The links pass on what is left.
+4. The links pass on what is left, including the receipts that wait for the processes of a router that stopped before.
 """
 
 import asyncio
@@ -36,4 +36,6 @@ async def finish_work(node: RouterNode, grace: float) -> None:
     for attachment in attached:
         attachment.request_stop()
     await hand_over(until(lambda: all(each.is_quiet for each in attached)), step_seconds())
+
+    node.neighbors.pass_on_receipts()
     await hand_over(node.neighbors.flush(), step_seconds())

@@ -141,6 +141,10 @@ class UnknownRecipientBuffer:
         """Return the broadcasts to a group since the recovery began."""
         return self._broadcasts.get(group, [])
 
+    def with_receipts(self) -> list[str]:
+        """Return the names of the threads for which receipts are held."""
+        return [name for name, held in self._held.items() if held.receipts and not name.startswith("@")]
+
     def claim(self, name: str) -> Held:
         """Remove and return what waits for a recipient that has now appeared."""
         self._expected.pop(name, None)

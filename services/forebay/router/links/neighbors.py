@@ -416,7 +416,19 @@ class NeighborTable:
     @property
     def has_peer(self) -> bool:
         """Whether the link to a router of this domain is up."""
-        return any(neighbor.inside and neighbor.state is LinkState.UP for neighbor in self)
+        return self._any_peer() is not None
+
+    def _any_peer(self) -> Neighbor | None:
+        return next((neighbor for neighbor in self if neighbor.inside and neighbor.state is LinkState.UP), None)
+
+    def pass_on_receipts(self) -> None:
+        """Have a peer hold the receipts of threads that are still between two routers, because nobody repeats them."""
+        if peer := self._any_peer():
+            buffer = self._switch.unknown_recipients
+            for name in buffer.with_receipts():
+                peer.threads_moving([name])
+                for receipt in buffer.claim(name).receipts:
+                    peer.outlet.receipt(receipt)
 
     async def flush(self) -> None:
         """Wait until each linked router has what is queued for it."""
