@@ -177,9 +177,15 @@ def plain_prefix(name: str, length: int, trailing: int = 0) -> bytes:
     return field_header(_MESSAGES, len(head) + length + trailing) + head
 
 
+_CORRELATION_STARTS = [_CORRELATION_TAG + bytes([0x80 | low]) for low in range(0x80)]
+_shared_varint = lru_cache(maxsize=1024)(varint)
+"""Correlation numbers are long, and consecutive ones share all bytes but the first."""
+
+
 def encode_correlated(name: str, body: bytes, correlation: int) -> tuple[bytes, bytes, bytes]:
     """Return the parts of the `Messages` encoding of a request or reply without fields."""
-    end = _CORRELATION_TAG + varint(correlation)
+    high, low = divmod(correlation, 0x80)
+    end = _CORRELATION_STARTS[low] + _shared_varint(high) if high else _CORRELATION_TAG + varint(low)
     return plain_prefix(name, len(body), len(end)), body, end
 
 
