@@ -6,7 +6,7 @@ import asyncio
 from inspect import isawaitable, iscoroutinefunction
 from typing import TYPE_CHECKING
 
-from forebay.runtime.ending import log_unfinished
+from forebay.util.ending import log_unfinished
 from forebay.util.library_log import LibraryLogger
 
 if TYPE_CHECKING:

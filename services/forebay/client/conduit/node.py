@@ -32,7 +32,7 @@ from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 from forebay.protocols.conduit.unmatched import UnmatchedWarning
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.protocols.conduit.wire.properties import DEFAULT_NUMBER_BITS
-from forebay.runtime.ending import is_successful, until
+from forebay.util.ending import is_successful, until
 from forebay.util.misuse import MisuseError
 
 if TYPE_CHECKING:

@@ -38,6 +38,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime import Clock, SystemClock, from_rpc_error
 from forebay.runtime.closing import Closing
+from forebay.util.ending import log_unfinished
 from forebay.util.library_log import LibraryLogger
 
 Call = grpc.aio.StreamStreamCall[pb.ConsumeRequest, pb.ConsumeResponse]
@@ -346,6 +347,13 @@ class Consumer(Closing):
             await asyncio.wait([running], timeout=CLOSE_SECONDS)
         running.cancel()
         await asyncio.gather(running, return_exceptions=True)
+        if self._start.no_ack and not self._start.reply_key:
+            log_unfinished(
+                f"consumer of {self._start.queue}",
+                len(self._ready),
+                "messages that no_ack has removed from the queue were not read",
+                "call `stop`, and iterate to the end before closing",
+            )
 
     async def _wait_until_answered(self) -> None:
         settlements = self._settlements

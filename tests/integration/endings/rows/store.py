@@ -121,6 +121,20 @@ class Consumer(ReceiverRow):
             await run.end()
 
 
+class NoAckConsumer(ReceiverRow):
+    """It has no callback, so what the program does not read can only be logged."""
+
+    endings = may_lose = (Ending.RETURN, Ending.EXIT, Ending.SIGTERM, Ending.ERROR, Ending.CTRL_C)
+
+    @staticmethod
+    async def program(run):
+        async with Store.connect(run.address) as store, store.consume("jobs", no_ack=True) as jobs:
+            run.mark("ready")
+            job = await anext(aiter(jobs))
+            await run.journal.handle(job.body)
+            await run.end()
+
+
 class BlockingConsumer(ReceiverRow):
     """It is never closed."""
 
@@ -206,6 +220,7 @@ ROWS = [
     BlockingPublisher,
     Caller,
     Consumer,
+    NoAckConsumer,
     BlockingConsumer,
     Worker,
     BlockingWorker,
