@@ -23,7 +23,7 @@ from typing import cast
 
 from forebay.client.store.delivery import Delivery, SettlementBuffer
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.jobs import MAX_NAMED_JOBS, WORKER_ID_BYTES, YIELDED_SHARE, checksum
+from forebay.protocols.jobs import MAX_NAMED_JOBS, MIN_RESERVATION_SECONDS, WORKER_ID_BYTES, checksum, yield_time
 from forebay.util.library_log import LibraryLogger
 
 LOST_MARGIN_SECONDS = 1.0
@@ -387,10 +387,10 @@ class JobTracker:
 def _earliest_loss(broken_at: float, reservation: float, expires_at: float) -> float:
     """Return when another consumer can first get a message, if the Store notices the break at `broken_at` or later."""
     end = broken_at + reservation
-    if expires_at <= broken_at:
+    if not broken_at + MIN_RESERVATION_SECONDS < expires_at < inf:
         return end
-    remaining = min(expires_at - broken_at, reservation)
-    return min(end, expires_at - remaining * YIELDED_SHARE)
+    noticed_at = max(broken_at, expires_at - reservation)
+    return min(end, yield_time(noticed_at, expires_at))
 
 
 def _job_of(delivery: Delivery) -> Job:

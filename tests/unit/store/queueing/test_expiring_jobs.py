@@ -21,6 +21,18 @@ async def test_job_is_lost_and_then_moves_at_half_of_its_remaining_time(fleet, s
     assert other.names == "a1"
 
 
+@pytest.mark.parametrize("remaining", [-0.5, 0.5, 1.2])
+async def test_worker_that_reconnects_at_once_never_loses_a_job(fleet, remaining):
+    worker = await fleet.begin("a1", ttl_ms=5000)
+    other = await fleet.add()
+    await fleet.run(5 - remaining)
+    worker.cut()
+    await fleet.run(0.4)
+    assert not worker.runs[0].lost
+    await fleet.reconnect(worker)
+    assert (worker.runs[0].lost, other.names) == (False, "")
+
+
 async def test_worker_keeps_its_other_jobs(fleet):
     worker = await fleet.begin("a1")
     await fleet.send("b1", ttl_ms=4000)

@@ -4,7 +4,7 @@ from collections import deque
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from forebay.protocols.jobs import YIELDED_SHARE
+from forebay.protocols.jobs import MIN_RESERVATION_SECONDS, yield_time
 from forebay.store.queueing.delivery.outstanding import OutstandingDeliveries
 from forebay.store.queueing.delivery.redelivery import delay_seconds
 from forebay.store.queueing.delivery.unowned import delivery_count
@@ -50,7 +50,7 @@ def _plan_offers(core: QueueCore, reserved: OutstandingDeliveries, reservation: 
     for number, span in reserved.each():
         (message,) = core.backing.held([span])
         remaining = (message.expiries[0] - now_ms) / 1000 if message.expiries else 0
-        if not 0 < remaining <= reservation:
+        if not MIN_RESERVATION_SECONDS < remaining <= reservation:
             continue
         delay = 0.0
         if number == reserved.oldest:  # It counts as failed, so no consumer may be able to get it in time.
@@ -58,4 +58,4 @@ def _plan_offers(core: QueueCore, reserved: OutstandingDeliveries, reservation: 
                 continue
             delay = delay_seconds(core.spec, delivery_count(message))
         expires_at = now + remaining
-        yield Offer(expires_at - remaining * YIELDED_SHARE, expires_at - delay, number)
+        yield Offer(yield_time(now, expires_at), expires_at - delay, number)
