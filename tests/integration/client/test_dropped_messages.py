@@ -4,6 +4,7 @@ import pika
 import pytest
 from paho.mqtt import publish
 
+from forebay.runtime.monitoring.throttled_log import MAX_SUBJECTS
 from support.common.eventually import eventually
 from support.store.server import StoreServer
 
@@ -56,6 +57,15 @@ async def test_deleted_messages_are_logged_once_unless_they_become_dead_letters(
     await server.stop()
     lines = logged(server, "messages are deleted")
     assert [sum(f'"{name}"' in line for line in lines) for name in queues] == [1, 1, 1, 1, 0]
+
+
+async def test_many_queues_that_delete_messages_do_not_flood_the_log(server):
+    async with server.client() as store:
+        for number in range(MAX_SUBJECTS + 5):
+            await store.declare_queue(f"device-{number}", arguments={"x-max-length": 0})
+            await store.publish(f"device-{number}", "reading", exchange="")
+    await server.stop()
+    assert len(logged(server, "messages are deleted")) == MAX_SUBJECTS
 
 
 async def test_ignored_arguments_and_unrouted_messages_are_logged_once(server, caplog):

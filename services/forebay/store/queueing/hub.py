@@ -32,6 +32,7 @@ from forebay.runtime.errors import (
     UnavailableError,
 )
 from forebay.runtime.memory import PROCESS, ProcessMemory, resident_bytes
+from forebay.runtime.monitoring.throttled_log import NoticeLog
 from forebay.runtime.tasks import Supervisor
 from forebay.store.backing.queue_directory import queue_path
 from forebay.store.budgets.alarms import Alarms, NullAlarms, PressureAlarms
@@ -40,6 +41,7 @@ from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.queueing.accounting.memory_control import MemoryControl
 from forebay.store.queueing.commit.group_committer import FsyncPolicy, GroupCommitter
 from forebay.store.queueing.dead_letters.forwarder import LetterForwarder
+from forebay.store.queueing.dead_letters.publisher import DELETIONS
 from forebay.store.queueing.live_queue import HubLinks, LiveQueue, MemoryHooks, QueueListeners
 from forebay.store.queueing.loop_pass import LoopPass
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
@@ -112,7 +114,8 @@ class QueueHub:
         self.letters = LetterForwarder(self.router, lambda: self._now_ms)
         memory = self.memory
         hooks = MemoryHooks(memory.queues.changed, memory.grew, memory.deliveries, memory.process.expect)
-        self._links = HubLinks(self.letters.forward, self.moves, self.router.topology, hooks, self.listeners)
+        deletions = {reason: NoticeLog(event, clock.monotonic) for reason, event in DELETIONS.items()}
+        self._links = HubLinks(self.letters.forward, self.moves, self.router.topology, hooks, self.listeners, deletions)
         self.unmanaged: set[str] = set()
         """UIDs of the queues from `add`, which `apply` leaves alone unless it lists them."""
         self._bindings: list[Binding] = []

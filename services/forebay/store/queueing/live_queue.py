@@ -13,7 +13,7 @@ consumers could have taken.
 """
 
 import asyncio
-from collections.abc import Callable, Sequence, Set
+from collections.abc import Callable, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
@@ -28,6 +28,7 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.flag import Flag
 from forebay.runtime.grpc.response_size import exceeds_receive_limit
+from forebay.runtime.monitoring.throttled_log import NoticeLog
 from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.backing.arrivals import Arrivals
 from forebay.store.backing.positions import get_levels
@@ -42,6 +43,7 @@ from forebay.store.queueing.commit.group_committer import GroupCommitter
 from forebay.store.queueing.commit.moves import Moves
 from forebay.store.queueing.commit.waiters import CommitWaiter, FutureWaiter, RemovalFuture
 from forebay.store.queueing.dead_letters import deaths, resending
+from forebay.store.queueing.dead_letters.deaths import Reason
 from forebay.store.queueing.dead_letters.forwarded import Forward
 from forebay.store.queueing.dead_letters.publisher import DeadLetterPublisher
 from forebay.store.queueing.delivery.dispatcher import DeliveryDispatcher
@@ -111,6 +113,7 @@ class HubLinks(NamedTuple):
     topology: Topology
     memory: MemoryHooks
     listeners: QueueListeners
+    deletion_logs: Mapping[Reason, NoticeLog]
 
 
 class LiveQueue:
@@ -176,6 +179,7 @@ class LiveQueue:
             self._guarded,
             on_expired=self.claim.note_expired,
             on_waiting=lambda span: self.dispatcher.end_turns(span),
+            deletion_logs=links.deletion_logs,
         )
         self._limiter = LengthLimiter(
             self.core,

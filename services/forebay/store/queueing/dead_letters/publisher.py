@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence, Set
 import structlog
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.monitoring.throttled_log import HOURLY, LogRate, ThrottledLog
+from forebay.runtime.monitoring.throttled_log import LogRate, NoticeLog, ThrottledLog
 from forebay.store.backing.run import Run, Span, spans_of, total
 from forebay.store.backing.run_queue import count_fitting
 from forebay.store.queueing.commit.moves import Move
@@ -30,7 +30,7 @@ MAX_IN_FLIGHT = 16
 MAX_PER_TURN = 2000
 """Letters that are handled before the queue's other work continues."""
 WARNING_RATE = LogRate(1, 60.0)
-DELETIONS = {
+DELETIONS: Mapping[Reason, str] = {
     deaths.DELIVERY_LIMIT: "messages are deleted at their delivery limit",
     deaths.REJECTED: "messages are deleted because a consumer rejects them",
     deaths.EXPIRED: "messages are deleted because they have expired",
@@ -52,6 +52,7 @@ class DeadLetterPublisher:
         *,
         on_expired: Callable[[Sequence[Span]], None],
         on_waiting: Callable[[Span], None],
+        deletion_logs: Mapping[Reason, NoticeLog],
     ) -> None:
         """`on_expired` receives expired messages just before they are removed, and `on_waiting` letters that wait."""
         self.problem = ""
@@ -68,6 +69,7 @@ class DeadLetterPublisher:
         self._had_own_target = core.spec.has_own_dead_letter_target
         """Whether the target came from the queue's own definition. A policy can be outranked by accident."""
         self._in_flight = self._in_flight_bytes = 0
+        self._deletion_logs = deletion_logs
         self._warnings: dict[str, ThrottledLog] = {}
 
     async def recover(self) -> None:
@@ -321,12 +323,11 @@ class DeadLetterPublisher:
         has_failed = reason in (deaths.DELIVERY_LIMIT, deaths.REJECTED)
         # Clients give their private queues limits as a matter of course, and may create thousands.
         if has_failed or not (spec.temporary or spec.internal):
-            rate = WARNING_RATE if reason == deaths.DELIVERY_LIMIT else HOURLY
-            self._warn(DELETIONS[reason], rate, remedy=KEEP_DELETED)
+            self._deletion_logs[reason].warn(spec.name, queue=spec.name, remedy=KEEP_DELETED)
 
-    def _warn(self, event: str, rate: LogRate = WARNING_RATE, **facts: object) -> None:
+    def _warn(self, event: str, **facts: object) -> None:
         if event not in self._warnings:
-            self._warnings[event] = ThrottledLog(event, self._core.clock.monotonic, rate)
+            self._warnings[event] = ThrottledLog(event, self._core.clock.monotonic, WARNING_RATE)
         self._warnings[event].warn(queue=self._core.spec.name, **facts)
 
 
