@@ -5,7 +5,7 @@
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from math import inf
 from typing import Any
@@ -20,6 +20,7 @@ from forebay.client.shovel import HOPS_HEADER
 from forebay.client.store.messages import mark_forwarded
 from forebay.client.store.primary_discovery import cut_off
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime import Clock
 from forebay.runtime.errors import ForebayError
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
@@ -55,9 +56,9 @@ CLOSE_SECONDS = 3.0
 class StreamingStore(Store):
     """Gives access to the Consume stream itself, because the shovel's credit follows rules of its own."""
 
-    def open_consume(self) -> Any:
-        """Start a Consume call at the pod that answered the last call."""
-        return self._route.endpoint().stub.Consume()
+    async def run_stream(self, stream: Callable[[StoreServiceStub], Awaitable[None]]) -> None:
+        """Run a stream that fails when the primary is replaced; see `PrimaryRoute.run_stream`."""
+        await self._route.run_stream(stream, self._route.endpoint())
 
 
 class QueueReader(Source):
@@ -80,8 +81,7 @@ class QueueReader(Source):
         """Time of receipt before which a message may have arrived under another TTL of the queue, which it keeps."""
         self._stores_transients = False
         self._update(queue)
-        self._call = store.open_consume()
-        start = pb.ConsumeStart(
+        self._start = pb.ConsumeStart(
             queue=self._name,
             consumer=shovel,
             exclusive=True,
@@ -101,8 +101,7 @@ class QueueReader(Source):
         self._due = asyncio.Event()
         self._closing = False
         self._responses: asyncio.Queue[pb.ConsumeResponse | Exception] = asyncio.Queue(1)
-        # Tasks of their own, because cancelling a read or write would end the stream.
-        self._writing = asyncio.create_task(self._write(start))
+        # A task of its own, because cancelling a read would end the stream.
         self._receiving = asyncio.create_task(self._receive())
 
     def _update(self, queue: pb.GetQueueResponse) -> None:
@@ -198,10 +197,10 @@ class QueueReader(Source):
         self._update(queue := await self._store.queue(self._name))
         return total_messages(queue.status) - queue.status.dead_letters_pending
 
-    async def _write(self, start: pb.ConsumeStart) -> None:
+    async def _write(self, call: Any) -> None:
         with suppress(AioRpcError, asyncio.InvalidStateError):  # `_receive` gets the error.
-            await self._call.write(pb.ConsumeRequest(start=start))
-            async with RequestWriter(self._call) as requests:
+            await call.write(pb.ConsumeRequest(start=self._start))
+            async with RequestWriter(call) as requests:
                 requests.start(pb.ConsumeRequest)
                 while not self._closing:
                     self._due.clear()
@@ -213,21 +212,31 @@ class QueueReader(Source):
                     await self._due.wait()
             # The unsettled deliveries return to the queue without counting against its `deliveryLimit`.
             self._request.last_seen = 0
-            await self._call.write(self._request)
-            await self._call.done_writing()
+            await call.write(self._request)
+            await call.done_writing()
 
     async def _receive(self) -> None:
         failure: Exception = EndpointError("the store has ended the Consume stream")
         try:
             with service_errors(), cut_off():
-                while response := await self._call.read():
-                    if response.deliveries and not self._closing:
-                        await self._responses.put(response)
-                    del response  # It may be large.
+                await self._store.run_stream(self._stream)
         except ForebayError as error:
             failure = error
         if not self._closing:
             await self._responses.put(failure)
+
+    async def _stream(self, stub: StoreServiceStub) -> None:
+        consume: Any = stub.Consume
+        call = consume()
+        writing = asyncio.create_task(self._write(call))
+        try:
+            while response := await call.read():
+                if response.deliveries and not self._closing:
+                    await self._responses.put(response)
+                del response  # It may be large.
+        finally:
+            call.cancel()
+            await cancel_and_wait(writing)
 
     async def close(self) -> None:
         """Send the remaining settlements, and wait until the Store has ended the stream."""
@@ -238,8 +247,7 @@ class QueueReader(Source):
         try:
             await asyncio.wait([self._receiving], timeout=CLOSE_SECONDS)
         finally:
-            self._call.cancel()
-            await cancel_and_wait(self._writing, self._receiving)
+            await cancel_and_wait(self._receiving)
 
 
 @asynccontextmanager

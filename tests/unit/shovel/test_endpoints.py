@@ -170,6 +170,9 @@ class FakeConsumeCall:
         self._responses.put_nowait(pb.ConsumeResponse(deliveries=deliveries))
         self.read = self._responses.get
 
+    async def run_stream(self, stream):
+        await stream(SimpleNamespace(Consume=lambda: self))
+
     async def write(self, request):
         for each in request.settlements:
             self.settled |= dict.fromkeys(range(each.first, each.first + each.count), each.disposition)
@@ -186,7 +189,7 @@ class FakeConsumeCall:
 
 async def test_queue_source_acknowledges_only_the_given_messages_and_requeues_expired_ones():
     call = FakeConsumeCall(5)
-    reader = QueueReader(SimpleNamespace(open_consume=lambda: call), pb.GetQueueResponse(), "mover", FakeClock())
+    reader = QueueReader(SimpleNamespace(run_stream=call.run_stream), pb.GetQueueResponse(), "mover", FakeClock())
     first, _, third, fourth, fifth = await reader.read()
     await reader.ack([first, third, fourth])
     reader.expire([fifth])
@@ -196,7 +199,7 @@ async def test_queue_source_acknowledges_only_the_given_messages_and_requeues_ex
 
 async def test_backlog_of_a_queue_source_leaves_out_the_dead_letters_of_the_queue():
     queue = pb.GetQueueResponse(status={"ready": 4, "unacked": 2, "delayed": 1, "dead_letters_pending": 30})
-    store = SimpleNamespace(open_consume=lambda: FakeConsumeCall(0), queue=AsyncMock(return_value=queue))
+    store = SimpleNamespace(run_stream=FakeConsumeCall(0).run_stream, queue=AsyncMock(return_value=queue))
     reader = QueueReader(store, queue, "mover", FakeClock())
     backlog = await reader.backlog()
     await reader.close()
