@@ -12,6 +12,8 @@ from grpc.aio import AioRpcError
 from forebay.protocols.referrals import ABOUT_POD, EPOCH, MIRROR, REPLACED, WATCH, for_any_caller
 from forebay.runtime import ClientChannel
 from forebay.runtime.errors import ForebayError
+from forebay.runtime.grpc.handlers import HEARTBEATS
+from forebay.runtime.grpc.login_metadata import Metadata
 
 FIRST_DELAY_SECONDS = 1.0
 """Short streams need no watch. Nothing is missed, because a mirror also reports an earlier failover."""
@@ -66,16 +68,21 @@ class SuccessorWatch:
         """Watch at a pod's address, or at the bootstrap address if it is empty."""
         with suppress(AioRpcError, ForebayError, TimeoutError):
             channel = self._connect(address) if address and self._connect else self._bootstrap.duplicate()
-            # Another address may bypass a proxy, so the client must be the same caller there.
-            pod = self._primary.pod if address else for_any_caller(self._primary.pod)
             try:
-                await self._watch(channel, pod)
+                await self._watch(channel, self._metadata_for(address))
             finally:
                 await channel.close()
 
-    async def _watch(self, channel: ClientChannel, pod: str) -> None:
+    def _metadata_for(self, address: str) -> Metadata:
+        pod, epoch, _ = self._primary
+        if not address:
+            return (ABOUT_POD, for_any_caller(pod)), (EPOCH, epoch)
+        # A pod's address bypasses any proxy, so the client must be the same caller there, and needs no heartbeats.
+        return (ABOUT_POD, pod), (EPOCH, epoch), (HEARTBEATS, "off")
+
+    async def _watch(self, channel: ClientChannel, metadata: Metadata) -> None:
         watch: Any = channel.get().unary_stream(WATCH)
-        call = watch(b"", metadata=((ABOUT_POD, pod), (EPOCH, self._primary.epoch)))
+        call = watch(b"", metadata=metadata)
         try:
             async with asyncio.timeout(ANSWER_SECONDS):
                 headers = await call.initial_metadata()

@@ -1,6 +1,7 @@
 """Which streams a mirror refers to the primary, and what it tells the clients that watch a pod."""
 
 import asyncio
+from contextlib import aclosing
 from dataclasses import replace
 from unittest.mock import AsyncMock
 
@@ -20,6 +21,8 @@ from forebay.protocols.referrals import (
     ROLE,
     for_any_caller,
 )
+from forebay.runtime.grpc import heartbeats
+from forebay.runtime.grpc.handlers import HEARTBEATS
 from forebay.runtime.grpc.login_metadata import login_metadata
 from forebay.runtime.grpc.open_calls import OpenCall
 from forebay.runtime.security.access import Caller
@@ -143,3 +146,16 @@ async def test_watch_that_may_bypass_a_proxy_needs_the_same_caller():
     other = replace(CALL, origin="ipv4:192.0.2.2:1000")
     assert not await reports(pod("main-1"), call=other)
     assert await reports(pod("main-1"), call=other, identity=for_any_caller(description()[ABOUT_POD]))
+
+
+@pytest.mark.parametrize(("setting", "expected"), [("on", SERVING), ("off", REPLACED)])
+async def test_watch_has_heartbeats_unless_the_client_turns_them_off(monkeypatch, setting, expected):
+    monkeypatch.setattr(heartbeats, "HEARTBEAT_SECONDS", 0)
+    mirror, call = pod("main-1"), replace(CALL, metadata=description() | {HEARTBEATS: setting})
+    async with aclosing(mirror.watch(description()[ABOUT_POD], call, AsyncMock())) as watch:
+        await anext(watch)
+        following = asyncio.ensure_future(anext(watch))
+        for _ in range(10):
+            await asyncio.sleep(0)
+        mirror.set_primary("main-2")
+        assert await following == expected

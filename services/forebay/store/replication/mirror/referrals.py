@@ -24,7 +24,7 @@ from forebay.protocols.referrals import (
 )
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.grpc import heartbeats
-from forebay.runtime.grpc.handlers import Context
+from forebay.runtime.grpc.handlers import HEARTBEATS, Context
 from forebay.runtime.grpc.login_metadata import Metadata, read_credentials, read_virtual_host
 from forebay.runtime.grpc.open_calls import OpenCall
 from forebay.runtime.network.address import parse_address
@@ -86,7 +86,7 @@ class Referrals:
         return UnavailableError(problem, reason=NOT_PRIMARY, retry_after=0.0, facts={ADDRESS: address, POD: pod})
 
     def describe_primary(self, call: OpenCall) -> Metadata:
-        """Return the response headers with which a stream's client can watch the primary."""
+        """Return the response metadata with which a client can watch the primary."""
         if not (self._latest and self._peers):
             return ()
         addresses = [self._address_for(name, call) for name in (self._name, *self._peers) if name != self._latest]
@@ -114,7 +114,8 @@ class Referrals:
             epoch = int(call.metadata.get(EPOCH, ""))
         except ValueError:
             return self._confirm_referral(pod, call, context)
-        return self._report_successor(self._name_of(pod, call), epoch, context)
+        has_heartbeats = call.metadata.get(HEARTBEATS) != "off"
+        return self._report_successor(self._name_of(pod, call), epoch, context, has_heartbeats=has_heartbeats)
 
     async def _confirm_referral(self, pod: str, call: OpenCall, context: Context) -> AsyncIterator[bytes]:
         """Serve a watch that lasts for as long as this pod would forward to the watched one."""
@@ -129,7 +130,9 @@ class Referrals:
                 yield SERVING
                 await _wait_until_heartbeat(replaced)
 
-    async def _report_successor(self, name: str, epoch: int, context: Context) -> AsyncIterator[bytes]:
+    async def _report_successor(
+        self, name: str, epoch: int, context: Context, *, has_heartbeats: bool
+    ) -> AsyncIterator[bytes]:
         """Serve a watch that lasts until another pod has replaced the primary of an epoch, or this one stops."""
         if not name:
             return
@@ -141,7 +144,7 @@ class Referrals:
             has_followed = self._latest == name
             replaced = self._replaced
             yield SERVING
-            await _wait_until_heartbeat(replaced)
+            await (_wait_until_heartbeat(replaced) if has_heartbeats else replaced.wait())
         yield REPLACED
         await asyncio.sleep(PROBE_SECONDS)
 
