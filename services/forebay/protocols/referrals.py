@@ -8,6 +8,7 @@
 A client that has reached the primary by itself uses the same watch to learn of a failover:
 
 1. It opens a stream with `WATCHES`. The response headers have `ABOUT_POD`, `EPOCH`, `MIRRORS` and `ROLE`.
+   A unary call gets them in its trailers.
 2. It calls `WATCH` with `ABOUT_POD` and `EPOCH`, on a connection of its own, until a pod's headers say `MIRROR`.
 3. That pod sends `REPLACED` once it knows a successor, even if that was elected before the call. Nothing else, not even
    the end of the watch, makes the client leave the primary.
@@ -31,7 +32,7 @@ ABOUT_POD = "forebay-pod"
 """Metadata key of a watch, with the identity of a pod, and of its response headers, with one of the next two values."""
 ITSELF, MIRROR = "itself", "mirror"
 WATCHES = "forebay-watches-primary"
-"""Metadata key of a stream that asks for a description of the primary. Stores before 0.9.0 ignore it."""
+"""Metadata key of a call that asks for a description of the primary. Stores before 0.9.0 ignore it."""
 EPOCH = "forebay-epoch"
 """The primary's epoch. A mirror that lags behind needs it to tell a predecessor from a successor."""
 MIRRORS = "forebay-mirrors"

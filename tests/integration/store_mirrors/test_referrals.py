@@ -9,6 +9,9 @@ from cryptography.x509 import DNSName, IPAddress
 from forebay.client import Store, make_message
 from forebay.client.store import primary_discovery
 from forebay.protocols.referrals import WATCH
+from forebay.runtime.clock import SystemClock
+from forebay.runtime.errors import UnavailableError
+from forebay.shovel.store_source import QueueReader, StreamingStore
 from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
 from support.common.forwarder import forwarder
@@ -167,6 +170,32 @@ async def test_clients_that_reached_the_primary_leave_it_when_a_mirror_reports_a
                 await exchange_message(confined, orders, b"after")
         finally:
             await old.kill()
+
+
+async def test_single_calls_and_a_shovels_source_leave_a_silent_primary(short_leased):
+    old = short_leased.primary
+    async with (
+        Store.connect(old.address) as reading,
+        Store.connect(old.address) as declaring,
+        StreamingStore.connect(old.address) as shovel,
+    ):
+        await reading.get("orders")
+        await declaring.declare_queue("before")
+        await shovel.publish_many([make_message("orders", "order")])
+        source = QueueReader(shovel, await shovel.queue("orders"), "mover", SystemClock())
+        await source.read()
+        old.freeze()
+        getting = asyncio.create_task(reading.get("orders"))
+        try:
+            async with asyncio.timeout(BEFORE_KEEPALIVE):
+                await asyncio.gather(reading.queue("orders"), declaring.declare_queue("after"))
+                with pytest.raises(UnavailableError, match="another pod has become the primary"):
+                    await source.read()
+        finally:
+            await old.kill()
+            await source.close()
+            [outcome] = await asyncio.gather(getting, return_exceptions=True)
+        assert isinstance(outcome, UnavailableError), "a call that removes messages is not repeated"
 
 
 async def test_lost_watch_ends_no_stream_and_moves_to_another_mirror(pods, caplog):

@@ -18,6 +18,9 @@ class FakeRoute:
 
         return call
 
+    def run_call(self, call, endpoint, *, is_repeatable):
+        return call(endpoint.stub)
+
     def endpoint(self):
         return SimpleNamespace(stub=self)
 

@@ -16,6 +16,7 @@ from forebay.client.secret import choose_host, read_secret
 from forebay.client.settings import ConsumeSettings, PublishSettings
 from forebay.client.store.consumer import Consumer, finish_settlements
 from forebay.client.store.delivery import Delivery
+from forebay.client.store.failover_guard import PrimaryReplacedError
 from forebay.client.store.messages import check_messages, make_reply, serialize, serialized_chunks
 from forebay.client.store.messages import make_message as make_message
 from forebay.client.store.primary_discovery import PrimaryRoute, cut_off
@@ -826,7 +827,9 @@ class Store(TopologyCalls, Closing):
         """
         positions = pb.PositionRange(start=start, end=end)
         request = pb.ReadRangeRequest(queue=queue, queue_id=queue_id, range=positions, incarnation=incarnation)
-        page: bytes = await self._call(lambda stub: vars(stub)["ReadRangeSerialized"](request, timeout=TIMEOUT))
+        page: bytes = await self._call(
+            lambda stub: vars(stub)["ReadRangeSerialized"](request, timeout=TIMEOUT), is_repeatable=True
+        )
         return page
 
     async def commit(self, queue: str, token: int, positions: Sequence[int], *, incarnation: str = "") -> int:
@@ -872,14 +875,16 @@ class Store(TopologyCalls, Closing):
         """Return the store's alarms, disk and memory usage, and replicas."""
         return await self._inspect(lambda stub: stub.GetStore(pb.GetStoreRequest(), timeout=TIMEOUT))
 
-    async def _call(self, call: Callable[[StoreServiceStub], Awaitable[R]]) -> R:
+    async def _call(self, call: Callable[[StoreServiceStub], Awaitable[R]], *, is_repeatable: bool = False) -> R:
         """Make a unary call, following redirects from a mirror to the primary."""
         redirects = 0
         while True:
             endpoint = self._route.endpoint()
             try:
                 with cut_off():
-                    response = await call(endpoint.stub)
+                    response = await self._route.run_call(call, endpoint, is_repeatable=is_repeatable)
+            except PrimaryReplacedError:
+                continue
             except AioRpcError as error:
                 if redirects == MAX_REDIRECTS or not await self._route.failed(error, endpoint):
                     raise explain(error, endpoint.channel) from error

@@ -1,11 +1,16 @@
-"""Ends the streams that wait for a primary which has been replaced. A lost node closes no connection itself."""
+"""Ends the calls that wait for a primary which has been replaced. A lost node closes no connection itself."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
 from copy import copy
 from dataclasses import dataclass
 from functools import partial
-from typing import Any
+from math import inf
+from time import monotonic
+from typing import Any, TypeVar
+
+from grpc.aio import AioRpcError
 
 from forebay.client.store.successor_watch import Primary, SuccessorWatch
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
@@ -16,10 +21,21 @@ from forebay.runtime.grpc.login_metadata import Metadata
 
 Stream = Callable[[StoreServiceStub], Awaitable[None]]
 """Runs one Publish or Consume stream."""
+R = TypeVar("R")
+
+STREAMING_METHODS = ("Publish", "PublishOnce", "Consume")
+DESCRIPTION_SECONDS = 1.0
+"""Unary calls ask for a description of the primary at most this often."""
+SLOW_CALL_SECONDS = 0.25
+"""A unary call that is answered sooner does not pay for starting a watch."""
+
+
+class PrimaryReplacedError(Exception):
+    """A unary call was interrupted, and has to be repeated."""
 
 
 @dataclass(eq=False, slots=True)
-class _GuardedStream:
+class _GuardedCall:
     scope: asyncio.Timeout
     is_referred: bool
     primary: Primary | None = None
@@ -28,14 +44,15 @@ class _GuardedStream:
 
 
 class FailoverGuard:
-    """Watches the primary for as long as a stream has reached it directly, or may have and has had no answer."""
+    """Watches the primary for as long as a stream has reached it directly, or a call may have and has no answer."""
 
     def __init__(self, bootstrap: ClientChannel, connect: Callable[[str], ClientChannel] | None) -> None:
         """`connect` opens a channel to a pod; None if the client may use only its bootstrap address."""
         self._bootstrap = bootstrap
         self._connect = connect
         self._latest: Primary | None = None
-        self._streams: set[_GuardedStream] = set()
+        self._asked_at = -inf
+        self._calls: set[_GuardedCall] = set()
         self._watches: dict[Primary, asyncio.Task[None]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         """Those watches, and the ones that are ending."""
@@ -44,15 +61,43 @@ class FailoverGuard:
         self, stream: Stream, stub: StoreServiceStub, metadata: Metadata = (), *, is_referred: bool = False
     ) -> None:
         """Run a stream, which fails like a lost connection if a mirror reports a successor."""
-        guarded = _GuardedStream(asyncio.timeout(None), is_referred, None if is_referred else self._latest)
+        guarded = _GuardedCall(asyncio.timeout(None), is_referred, None if is_referred else self._latest)
         stub = copy(stub)
         for method in ("Publish", "Consume"):
             vars(stub)[method] = partial(self._open, guarded, getattr(stub, method), metadata)
+        async with self._guarding(guarded):
+            self._update_watches()
+            await stream(stub)
+
+    async def run_call(
+        self, call: Callable[[StoreServiceStub], Awaitable[R]], stub: StoreServiceStub, *, is_repeatable: bool
+    ) -> R:
+        """Make a unary call. A repeatable one raises `PrimaryReplacedError` if a mirror reports a successor.
+
+        No other is interrupted, because it may already have reached that successor.
+        """
+        if monotonic() >= self._asked_at + DESCRIPTION_SECONDS:
+            stub = self._asking_stub(stub)
+        if not (is_repeatable and self._latest):
+            return await call(stub)
+        guarded = _GuardedCall(asyncio.timeout(None), is_referred=False)
+        timer = asyncio.get_running_loop().call_later(SLOW_CALL_SECONDS, self._watch_for, guarded, self._latest)
+        try:
+            async with self._guarding(guarded):
+                return await call(stub)
+        except AioRpcError:
+            if guarded.scope.expired():
+                raise PrimaryReplacedError from None
+            raise
+        finally:
+            timer.cancel()
+
+    @asynccontextmanager
+    async def _guarding(self, guarded: _GuardedCall) -> AsyncIterator[None]:
         try:
             async with guarded.scope:
-                self._streams.add(guarded)
-                self._update_watches()
-                await stream(stub)
+                self._calls.add(guarded)
+                yield
         except TimeoutError:
             if not guarded.scope.expired():
                 raise
@@ -60,32 +105,52 @@ class FailoverGuard:
         finally:
             if guarded.reading_headers:
                 guarded.reading_headers.cancel()
-            self._streams.discard(guarded)
-            self._update_watches()
+            self._calls.discard(guarded)
+            if guarded.primary:
+                self._update_watches()
 
     async def close(self) -> None:
         """End the watches."""
-        self._streams.clear()
+        self._calls.clear()
         self._update_watches()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    def _open(self, guarded: _GuardedStream, method: Callable[..., Any], metadata: Metadata) -> Any:
+    def _open(self, guarded: _GuardedCall, method: Callable[..., Any], metadata: Metadata) -> Any:
         call = method(metadata=(*metadata, (WATCHES, "1")))
         guarded.reading_headers = asyncio.create_task(self._read_headers(guarded, call))
         return call
 
-    async def _read_headers(self, guarded: _GuardedStream, call: Any) -> None:
+    async def _read_headers(self, guarded: _GuardedCall, call: Any) -> None:
         headers = await call.initial_metadata() or {}
-        guarded.primary = None
-        if pod := headers.get(ABOUT_POD):
-            mirrors = (headers.get(MIRRORS) or "").split()
-            self._latest = Primary(pod, headers.get(EPOCH) or "", tuple(mirrors))
-            if headers.get(ROLE) == ITSELF and not guarded.is_referred:
-                guarded.primary = self._latest
+        self._note_description(headers)
+        is_direct = headers.get(ROLE) == ITSELF and not guarded.is_referred
+        self._watch_for(guarded, self._latest if is_direct else None)
+
+    def _asking_stub(self, stub: StoreServiceStub) -> StoreServiceStub:
+        asking = copy(stub)
+        for name, method in vars(stub).items():
+            if name not in STREAMING_METHODS:
+                vars(asking)[name] = partial(self._call_and_ask, method)
+        return asking
+
+    async def _call_and_ask(self, method: Callable[..., Any], request: object, **options: Any) -> Any:
+        call = method(request, metadata=((WATCHES, "1"),), **options)
+        response = await call
+        self._asked_at = monotonic()
+        self._note_description(await call.trailing_metadata() or {})
+        return response
+
+    def _note_description(self, metadata: Any) -> None:
+        if pod := metadata.get(ABOUT_POD):
+            mirrors = (metadata.get(MIRRORS) or "").split()
+            self._latest = Primary(pod, metadata.get(EPOCH) or "", tuple(mirrors))
+
+    def _watch_for(self, guarded: _GuardedCall, primary: Primary | None) -> None:
+        guarded.primary = primary
         self._update_watches()
 
     def _update_watches(self) -> None:
-        needed = {each.primary for each in self._streams if each.primary}
+        needed = {each.primary for each in self._calls if each.primary}
         for primary in self._watches.keys() - needed:
             self._watches.pop(primary).cancel()
         for primary in needed - self._watches.keys():
@@ -95,12 +160,12 @@ class FailoverGuard:
             task.add_done_callback(self._tasks.discard)
 
     def _leave(self, primary: Primary, reporter: ClientChannel) -> None:
-        """End a primary's streams. Other calls may finish: the messages of a Get are lost if its response is."""
+        """End a primary's guarded calls. Others may finish: the messages of a Get are lost if its response is."""
         if primary not in self._watches:
             return
         if self._latest and self._latest.epoch == primary.epoch:
             self._latest = None
             self._bootstrap.adopt(reporter)  # A new connection could lead to the lost node again.
-        for each in self._streams:
+        for each in self._calls:
             if each.primary == primary and not each.scope.expired():
                 each.scope.reschedule(0)

@@ -1,7 +1,7 @@
 """Finds a Store's primary by following the referrals and NOT_PRIMARY redirects of its mirrors."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import AbstractContextManager, suppress
 from enum import IntEnum
 from functools import lru_cache
@@ -12,7 +12,7 @@ from grpc.aio import AioRpcError
 
 from forebay.client.errors import ClosedError
 from forebay.client.store.direct_link import DirectLink
-from forebay.client.store.failover_guard import FailoverGuard, Stream
+from forebay.client.store.failover_guard import FailoverGuard, R, Stream
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.protocols.referrals import ACCEPTS, ADDRESS, NOT_PRIMARY, POD
@@ -98,6 +98,12 @@ class PrimaryRoute:
                 return None
             endpoint = self.endpoint()
         return await self._guard.run(stream, endpoint.stub)
+
+    def run_call(
+        self, call: Callable[[StoreServiceStub], Awaitable[R]], endpoint: Endpoint, *, is_repeatable: bool
+    ) -> Awaitable[R]:
+        """Make a unary call at an endpoint; see `FailoverGuard.run_call`."""
+        return self._guard.run_call(call, endpoint.stub, is_repeatable=is_repeatable)
 
     def _may_accept_referral(self) -> bool:
         return self._accepts_referrals and self._server_name() is not None

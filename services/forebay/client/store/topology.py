@@ -53,7 +53,9 @@ class TopologyCalls(ABC):
             name=as_name("name", name), durable=durable, auto_delete=auto_delete, arguments=_to_json(arguments)
         )
         request = pb.DeclareQueueRequest(queue=queue)
-        response: pb.DeclareQueueResponse = await self._call(lambda stub: stub.DeclareQueue(request, timeout=TIMEOUT))
+        response: pb.DeclareQueueResponse = await self._call(
+            lambda stub: stub.DeclareQueue(request, timeout=TIMEOUT), is_repeatable=True
+        )
         if response.notice and response.notice not in self._notices:
             self._notices |= {response.notice}
             log.warning("queue arguments are ignored", queue=name, problem=response.notice)
@@ -114,7 +116,7 @@ class TopologyCalls(ABC):
             arguments=_to_json(arguments),
         )
         request = pb.DeclareExchangeRequest(exchange=exchange)
-        await self._call(lambda stub: stub.DeclareExchange(request, timeout=TIMEOUT))
+        await self._call(lambda stub: stub.DeclareExchange(request, timeout=TIMEOUT), is_repeatable=True)
 
     async def delete_exchange(self, name: str, *, if_unused: bool = False, must_exist: bool = False) -> None:
         """Delete a declared exchange and its bindings, if it exists.
@@ -152,7 +154,7 @@ class TopologyCalls(ABC):
             NotFoundError: The exchange or the destination does not exist.
         """
         request = pb.BindRequest(binding=_binding(exchange, destination, routing_key, arguments, to_exchange))
-        await self._call(lambda stub: stub.Bind(request, timeout=TIMEOUT))
+        await self._call(lambda stub: stub.Bind(request, timeout=TIMEOUT), is_repeatable=True)
 
     async def unbind(
         self,
@@ -342,15 +344,15 @@ class TopologyCalls(ABC):
         deadline = monotonic() + TIMEOUT
         while True:
             try:
-                return await self._call(call)
+                return await self._call(call, is_repeatable=True)
             except UnavailableError as error:
                 if error.message != INTERRUPTED or monotonic() > deadline:
                     raise
             await asyncio.sleep(REPEAT_SECONDS)
 
     @abstractmethod
-    async def _call(self, call: Callable[[StoreServiceStub], Awaitable[R]]) -> R:
-        """Make a unary call."""
+    async def _call(self, call: Callable[[StoreServiceStub], Awaitable[R]], *, is_repeatable: bool = False) -> R:
+        """Make a unary call. A repeatable one is made again if the primary is replaced before it answers."""
 
 
 def _binding(exchange: str, destination: str, key: str, arguments: Arguments | None, to_exchange: bool) -> pb.Binding:

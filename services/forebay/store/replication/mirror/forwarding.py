@@ -120,9 +120,22 @@ class Forwarder:
         if call.method == WATCH and (pod := dict(call.invocation_metadata or ()).get(ABOUT_POD)):
             return grpc.unary_stream_rpc_method_handler(partial(self._watch, str(pod)))
         handler = await self._choose(call, handler)
-        if call.method in (PUBLISH, CONSUME) and WATCHES in dict(call.invocation_metadata or ()):
+        if WATCHES not in dict(call.invocation_metadata or ()):
+            return handler
+        if call.method in (PUBLISH, CONSUME):
             return self._describing(handler)
-        return handler
+        return self._with_trailing_description(handler) if handler.unary_unary else handler
+
+    def _with_trailing_description(self, handler: Handler) -> Handler:
+        serve: Behavior = getattr(handler, shape_of(handler))
+
+        def describe_and_serve(request: object, context: Context) -> object:
+            context.set_trailing_metadata(self.referrals.describe_primary(current_call()))
+            return serve(request, context)
+
+        return grpc.unary_unary_rpc_method_handler(
+            describe_and_serve, handler.request_deserializer, handler.response_serializer
+        )
 
     def _with_description(self, handler: Handler) -> Handler:
         serve: Behavior = getattr(handler, shape_of(handler))
