@@ -1,7 +1,14 @@
 """Several workers on a Store with mirrors; see `support.store.workload.workers`."""
 
+import shutil
+import subprocess
+import sys
+
 import pytest
 
+from support.common.environment import CHECKOUT
+from support.common.prerequisites import missing
+from support.kube.pod_network import missing_network_prerequisites
 from support.store.long_reservations import LongReservationServer
 from support.store.workload.workers import FAULTS, WorkersPlan, run_workers
 
@@ -18,5 +25,11 @@ async def test_workers_that_stay_up_run_every_restored_job():
 
 
 @pytest.mark.long("an outage in real time, with the real reservation")
-async def test_no_key_runs_on_two_workers_while_the_primary_answers_no_packet():
-    await run_workers(WorkersPlan(3, ("silence primary",)))
+def test_no_key_runs_on_two_workers_while_the_primary_answers_no_packet():
+    if reason := missing_network_prerequisites():
+        missing(reason)
+    if not shutil.which("nft"):
+        missing("needs nft")
+    command = [sys.executable, "-m", "integration.store_mirrors.lost_node"]
+    done = subprocess.run(command, cwd=CHECKOUT / "tests", capture_output=True, text=True, check=False, timeout=800)
+    assert done.returncode == 0, done.stderr
