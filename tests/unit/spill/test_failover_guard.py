@@ -43,3 +43,21 @@ async def test_write_is_confirmed_unless_the_master_is_replaced(monkeypatch, cop
         assert await guard.run(send, [("SET",)]) == [b"OK"]
     await guard.close()
     assert (sentinels.survey.call_count, end.called) == (1 + len(surveys), not is_confirmed)
+
+
+async def test_distant_sentinel_is_not_asked_for_each_write_while_a_replica_is_dead(monkeypatch):
+    now = Mock(return_value=0.0)
+    monkeypatch.setattr(failover_guard, "time", Mock(monotonic=now))
+
+    def survey(**_):
+        now.return_value += 0.1
+        return [STEADY]
+
+    sentinels, send = Mock(epoch=1, survey=AsyncMock(side_effect=survey)), AsyncMock(return_value=[b""])
+    guard = FailoverGuard(sentinels, OLD, send, Mock())
+    await guard.open()
+    for _ in range(100):
+        now.return_value += 0.001
+        await guard.run(send, [("SET",)])
+    await guard.close()
+    assert sentinels.survey.call_count == 4

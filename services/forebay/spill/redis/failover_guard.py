@@ -5,7 +5,7 @@ After a replica's promotion, the old master accepts writes for about ten seconds
 - A write that every replica has acknowledged (WAIT) is safe, whichever of them is promoted.
 - Otherwise the Sentinels decide, because the master cannot tell a promoted replica from a dead one. The write is held
   during a failover, and fails once there is a new master, to which its service repeats it.
-- A replica that misses a WAIT is not awaited for a while, and silent Sentinels hold nothing.
+- A replica that misses a WAIT, or slows every write, is not awaited for a while. Silent Sentinels hold nothing.
 """
 
 import asyncio
@@ -25,6 +25,10 @@ from forebay.spill.redis.sentinel_reports import MasterReport, Stage, latest
 from forebay.spill.redis.sentinels import Sentinels
 
 WAIT_MILLISECONDS = 250
+SLOW_SECONDS = 0.025
+SLOW_SHARE = 0.8
+SLOW_WAITS = 3
+"""A replica is slow if so many WAITs in a row take that long, and that share of their writes' time."""
 RETRY_SECONDS = 5.0
 """Time after which a slow replica is awaited again, and a denied WAIT is tried again."""
 REPORT_SECONDS = 0.04
@@ -72,6 +76,9 @@ class FailoverGuard:
         self._candidates = 0
         """Number of replicas that the Sentinels know, and might promote."""
         self._reports: list[MasterReport] = []
+        self._was_slow = False
+        self._slow_waits = 0
+        self._survey_seconds = 0.0
         self._retry_at = -math.inf
         self._cleared_until = -math.inf
         self._asking = asyncio.Lock()
@@ -86,7 +93,7 @@ class FailoverGuard:
         if not self._reports:
             return "no Sentinel answers: restore the Sentinels"
         if self._awaited < self._replicas.online:
-            return f"a replica of {self._master} lags by more than {WAIT_MILLISECONDS} ms: let it catch up, or stop it"
+            return f"a replica of {self._master} lags too much to wait for: let it catch up, or stop it"
         return ""
 
     async def open(self) -> None:
@@ -106,15 +113,35 @@ class FailoverGuard:
         awaited = self._awaited
         copies = 0
         if awaited:
-            *replies, answer = await send([*commands, ("WAIT", awaited, WAIT_MILLISECONDS)])
+            *replies, answer = await self._send_and_wait(send, commands, awaited)
             copies = self._count_copies(answer)
         else:
             replies = await send(commands)
         if copies < awaited:
             await self._handle_shortfall(copies)
+        elif awaited and self._slow_waits >= SLOW_WAITS:
+            self._slow_waits = 0
+            await self._handle_shortfall(awaited - 1)
         elif copies < max(self._candidates, self._replicas.online):
             await self._check_master()
         return replies
+
+    async def _send_and_wait(self, send: Send, commands: Sequence[Command], replicas: int) -> list[Reply]:
+        """Return the replies, followed by that to WAIT."""
+        wait = ("WAIT", replicas, WAIT_MILLISECONDS)
+        began = time.monotonic()
+        waited = 0.0
+        if self._was_slow:
+            # Only the master's clock tells a slow replica from a slow network or a busy service.
+            *replies, before, answer, after = await send([*commands, ("TIME",), wait, ("TIME",)])
+            waited = _seconds_between(before, after)
+        else:
+            *replies, answer = await send([*commands, wait])
+        elapsed = time.monotonic() - began
+        self._was_slow = elapsed > SLOW_SECONDS
+        is_slow_wait = waited > max(SLOW_SECONDS, SLOW_SHARE * elapsed)
+        self._slow_waits = self._slow_waits + 1 if is_slow_wait else 0
+        return [*replies, answer]
 
     def _count_copies(self, answer: Reply) -> int:
         if isinstance(answer, NoPermissionError):
@@ -155,6 +182,7 @@ class FailoverGuard:
         asked_at = time.monotonic()
         deadline = asked_at + HOLD_SECONDS
         report = await self._ask(include_silent=include_silent)
+        previous, self._survey_seconds = self._survey_seconds, time.monotonic() - asked_at
         while report and (report.stage, report.endpoint) != (Stage.SETTLED, self._master):
             self._sentinels.note_failover()
             if report.stage is Stage.SETTLED:
@@ -167,7 +195,9 @@ class FailoverGuard:
         if report:
             self._sentinels.epoch = report.epoch
             self._candidates = max(each.replicas for each in self._reports)
-        self._cleared_until = asked_at + REPORT_SECONDS
+        # A distant Sentinel's report must not expire on its way, or each write would wait for another.
+        round_trip = min(previous, self._survey_seconds)
+        self._cleared_until = asked_at + round_trip + REPORT_SECONDS
 
     async def _ask(self, *, include_silent: bool) -> MasterReport | None:
         if self._failure:
@@ -209,3 +239,10 @@ class FailoverGuard:
         error = SpillUnavailableError(reason)
         self._end(error)
         raise error
+
+
+def _seconds_between(before: Reply, after: Reply) -> float:
+    """Subtract two replies to TIME."""
+    if isinstance(before, ResponseError) or isinstance(after, ResponseError):
+        return 0.0
+    return int(after[0]) - int(before[0]) + (int(after[1]) - int(before[1])) / 1e6

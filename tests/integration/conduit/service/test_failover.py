@@ -6,7 +6,10 @@ import pytest
 
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from support.common.eventually import eventually
+from support.common.link_model import Link
+from support.common.lossy_proxy import TcpProxy
 from support.conduit.readings import consume
+from support.peers.valkey import is_synchronized
 from support.spill.acl import documented_user
 from support.spill.failover import run_replicated
 
@@ -113,3 +116,16 @@ async def test_failed_replica_and_sentinel_do_not_delay_each_write(stack, start,
         await eventually(lambda: "lags" in gateway.risks())
         redis.replicas[0].thaw()
         await eventually(lambda: not gateway.risks())
+
+
+async def test_distant_replica_does_not_delay_each_write(stack, start):
+    redis = await stack.enter_async_context(run_replicated())
+    detour = TcpProxy(("127.0.0.1", redis.master.port), forward=Link(delay=0.075), backward=Link(delay=0.075))
+    await stack.enter_async_context(detour)
+    await redis.replicas[0].command("REPLICAOF", "127.0.0.1", detour.port)
+    await eventually(lambda: is_synchronized(redis.replicas[0]))
+    gateway = await start(redis.url)
+    while "lags" not in gateway.risks():
+        assert len(gateway.confirmed) < 100
+        await gateway.publish(1)
+    await gateway.assert_complete()
