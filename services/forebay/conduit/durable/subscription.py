@@ -47,6 +47,8 @@ BUFFER_BYTES = 4 << 20
 """Samples and payload bytes that may wait in memory for the next write."""
 OVERFLOW_BUFFERS = 2
 """Multiple of those limits that may wait while the oldest samples in a full Redis are being replaced."""
+URGENT_BUFFERS = 1.5
+"""Multiple from which that happens at once. A smaller overflow waits for the next attempt, which batches it."""
 
 
 class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
@@ -86,7 +88,8 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
         self._acknowledged = 0
         self._is_out_of_memory = False
         """Whether that is why the last write failed."""
-        self._overflowed = asyncio.Event()
+        self._has_overflowed = False
+        self._urgent = asyncio.Event()
         self.wake()
 
     @property
@@ -128,8 +131,10 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
             if usable:
                 self._runtime.core.reception.holds.take(self._holds[-1])
             elif len(payloads) > self._buffer_room(1):
-                self._overflowed.set()
+                self._has_overflowed = True
             self._append(delivery._replace(payloads=payloads))
+            if self._has_overflowed and self._buffer_room(URGENT_BUFFERS) <= 0:
+                self._urgent.set()
         if not self._drops_overflow or len(payloads) == len(delivery.payloads):
             self.check_lease()
             return len(payloads)
@@ -169,8 +174,8 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
             free = min(free, self._capacity)
         return max(0, free)
 
-    def _buffer_room(self, buffers: int) -> int:
-        return buffers * BUFFER_SAMPLES - self._buffered if self._buffered_bytes < buffers * BUFFER_BYTES else 0
+    def _buffer_room(self, buffers: float) -> int:
+        return int(buffers * BUFFER_SAMPLES) - self._buffered if self._buffered_bytes < buffers * BUFFER_BYTES else 0
 
     def record_missed(self, count: int) -> None:
         """Count unreliable samples that it has refused, which no sender keeps."""
@@ -292,7 +297,7 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
         finally:
             self._count_buffered()
         self._is_out_of_memory = False
-        self._overflowed.clear()
+        self._has_overflowed = False
         self._release(len(self._holds) - 1)
         await self._trim()
 
@@ -320,8 +325,8 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
 
     async def _replace_oldest(self) -> None:
         """Make room in a full Redis for what memory cannot keep: the overflow, or at shutdown everything."""
-        if self.closed or self._overflowed.is_set():
-            self._overflowed.clear()
+        if self.closed or self._has_overflowed:
+            self._has_overflowed = False
             self._hand_over_buffer()
             kept = 0 if self.closed else _fitting_in_buffer(self.log.unwritten_batches)
             while (excess := len(self.log.unwritten_batches) - kept) > 0:
@@ -336,12 +341,15 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
             return
         with suppress(TimeoutError):
             async with asyncio.timeout(RETRY_DELAY):
-                await self._overflowed.wait()
+                await self._urgent.wait()
+        self._urgent.clear()
 
     def _failed(self, error: SpillError) -> None:
         self._is_out_of_memory = is_out_of_memory(error)
         if self._replaces_oldest and not self._free_samples:
-            self._overflowed.set()  # No further sample can enter and do so.
+            # No further sample can enter and report the overflow.
+            self._has_overflowed = True
+            self._urgent.set()
         # Such a subscription drops samples rather than delay their senders.
         if not self._waits_for_redis:
             self._holds.append(Hold())

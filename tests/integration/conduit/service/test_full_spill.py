@@ -1,5 +1,6 @@
 """Durable subscriptions with `drop-oldest` on a Redis that fills before their own limits."""
 
+import time
 from random import Random
 
 import pytest
@@ -7,6 +8,7 @@ import pytest
 from forebay.conduit.durable.subscription import BUFFER_BYTES
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.spill import SpillUnavailableError, Timetable
+from forebay.spill.pump import RETRY_DELAY
 from support.common.eventually import eventually
 from support.conduit.readings import pack_node
 
@@ -79,6 +81,19 @@ async def test_only_what_fits_neither_in_redis_nor_in_memory_is_dropped(client, 
     await publish(200, end)
     assert (await client.subscription("archive")).stored_bytes <= before
     assert len(await newest(client, end)) >= kept
+
+
+async def test_trickle_into_a_full_buffer_is_stored_in_batches(press, publish, attach, valkey):
+    async def refusals():
+        return (await valkey.command("INFO", "stats"))["total_error_replies"]
+
+    publisher = await (await attach(press)).publisher(URI)
+    await fill(valkey)
+    await publish(0, BUFFERED + 20)
+    began, before = time.monotonic(), await refusals()
+    for _ in range(100):
+        await publisher.deliver([bytes(SIZE)], durable=True)
+    assert await refusals() - before < 10 + 3 * (time.monotonic() - began) / RETRY_DELAY
 
 
 async def test_stopping_node_stores_the_newest_samples_in_place_of_the_oldest(press, publish, valkey):
