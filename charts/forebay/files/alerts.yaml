@@ -61,7 +61,8 @@ groups:
       - alert: ForebaySpillUnavailable
         expr: >-
           max by (namespace, pod) (forebay_spill_available == 0
-          or (forebay_degraded{reason="SpillUnavailable"} == 1 unless on (namespace, pod) forebay_spill_full == 1))
+          or (forebay_degraded{reason="SpillUnavailable"} == 1 unless on (namespace, pod)
+          (forebay_spill_full == 1 and on (namespace, pod) forebay_outfeed_log_limit_bytes)))
         for: 5m
         labels:
           severity: warning

@@ -227,8 +227,13 @@ CASES = {
     "an Outfeed has lost Redis": Case(
         "ForebaySpillUnavailable", {REDIS_LOST: "1x10", "forebay_spill_available": "0x10"}, 6, NO_REDIS, (("peer", ""),)
     ),
-    "Redis is full, which has its own alert": Case(
-        "ForebaySpillUnavailable", {REDIS_LOST: "1x10", "forebay_spill_full": "1x10"}, 6
+    "the Redis of a Router, ConduitNode or Announcer is full": Case(
+        "ForebaySpillUnavailable", {REDIS_LOST: "1x10", "forebay_spill_full": "1x10"}, 6, NO_REDIS, (("peer", ""),)
+    ),
+    "an Outfeed's Redis is full, which has its own alert": Case(
+        "ForebaySpillUnavailable",
+        {REDIS_LOST: "1x10", "forebay_spill_full": "1x10", "forebay_outfeed_log_limit_bytes": "9x10"},
+        6,
     ),
     "rejections, as ever": Case("ForebayRejectionsJump", answers(EVERY_MINUTE, EVERY_MINUTE), 3 * HOUR),
     "rejections, ten times the share of before": Case(
