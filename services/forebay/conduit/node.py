@@ -85,6 +85,8 @@ class ServiceNode(Listener):
         tasks: Supervisor,
     ) -> None:
         self.limits = clients
+        self.replicas = 1
+        """Number of pods of the ConduitNode."""
         self.runtime = NodeRuntime(settings, transport, self)
         self.attachments = Attachments()
         self.peers: EventBroadcaster[PeerEvent] = EventBroadcaster(MAX_PEER_EVENTS)

@@ -115,6 +115,7 @@ class ConduitNodeService(SpillingService[ConduitNode, Selection]):
         if self.node is None or problem:
             return violations | {("ConduitNode", self._identity[1]): [problem] if problem else []}
         self._applied, self._config = resource, config
+        self.node.replicas = resource.spec.replicas
         ours += self._restart_violations(resource)
         try:
             await self.node.configure(

@@ -10,7 +10,7 @@ from forebay.conduit.durable.formats import Overflow, SubscriptionState
 from forebay.conduit.errors import translate_errors
 from forebay.conduit.streams.consume_stream import MAX_PREFETCH, ConsumeStream
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError, invalid_field
+from forebay.runtime.errors import FailedPreconditionError, NotFoundError, invalid_field
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -35,6 +35,7 @@ class SubscriptionHandler:
             )
         self._durable = node.durable
         self._limit = node.limits.durable_subscriptions
+        self._replicas = node.replicas
 
     async def create(self, request: pb.CreateSubscriptionRequest) -> pb.CreateSubscriptionResponse:
         """Create a subscription or change its limits, and wait until that is stored."""
@@ -49,12 +50,13 @@ class SubscriptionHandler:
 
     def get(self, request: pb.GetSubscriptionRequest) -> pb.GetSubscriptionResponse:
         """Return one subscription."""
-        return pb.GetSubscriptionResponse(subscription=_status(request.name, self._durable.get(request.name)))
+        return pb.GetSubscriptionResponse(subscription=_status(request.name, self._find(request.name)))
 
     def list(self) -> pb.ListSubscriptionsResponse:
         """Return all subscriptions."""
         self._durable.check_recovered()
-        return pb.ListSubscriptionsResponse(subscriptions=[_status(name, each) for name, each in self._durable])
+        statuses = [_status(name, each) for name, each in self._durable]
+        return pb.ListSubscriptionsResponse(subscriptions=statuses, replicas=self._replicas)
 
     async def delete(self, request: pb.DeleteSubscriptionRequest) -> pb.DeleteSubscriptionResponse:
         """Delete a subscription and its samples."""
@@ -66,7 +68,7 @@ class SubscriptionHandler:
         """Make a new stream the subscription's only consumer for the duration of the context."""
         if request.prefetch > MAX_PREFETCH:
             raise invalid_field("prefetch", f"is {request.prefetch}: must be at most {MAX_PREFETCH}")
-        subscription = self._durable.get(request.name)
+        subscription = self._find(request.name)
         if subscription.consumed:
             raise FailedPreconditionError(
                 f"another consumer is reading subscription {request.name}: close it first", reason="CONSUMER_ATTACHED"
@@ -79,7 +81,7 @@ class SubscriptionHandler:
 
     async def acknowledge(self, request: pb.AcknowledgeRequest) -> pb.AcknowledgeResponse:
         """Delete a subscription's samples up to a position."""
-        subscription = self._durable.get(request.name)
+        subscription = self._find(request.name)
         if request.incarnation != (current := subscription.identity.incarnation):
             raise FailedPreconditionError(
                 f"incarnation is {request.incarnation[:64]!r}, but subscription {request.name} now has {current!r}: "
@@ -88,6 +90,13 @@ class SubscriptionHandler:
             )
         await subscription.acknowledge(request.position)
         return pb.AcknowledgeResponse()
+
+    def _find(self, name: str) -> DurableSubscription:
+        try:
+            return self._durable.get(name)
+        except NotFoundError as error:
+            error.facts["replicas"] = str(self._replicas)  # Tells the client whether another pod can have it.
+            raise
 
 
 def _validate(request: pb.CreateSubscriptionRequest) -> None:

@@ -187,9 +187,13 @@ class Consumer:
     async def _retry(self, operation: str, call: Callable[[], Awaitable[T]]) -> T:
         retry = None
         while True:
+            channel = channel_of(self._stub)
             try:
                 return await call()
             except AioRpcError as error:
+                if self._pods and (pod := self._pods.pod_after_scaling(channel, from_rpc_error(error))):
+                    self._stub = stub_of(pod)
+                    continue
                 retry = retry or StreamRetry(operation, BACKOFF, self._timeout, SystemClock(), channel_of(self._stub))
                 # The node may not have noticed yet that this consumer's previous stream has ended.
                 own = from_rpc_error(error).reason == "CONSUMER_ATTACHED"

@@ -1,6 +1,8 @@
 """Finds the pod of a ConduitNode that has a durable subscription. Each pod has its own, and knows no others.
 
 - A pod that does not answer may have the subscription, so it is not created elsewhere meanwhile.
+- The only pod is reached through the Service, whose address survives a restart.
+- The pods know their number better than a Secret, which may be old.
 - A client that has never reached a pod, although the Service answers, can reach only the Service, and uses that.
 - A client asks with a call that it needs anyway, because its access rules may allow no other.
 """
@@ -58,6 +60,11 @@ class _Answer(NamedTuple):
     def is_denied(self) -> bool:
         return isinstance(self.error, PermissionDeniedError)
 
+    @property
+    def replicas(self) -> int:
+        """The number of pods, or 0 if the answer does not tell."""
+        return _replicas_in(self.error) if self.error else getattr(self.response, "replicas", 0)
+
 
 def stub_of(channel: ClientChannel) -> ConduitServiceStub:
     """Return a stub that may be kept."""
@@ -106,6 +113,14 @@ class Pods:
             self._report_copies(name, pods)
         return sorted(found, key=lambda each: each.name) if answers else None
 
+    def pod_after_scaling(self, channel: ClientChannel | None, error: ServiceError) -> ClientChannel | None:
+        """Return pod 0 if a call has failed because the Service, which led only there, now leads to other pods too."""
+        is_service_only = self._service_only_until > -math.inf
+        if channel is not self._service or _replicas_in(error) < 2 or is_service_only:
+            return None
+        addresses = self._addresses()
+        return self._channel(addresses[0]) if addresses else None
+
     async def close(self) -> None:
         """Close the connections to the pods."""
         self._is_closed = True
@@ -142,18 +157,19 @@ class Pods:
         if time.monotonic() < self._service_only_until:
             return []
         channels = [self._channel(address) for address in self._addresses()]
+        if len(channels) == 1 and (await _ask(self._service, question)).replicas < 2:
+            return []
         answers = await _ask_all(channels, question)
         if not answers or self._can_reach_pods(answers):
-            return answers
+            return _without_removed(answers)
         if not (await _ask(self._service, question)).is_reached:
             return answers
         # The pod that has answered may have started just now.
         answers = await _ask_all(channels, question)
         if self._can_reach_pods(answers):
-            return answers
-        if len(channels) > 1:
-            remedy = "let this client reach the addresses in FOREBAY_PODS"
-            log.warning("only the Service answers, so a durable subscription may be on another pod", remedy=remedy)
+            return _without_removed(answers)
+        remedy = "let this client reach the addresses in FOREBAY_PODS"
+        log.warning("only the Service answers, so a durable subscription may be on another pod", remedy=remedy)
         self._service_only_until = time.monotonic() + SERVICE_ONLY_SECONDS
         return []
 
@@ -167,6 +183,18 @@ class Pods:
         if address not in self._channels:
             self._channels[address] = open_channel(address, self._tls, LARGE_MESSAGE_LIMIT)
         return self._channels[address]
+
+
+def _replicas_in(error: ServiceError) -> int:
+    return int(error.facts.get("replicas", 0))
+
+
+def _without_removed(answers: list[_Answer]) -> list[_Answer]:
+    """Leave out the last pods if they do not answer, and the others say that they were removed."""
+    replicas = max((each.replicas for each in answers), default=0) or len(answers)
+    while len(answers) > replicas and not answers[-1].is_reached:
+        answers = answers[:-1]
+    return answers
 
 
 def _get(name: str) -> Question:
@@ -199,5 +227,5 @@ def _check(pod: int, answer: _Answer, subject: str) -> None:
     if answer.is_reached:
         raise answer.error
     problem = f"pod {pod} does not answer, and may have {subject} ({answer.error.message})"
-    remedy = "wait for it, or name another pod; if it was removed, read the Secret again"
+    remedy = "wait for it, or name another pod"
     raise UnavailableError(f"{problem}: {remedy}", reason=answer.error.reason) from answer.error

@@ -10,6 +10,8 @@ from forebay.client.conduitservice import pods as pods_module
 from forebay.runtime import UnavailableError
 from support.common.certificate_authority import CertificateAuthority
 from support.common.commands import run_command
+from support.common.link_model import Link
+from support.common.lossy_proxy import TcpProxy
 from support.common.ports import free_port
 from support.conduit.readings import consume
 
@@ -33,7 +35,7 @@ async def pods(valkey, make_node, tmp_path, secret, monkeypatch):
     authority = CertificateAuthority()
     authority.write(secret, "app", DNSName("app"))
     server = authority.write(tmp_path / "server", "server", DNSName(NAME))
-    pods = [make_node(f"press-{number}", valkey.url) for number in range(2)]
+    pods = [make_node(f"press-{number}", valkey.url, replicas=2) for number in range(2)]
     for pod in pods:
         pod.server_tls = server
         await pod.start()
@@ -90,6 +92,41 @@ async def test_unreachable_pod_is_not_taken_for_an_empty_one(pods, client, creat
     assert holders(pods) == [number]
     await pods[1 - number].stop()
     assert await consume(client, 1) == [b"%d" % number]
+
+
+async def scale(pod, replicas):
+    pod.spec["replicas"] = replicas
+    await pod.stop()
+    await pod.start()
+
+
+async def test_pod_that_only_an_old_secret_lists_is_not_needed(pods, client):
+    await pods[1].stop()
+    await scale(pods[0], 1)
+    with pytest.raises(NotFoundError):
+        await client.subscription("archive")
+    status = await client.create_subscription("archive", URI)
+    assert await client.subscriptions() == [status]
+
+
+async def test_only_pod_is_used_through_the_service_until_a_second_is_added(pods, secret, create_on, stack):
+    targets = [("127.0.0.1", int(pod.address.rpartition(":")[2])) for pod in pods]
+    service, direct = (TcpProxy(targets[0], forward=Link(), backward=Link()) for _ in range(2))
+    for key, proxy in (("FOREBAY_ADDRESS", service), ("FOREBAY_PODS", direct)):
+        await stack.enter_async_context(proxy)
+        (secret / key).write_text(address(proxy))
+    await scale(pods[0], 1)
+    client = await stack.enter_async_context(ConduitClient.from_secret(secret))
+    await client.create_subscription("archive", URI)
+    async with client.consume("archive") as consumer:
+        assert direct.forward.offered_bytes == 0
+        service.target = targets[1]
+        await scale(pods[0], 2)
+        await create_on(0)
+        (delivery,) = await consumer.read()
+        await consumer.ack(delivery)
+    await client.create_subscription("archive", URI)
+    assert (delivery.samples, holders(pods)) == ([b"0"], [0])
 
 
 async def test_copy_without_a_consumer_is_preferred_and_all_are_named(pods, client, create_on, monkeypatch):
