@@ -1,8 +1,9 @@
 """A chat across domains: `chat.py NAME DOMAIN,DOMAIN ROUTER...`. Type `@bob@west hello` to message only bob."""
 
 import asyncio
-import signal
 import sys
+
+from standard_input import input_lines
 
 from forebay.client.router import Dropped, Event, Message, OutcomeUnknown, Process, Thread
 
@@ -18,14 +19,10 @@ def on_event(thread: Thread, event: Event) -> None:
 
 
 async def main(name: str, domains: str, *routers: str) -> None:
-    lines, loop = asyncio.StreamReader(), asyncio.get_running_loop()
-    keyboard, _ = await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(lines), sys.stdin)
-    loop.add_signal_handler(signal.SIGTERM, keyboard.close)
     async with Process.connect(routers, name) as process:
         member = await process.thread(name, on_message, on_event=on_event, on_error="reject")
         member.join("hall")  # the group of all chat members in a domain
-        print(f"you are {member.address}", flush=True)
-        async for line in lines:
+        async for line in input_lines(f"you are {member.address}"):
             if line.startswith(b"@"):
                 recipient, _, text = line[1:].strip().partition(b" ")
                 member.send(recipient.decode(), "whisper", text)

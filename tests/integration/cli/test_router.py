@@ -80,7 +80,8 @@ class Chat:
         return await self._process.wait()
 
     async def end(self):
-        self._process.stdin.close()
+        if self._process.stdin:
+            self._process.stdin.close()
         assert await self._process.wait() == 0
 
 
@@ -92,14 +93,14 @@ async def example(tmp_path):
         yield example
 
 
-async def chat(example, name, port):
+async def chat(example, name, port, stdin=asyncio.subprocess.PIPE):
     process = await asyncio.create_subprocess_exec(
         sys.executable,
         DIRECTORY / "chat.py",
         name,
         "east,west",
         example.address(port),
-        stdin=asyncio.subprocess.PIPE,
+        stdin=stdin,
         stdout=asyncio.subprocess.PIPE,
     )
     return Chat(process)
@@ -109,6 +110,22 @@ async def test_chat_example_ends_successfully_on_sigterm(example):
     erin = await chat(example, "erin", 7720)
     await erin.expect_line("you are erin@east")
     assert await erin.terminate() == 0
+
+
+async def test_chat_example_reads_a_file(example, tmp_path):
+    script = tmp_path / "script"
+    script.write_text("@frank hello\n")
+    received = asyncio.Queue()
+
+    async def receive(thread, message):
+        received.put_nowait(message.body)
+
+    async with Process.connect(example.address(7720), "frank") as process:
+        await process.thread("frank", receive)
+        with script.open() as file:
+            grace = await chat(example, "grace", 7720, file)
+        await grace.end()
+        assert await received.get() == b"hello"
 
 
 def test_chat_example_has_at_most_forty_lines():
