@@ -9,8 +9,9 @@ import pytest
 from forebay.client.router import Dropped, DroppedError, OutcomeUnknown, OutcomeUnknownError, Process, ProcessSettings
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
+from forebay.protocols.router.endpoint import host
 from forebay.protocols.router.endpoint.balancer import GATHER_SECONDS
-from forebay.runtime.ending import UNFINISHED
+from forebay.runtime.ending import HANDOVER_SECONDS, UNFINISHED, hand_over
 from support.common.direct import insecure_channel
 from support.common.eventually import eventually
 
@@ -92,6 +93,25 @@ async def test_queue_that_outlasts_the_shutdown_is_logged(router, caplog):
         await shops.flush()
 
     assert "client='process billing' messages=4" in entries(caplog, UNFINISHED)[0]
+
+
+async def test_end_waits_for_two_shutdown_timeouts_in_all(router, monkeypatch):
+    async def work(thread, message):
+        await (eventually(lambda: thread.ending) if message.name == "first" else asyncio.Future())
+        await asyncio.sleep(0.1)
+
+    async def note_limit(work, seconds=HANDOVER_SECONDS):
+        limits[work.__name__] = seconds
+        await hand_over(work, seconds)
+
+    limits = {}
+    monkeypatch.setattr(host, "hand_over", note_limit)
+    async with connect(router, "billing", shutdown_timeout=0.5) as process:
+        billing = await process.thread("billing", work)
+        billing.send("billing", "first")
+        billing.send("billing", "second")
+
+    assert limits["_flush_to_leave"] < 0.5
 
 
 async def test_ending_worker_finishes_the_jobs_that_were_retransmitted(router):

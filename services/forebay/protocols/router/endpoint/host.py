@@ -98,7 +98,10 @@ class BaseProcess:
         """Messages with an unknown outcome that have not been logged yet."""
         self._unheard = UnheardFailures()
         self._failed_at_end = 0
-        self._has_joined_group = self._is_removed = False
+        """Sent messages that have failed since the process began to end."""
+        self._has_joined_group = False
+        self._is_removed = False
+        """Whether the router has answered `_NO_THREAD`, and so has removed the threads that ended before."""
         self._running: asyncio.Task[None]
 
     async def __aenter__(self) -> Self:
@@ -150,9 +153,11 @@ class BaseProcess:
         return task
 
     async def _end(self) -> None:
-        """End all threads, and leave."""
-        await self._supervisor.stop(self.settings.shutdown_timeout)
-        await hand_over(self._flush_to_leave(), self.settings.shutdown_timeout)
+        """End all threads, and leave. A handler that starts late uses up the time for receipts."""
+        timeout = self.settings.shutdown_timeout
+        deadline = self.clock.monotonic() + 2 * timeout
+        await self._supervisor.stop(timeout)
+        await hand_over(self._flush_to_leave(), min(timeout, deadline - self.clock.monotonic()))
         if self._stream.attached.is_set():
             self._stream.leave()
             await asyncio.wait([self._running])
