@@ -128,7 +128,11 @@ def main(program, run: Run) -> None:
             asyncio.run(program(run))
         else:
             program(run)
-    except KeyboardInterrupt:
+    except KeyboardInterrupt as error:
+        sys.last_value = error
         sys.exit(INTERRUPTED)
+    except Exception as error:
+        sys.last_value = error
+        raise
     finally:
         atexit._run_exitfuncs()

@@ -1,17 +1,24 @@
 """Runs a worker beside the threads of a program that does not use asyncio."""
 
 import asyncio
+import atexit
+import sys
+import time
 from concurrent.futures import Future, wait
+from contextlib import suppress
 from contextvars import ContextVar
 from typing import Self
 
 from forebay.client.errors import ClientError, ClosedError
 from forebay.client.store.worker import Worker
 from forebay.client.sync.background import LOOP, SIGNAL_POLL_SECONDS
+from forebay.runtime.ending import HANDOVER_SECONDS, log_unfinished
 from forebay.util.library_log import LibraryLogger
 
 _CURRENT: ContextVar["SyncWorker | None"] = ContextVar("worker", default=None)
 """The worker whose handler is running."""
+_UNCLOSED: set["SyncWorker"] = set()
+"""The running workers that nobody has begun to close."""
 
 log = LibraryLogger(__name__)
 
@@ -43,6 +50,8 @@ class SyncWorker:
         if self._ended is not None:
             raise ClosedError("a worker runs only once: create another")
         self._ended = asyncio.run_coroutine_threadsafe(self._run(), LOOP.get())
+        _UNCLOSED.add(self)
+        self._ended.add_done_callback(lambda _: _UNCLOSED.discard(self))
 
     def run(self) -> None:
         """Handle messages until `stop`. After Ctrl-C, it finishes the running jobs before it raises.
@@ -63,6 +72,7 @@ class SyncWorker:
         Raises:
             ServiceError: The queue does not exist, access is denied, or the store stayed unavailable.
         """
+        _UNCLOSED.discard(self)
         self.stop()
         if error := self._wait():
             raise error
@@ -77,6 +87,12 @@ class SyncWorker:
             wait([self._ended], SIGNAL_POLL_SECONDS)
         return self._ended.result()
 
+    def _finish_by(self, deadline: float) -> None:
+        if self._ended is not None:
+            wait([self._ended], max(0.0, deadline - time.monotonic()))
+        problem = "jobs were still running, so they return to the queue"
+        log_unfinished("worker", len(self._worker._jobs), problem, "call the worker's `close` before the program ends")
+
     async def _run(self) -> BaseException | None:
         """Return an error instead of raising it, because a handler's `SystemExit` would end the shared loop."""
         _CURRENT.set(self)
@@ -86,3 +102,17 @@ class SyncWorker:
             log.error("the worker has failed", problem=repr(error))
             return error
         return None
+
+
+@atexit.register
+def _finish_workers() -> None:
+    """Give the running jobs of unclosed workers time to finish, unless an exception has ended the program."""
+    has_failed = hasattr(sys, "last_value")
+    deadline = time.monotonic() + (0.0 if has_failed else HANDOVER_SECONDS)
+    workers = list(_UNCLOSED)
+    with suppress(ClientError):
+        for worker in workers:
+            LOOP.get()  # It raises in a forked process, whose workers are those of its parent.
+            worker.stop()
+        for worker in workers:
+            worker._finish_by(deadline)

@@ -3,11 +3,12 @@
 import asyncio
 import os
 import threading
+import time
 
 from forebay.client import Store, make_message
 from forebay.client.sync import SyncStore
 from integration.endings.command_row import CommandRow
-from integration.endings.program import Ending
+from integration.endings.program import SLOW_SECONDS, Ending
 from integration.endings.row import Row
 from support.store.server import StoreServer
 
@@ -172,6 +173,23 @@ class BlockingWorker(ReceiverRow):
             run.receive_blocking()
 
 
+class UnclosedWorker(ReceiverRow):
+    """The program ends while a job has had its effect, and its handler has yet to return."""
+
+    usual = (Ending.RETURN,)
+    may_lose = (Ending.ERROR, Ending.CTRL_C)
+    may_repeat = (*may_lose, Ending.SERVICE_RESTART)
+
+    @staticmethod
+    def program(run):
+        def work(job):
+            run.journal.note("handled", job.body)
+            time.sleep(10 * SLOW_SECONDS)
+
+        SyncStore(run.address).worker("jobs", work).start()
+        run.receive_blocking()
+
+
 class PublishCommand(CommandRow, StoreRow):
     """It reads a pipe, which stays open until the command is to end by itself."""
 
@@ -224,6 +242,7 @@ ROWS = [
     BlockingConsumer,
     Worker,
     BlockingWorker,
+    UnclosedWorker,
     PublishCommand,
     ConsumeCommand,
 ]
@@ -235,5 +254,6 @@ ADMINISTRATION = """
 EXEMPT = {
     "it holds no messages": tuple(f"store {name}" for name in ADMINISTRATION.split()),
     "it is a single call, which is at most once": ("store get",),
-    "its source keeps each message until the copy is stored": ("store replay", "store resend"),
+    "its source keeps each message until the copy is stored": ("store replay",),
+    "it is a single call, and the Store moves the messages": ("store resend",),
 }
