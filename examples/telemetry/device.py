@@ -4,6 +4,7 @@ import argparse
 import asyncio
 import json
 import random
+import signal
 import time
 from datetime import UTC, datetime
 from pathlib import Path
@@ -14,19 +15,27 @@ BATCH = 50
 KEY_ID = 1
 
 
+async def measure(node: Node, name: str, count: int, rate: float) -> None:
+    publisher = node.publisher(f"/plant/{name}/temperature")
+    for first in range(0, count, BATCH):
+        numbers, began = range(first, min(first + BATCH, count)), time.monotonic()
+        now = datetime.now(UTC).isoformat()
+        readings = [
+            {"device": name, "number": number, "time": now, "celsius": round(random.gauss(180, 2), 1)}
+            for number in numbers
+        ]
+        attempt = await publisher.deliver([json.dumps(each).encode() for each in readings], durable=True)
+        print(f"{name}: readings {numbers[0]} to {numbers[-1]} confirmed in attempt {attempt}", flush=True)
+        await asyncio.sleep(began + BATCH / rate - time.monotonic())
+
+
 async def main(name: str, gateway: str, count: int, rate: float, keys: dict[int, bytes]) -> None:
     async with Node(ConduitNodeSettings(peers=(gateway,), scout_interval=1, keys=keys)) as node:
-        publisher = node.publisher(f"/plant/{name}/temperature")
-        for first in range(0, count, BATCH):
-            numbers, began = range(first, min(first + BATCH, count)), time.monotonic()
-            now = datetime.now(UTC).isoformat()
-            readings = [
-                {"device": name, "number": number, "time": now, "celsius": round(random.gauss(180, 2), 1)}
-                for number in numbers
-            ]
-            attempt = await publisher.deliver([json.dumps(each).encode() for each in readings], durable=True)
-            print(f"{name}: readings {numbers[0]} to {numbers[-1]} confirmed in attempt {attempt}", flush=True)
-            await asyncio.sleep(began + BATCH / rate - time.monotonic())
+        measuring = asyncio.create_task(measure(node, name, count, rate))
+        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, measuring.cancel)
+        await asyncio.wait([measuring])
+        if not measuring.cancelled():
+            measuring.result()  # raises its error, if any
 
 
 parser = argparse.ArgumentParser(description=__doc__)

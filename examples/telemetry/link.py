@@ -2,7 +2,9 @@
 
 import random
 import select
+import signal
 import socket
+import sys
 
 LISTEN, GATEWAY, LOSS = ("127.0.0.1", 7450), ("127.0.0.1", 7448), 0.1
 
@@ -13,6 +15,7 @@ def bound(address: tuple[str, int]) -> socket.socket:
     return opened
 
 
+signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
 front = bound(LISTEN)
 # The gateway tells devices apart by their addresses, so each gets a socket of its own.
 sockets, devices = {}, {}

@@ -7,9 +7,11 @@ import argparse
 import json
 import os
 import random
+import signal
+import sys
 import time
 from datetime import UTC, datetime
-from threading import Semaphore
+from threading import Event, Semaphore
 
 from paho.mqtt import client as mqtt
 
@@ -30,6 +32,8 @@ class Client(mqtt.Client):
 
 def main(name: str, host: str, port: int, count: int, rate: float) -> None:
     confirmations = Semaphore(0)
+    stop = Event()
+    signal.signal(signal.SIGTERM, lambda *_: stop.set())
     client = Client(mqtt.CallbackAPIVersion.VERSION2, name, clean_session=False)
     client.on_connect = lambda _client, _data, _flags, code, _: print(f"{name}: connecting: {code}", flush=True)
     client.on_connect_fail = lambda *_: print(f"{name}: cannot reach {host}:{port}", flush=True)
@@ -45,10 +49,13 @@ def main(name: str, host: str, port: int, count: int, rate: float) -> None:
         for number in numbers:
             reading = {"device": name, "number": number, "time": now, "celsius": round(random.gauss(180, 2), 1)}
             client.publish(f"plant/{name}/temperature", json.dumps(reading), qos=2)
-        for _ in numbers:
-            confirmations.acquire()
+        for left in range(len(numbers), 0, -1):
+            while not confirmations.acquire(timeout=5):
+                if stop.is_set():
+                    sys.exit(f"{name}: {left} readings are unconfirmed")
         print(f"{name}: readings {numbers[0]} to {numbers[-1]} confirmed", flush=True)
-        time.sleep(max(0, began + BATCH / rate - time.monotonic()))
+        if stop.wait(began + BATCH / rate - time.monotonic()):
+            break
     client.disconnect()
     client.loop_stop()
 

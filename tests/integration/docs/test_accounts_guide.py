@@ -2,6 +2,7 @@
 
 import json
 import runpy
+import signal
 import sqlite3
 import sys
 from contextlib import closing
@@ -86,6 +87,10 @@ async def test_worker_applies_each_event_once_and_in_order(server, tmp_path, kin
             await publish(store, 2, 3, 0, 1)  # New events get the old positions, and old events new ones.
             worker = Running([sys.executable, *WORKERS[kind]], tmp_path / "worker.log")
             await eventually(lambda: is_empty(store))
+            if kind != "celery":
+                worker.send(signal.SIGTERM)
+                await eventually(lambda: not worker.running)
+                assert worker.status == 0, worker.tail()
         finally:
             worker.kill()
     assert query("SELECT balance FROM accounts") == [(2310,)]

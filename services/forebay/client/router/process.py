@@ -21,7 +21,10 @@ class Process(BaseProcess):
                 thread.reply(message, "greeting", b"hello " + message.body)
 
             greeter = await process.thread("greeter", greet, on_error="reject")
-            await greeter.wait()
+            stop = asyncio.Event()
+            asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop.set)
+            greeter.ended.add_done_callback(lambda _: stop.set())
+            await stop.wait()
 
     If the connection fails, the process attaches again, to another router if it has several. It then retransmits
     unacknowledged messages, and recipients discard duplicates. Leaving the context successfully lets the threads
