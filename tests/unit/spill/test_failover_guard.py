@@ -60,4 +60,48 @@ async def test_distant_sentinel_is_not_asked_for_each_write_while_a_replica_is_d
         now.return_value += 0.001
         await guard.run(send, [("SET",)])
     await guard.close()
-    assert sentinels.survey.call_count == 4
+    assert sentinels.survey.call_count == 3
+
+
+async def test_only_a_lasting_delay_ends_the_wait_for_a_replica(monkeypatch):
+    now = Mock(return_value=0.0)
+    monkeypatch.setattr(failover_guard, "time", Mock(monotonic=now))
+    delay = 0.0
+
+    def answer(name):
+        now.return_value += delay if name == "WAIT" else 0
+        return {"INFO": b"slave0:state=online,lag=0", "TIME": (0, now() * 1e6)}.get(name, 1)
+
+    async def send(commands):
+        return [answer(command[0]) for command in commands]
+
+    guard = FailoverGuard(Mock(epoch=1, survey=AsyncMock(return_value=[STEADY])), OLD, send, Mock())
+    await guard.open()
+    phases = [(50, 0.05, False), (100, 0, False), (50, 0.05, False), (1, 0, False), (20, 0.05, True)]
+    for writes, seconds, is_skipped in phases:
+        delay = seconds
+        for _ in range(writes):
+            await guard.run(send, [("SET",)])
+        assert ("lags" in guard.risk) == is_skipped
+    await guard.close()
+
+
+async def test_busy_service_does_not_trust_a_report_for_longer(monkeypatch):
+    now = Mock(return_value=0.0)
+    monkeypatch.setattr(failover_guard, "time", Mock(monotonic=now))
+    surveys = iter([(0.001, STEADY), (0.3, STEADY), (0.3, STEADY), (0.001, REPLACED)])
+
+    def survey(**_):
+        seconds, report = next(surveys)
+        now.return_value += seconds
+        return [report]
+
+    send = AsyncMock(return_value=[b""])
+    guard = FailoverGuard(Mock(epoch=1, survey=AsyncMock(side_effect=survey)), OLD, send, Mock())
+    await guard.open()
+    now.return_value += 1
+    for _ in range(2):
+        await guard.run(send, [("SET",)])
+    with pytest.raises(SpillUnavailableError, match="with new:1"):
+        await guard.run(send, [("SET",)])
+    await guard.close()

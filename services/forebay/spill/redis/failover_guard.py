@@ -11,6 +11,7 @@ After a replica's promotion, the old master accepts writes for about ten seconds
 import asyncio
 import math
 import time
+from collections import deque
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple, NoReturn
@@ -27,8 +28,14 @@ from forebay.spill.redis.sentinels import Sentinels
 WAIT_MILLISECONDS = 250
 SLOW_SECONDS = 0.025
 SLOW_SHARE = 0.8
-SLOW_WAITS = 3
-"""A replica is slow if so many WAITs in a row take that long, and that share of their writes' time."""
+"""A WAIT is slow if it takes that long, and that share of its write's time."""
+PATIENCE_SECONDS = 3.0
+"""Time spent in slow WAITs before a replica is skipped. A busy moment must not make writes unsafe.
+
+A quick WAIT takes back only a little of it, because even a slow replica does not delay a script that changes nothing.
+"""
+TIMED_SURVEYS = 50
+"""The fastest of so many surveys counts as the Sentinels' round trip, because a busy service prolongs the others."""
 RETRY_SECONDS = 5.0
 """Time after which a slow replica is awaited again, and a denied WAIT is tried again."""
 REPORT_SECONDS = 0.04
@@ -77,8 +84,8 @@ class FailoverGuard:
         """Number of replicas that the Sentinels know, and might promote."""
         self._reports: list[MasterReport] = []
         self._was_slow = False
-        self._slow_waits = 0
-        self._survey_seconds = 0.0
+        self._slowed_seconds = 0.0
+        self._survey_seconds: deque[float] = deque(maxlen=TIMED_SURVEYS)
         self._retry_at = -math.inf
         self._cleared_until = -math.inf
         self._asking = asyncio.Lock()
@@ -112,26 +119,26 @@ class FailoverGuard:
         """Send commands that write, and return their replies once they are safe."""
         awaited = self._awaited
         copies = 0
+        is_slow = False
         if awaited:
-            *replies, answer = await self._send_and_wait(send, commands, awaited)
+            (*replies, answer), is_slow = await self._send_and_wait(send, commands, awaited)
             copies = self._count_copies(answer)
         else:
             replies = await send(commands)
         if copies < awaited:
             await self._handle_shortfall(copies)
-        elif awaited and self._slow_waits >= SLOW_WAITS:
-            self._slow_waits = 0
+        elif is_slow and self._slowed_seconds >= PATIENCE_SECONDS:
             await self._handle_shortfall(awaited - 1)
         elif copies < max(self._candidates, self._replicas.online):
             await self._check_master()
         return replies
 
-    async def _send_and_wait(self, send: Send, commands: Sequence[Command], replicas: int) -> list[Reply]:
-        """Return the replies, followed by that to WAIT."""
+    async def _send_and_wait(self, send: Send, commands: Sequence[Command], replicas: int) -> tuple[list[Reply], bool]:
+        """Return the replies, followed by that to WAIT, and whether the WAIT was slow."""
         wait = ("WAIT", replicas, WAIT_MILLISECONDS)
         began = time.monotonic()
         waited = 0.0
-        if self._was_slow:
+        if self._was_slow or self._slowed_seconds:
             # Only the master's clock tells a slow replica from a slow network or a busy service.
             *replies, before, answer, after = await send([*commands, ("TIME",), wait, ("TIME",)])
             waited = _seconds_between(before, after)
@@ -140,8 +147,11 @@ class FailoverGuard:
         elapsed = time.monotonic() - began
         self._was_slow = elapsed > SLOW_SECONDS
         is_slow_wait = waited > max(SLOW_SECONDS, SLOW_SHARE * elapsed)
-        self._slow_waits = self._slow_waits + 1 if is_slow_wait else 0
-        return [*replies, answer]
+        if is_slow_wait:
+            self._slowed_seconds = min(self._slowed_seconds + waited, PATIENCE_SECONDS)
+        elif waited <= SLOW_SECONDS and replicas >= self._replicas.online:  # Every replica has been quick.
+            self._slowed_seconds = max(self._slowed_seconds - SLOW_SECONDS, 0.0)
+        return [*replies, answer], is_slow_wait
 
     def _count_copies(self, answer: Reply) -> int:
         if isinstance(answer, NoPermissionError):
@@ -182,7 +192,7 @@ class FailoverGuard:
         asked_at = time.monotonic()
         deadline = asked_at + HOLD_SECONDS
         report = await self._ask(include_silent=include_silent)
-        previous, self._survey_seconds = self._survey_seconds, time.monotonic() - asked_at
+        self._survey_seconds.append(time.monotonic() - asked_at)
         while report and (report.stage, report.endpoint) != (Stage.SETTLED, self._master):
             self._sentinels.note_failover()
             if report.stage is Stage.SETTLED:
@@ -196,7 +206,7 @@ class FailoverGuard:
             self._sentinels.epoch = report.epoch
             self._candidates = max(each.replicas for each in self._reports)
         # A distant Sentinel's report must not expire on its way, or each write would wait for another.
-        round_trip = min(previous, self._survey_seconds)
+        round_trip = min(self._survey_seconds)
         self._cleared_until = asked_at + round_trip + REPORT_SECONDS
 
     async def _ask(self, *, include_silent: bool) -> MasterReport | None:

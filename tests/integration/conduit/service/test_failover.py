@@ -49,6 +49,10 @@ class Gateway:
         return "".join(each.message for each in self.node.service.warnings() if each.reason == "SpillFailoverUnsafe")
 
 
+async def count_waits(server):
+    return (await server.command("INFO", "commandstats"))["cmdstat_wait"]["calls"]
+
+
 @pytest.fixture
 def start(make_node, stack, attach):
     async def start(url, overflow=None):
@@ -99,17 +103,13 @@ async def test_user_without_wait_survives_a_failover_and_is_warned_until_it_is_g
 async def test_failed_replica_and_sentinel_do_not_delay_each_write(stack, start, is_dead):
     redis = await stack.enter_async_context(run_replicated())
     gateway = await start(redis.url)
-
-    async def waits():
-        return (await redis.master.command("INFO", "commandstats"))["cmdstat_wait"]["calls"]
-
-    before = await waits()
+    before = await count_waits(redis.master)
     for server in (*redis.replicas, *redis.sentinels):
         await server.kill() if is_dead else server.freeze()
         await gateway.publish(100)
     await eventually(lambda: "no Sentinel answers" in gateway.risks())
     await gateway.publish(100)
-    assert await waits() - before < 20
+    assert await count_waits(redis.master) - before < 20
     await gateway.assert_complete()
     if not is_dead:
         redis.sentinels[0].thaw()
@@ -125,7 +125,8 @@ async def test_distant_replica_does_not_delay_each_write(stack, start):
     await redis.replicas[0].command("REPLICAOF", "127.0.0.1", detour.port)
     await eventually(lambda: is_synchronized(redis.replicas[0]))
     gateway = await start(redis.url)
-    while "lags" not in gateway.risks():
-        assert len(gateway.confirmed) < 100
+    while "lags" not in gateway.risks():  # The warning is refreshed only periodically.
+        assert await count_waits(redis.master) < 100
         await gateway.publish(1)
+        await asyncio.sleep(0.02)
     await gateway.assert_complete()
