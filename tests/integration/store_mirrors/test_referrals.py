@@ -8,6 +8,7 @@ from cryptography.x509 import DNSName, IPAddress
 
 from forebay.client import Store, make_message
 from forebay.client.store import primary_discovery
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.protocols.referrals import WATCH
 from forebay.runtime.clock import SystemClock
 from forebay.runtime.errors import UnavailableError
@@ -196,6 +197,42 @@ async def test_single_calls_and_a_shovels_source_leave_a_silent_primary(short_le
             await source.close()
             [outcome] = await asyncio.gather(getting, return_exceptions=True)
         assert isinstance(outcome, UnavailableError), "a call that removes messages is not repeated"
+
+
+async def test_occasional_publishers_and_a_commit_leave_a_silent_primary(short_leased):
+    async def publish_batch(number):
+        origin = pb.Origin(publisher="mover", numbers=[number])
+        await batching.publish_batch([make_message("orders", "batch")], origin)
+
+    async def publish_under_a_name():
+        async with naming.publisher("till", 0) as publisher:
+            await publisher.publish(make_message("orders", "named"))
+
+    old = short_leased.primary
+    async with (
+        Store.connect(old.address) as batching,
+        Store.connect(old.address) as naming,
+        Store.connect(old.address) as plain,
+        Store.connect(old.address) as committing,
+    ):
+        await publish_batch(0)
+        await naming.status()
+        await plain.status()
+        token = await committing.claim("orders", "reader")
+        ends = [level.next for level in (await committing.positions("orders", token)).levels]
+        old.freeze()
+        calls = [
+            publish_batch(1),
+            publish_under_a_name(),
+            plain.publish("orders", "plain"),
+            committing.commit("orders", token, ends),
+        ]
+        try:
+            async with asyncio.timeout(BEFORE_KEEPALIVE):
+                await asyncio.gather(*calls)
+        finally:
+            await old.kill()
+        assert (await plain.queue("orders")).status.messages == 3
 
 
 async def test_lost_watch_ends_no_stream_and_moves_to_another_mirror(pods, caplog):

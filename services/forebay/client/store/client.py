@@ -417,7 +417,9 @@ class Store(TopologyCalls, Closing):
         *,
         forwarding: bool = False,
     ) -> list[pb.Confirm]:
-        """Publish messages in one request, and wait for their outcomes. Nothing is retried.
+        """Publish messages in one request, and wait for their outcomes.
+
+        A failed request is not retried. One with an `origin` moves to the successor of a primary that has gone silent.
 
         Args:
             messages: The messages, which may be serialized already; at most 64 MiB in total.
@@ -435,7 +437,7 @@ class Store(TopologyCalls, Closing):
         contents = [each if isinstance(each, bytes) else serialize(each) for each in check_messages(messages)]
         request = pb.PublishRequest(origin=origin, forwarding=forwarding).SerializeToString()
         request += proto_wire.repeated(MESSAGES, contents)
-        return await self._publish_request(request, len(messages), on_blocked)
+        return await self._publish_request(request, len(messages), on_blocked, is_repeatable=origin is not None)
 
     async def migrate_batch(
         self,
@@ -464,10 +466,10 @@ class Store(TopologyCalls, Closing):
         migration += proto_wire.repeated(pb.Migration.MESSAGES_FIELD_NUMBER, contents)
         request = pb.PublishRequest(origin=origin).SerializeToString()
         request += proto_wire.repeated(pb.PublishRequest.MIGRATION_FIELD_NUMBER, [migration])
-        return await self._publish_request(request, len(messages), on_blocked)
+        return await self._publish_request(request, len(messages), on_blocked, is_repeatable=origin is not None)
 
     async def _publish_request(
-        self, request: bytes, count: int, on_blocked: Callable[[str], None] | None
+        self, request: bytes, count: int, on_blocked: Callable[[str], None] | None, *, is_repeatable: bool
     ) -> list[pb.Confirm]:
         async def publish(stub: Any) -> list[pb.Confirm]:
             confirms: list[pb.Confirm] = []
@@ -482,7 +484,7 @@ class Store(TopologyCalls, Closing):
             return confirms
 
         try:
-            confirms = await self._call(publish)
+            confirms = await self._call(publish, is_repeatable=is_repeatable)
             if missing := count - sum(confirm.count for confirm in confirms):
                 raise ProtocolError(f"the store ended the stream and left {missing} messages without an outcome")
         except ForebayError as error:
@@ -850,7 +852,8 @@ class Store(TopologyCalls, Closing):
                 has not returned such a position.
         """
         request = pb.CommitPositionsRequest(queue=queue, token=token, positions=positions, incarnation=incarnation)
-        return (await self._call(lambda stub: stub.CommitPositions(request, timeout=TIMEOUT))).removed
+        response = await self._call(lambda stub: stub.CommitPositions(request, timeout=TIMEOUT), is_repeatable=True)
+        return response.removed
 
     async def queues(self) -> list[pb.QueueStatus]:
         """Return the status of all queues, sorted by name."""
@@ -883,7 +886,8 @@ class Store(TopologyCalls, Closing):
             try:
                 with cut_off():
                     response = await self._route.run_call(call, endpoint, is_repeatable=is_repeatable)
-            except PrimaryReplacedError:
+            except PrimaryReplacedError as error:
+                await self._route.failed(error, endpoint)
                 continue
             except AioRpcError as error:
                 if redirects == MAX_REDIRECTS or not await self._route.failed(error, endpoint):

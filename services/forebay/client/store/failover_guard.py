@@ -1,7 +1,7 @@
 """Ends the calls that wait for a primary which has been replaced. A lost node closes no connection itself."""
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import asynccontextmanager
 from copy import copy
 from dataclasses import dataclass
@@ -10,6 +10,7 @@ from math import inf
 from time import monotonic
 from typing import Any, TypeVar
 
+from grpc import StatusCode
 from grpc.aio import AioRpcError
 
 from forebay.client.store.successor_watch import Primary, SuccessorWatch
@@ -23,15 +24,15 @@ Stream = Callable[[StoreServiceStub], Awaitable[None]]
 """Runs one Publish or Consume stream."""
 R = TypeVar("R")
 
-STREAMING_METHODS = ("Publish", "PublishOnce", "Consume")
+STREAMING_METHODS = ("Publish", "Consume")
 DESCRIPTION_SECONDS = 1.0
 """Unary calls ask for a description of the primary at most this often."""
 SLOW_CALL_SECONDS = 0.25
 """A unary call that is answered sooner does not pay for starting a watch."""
 
 
-class PrimaryReplacedError(Exception):
-    """A unary call was interrupted, and has to be repeated."""
+class PrimaryReplacedError(AioRpcError):
+    """A call was interrupted as if it had lost its connection, and has to be repeated."""
 
 
 @dataclass(eq=False, slots=True)
@@ -55,7 +56,7 @@ class FailoverGuard:
         self._calls: set[_GuardedCall] = set()
         self._watches: dict[Primary, asyncio.Task[None]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
-        """Those watches, and the ones that are ending."""
+        """Those watches, the ones that are ending, and the readers of finished calls' headers."""
 
     async def run(
         self, stream: Stream, stub: StoreServiceStub, metadata: Metadata = (), *, is_referred: bool = False
@@ -63,7 +64,7 @@ class FailoverGuard:
         """Run a stream, which fails like a lost connection if a mirror reports a successor."""
         guarded = _GuardedCall(asyncio.timeout(None), is_referred, None if is_referred else self._latest)
         stub = copy(stub)
-        for method in ("Publish", "Consume"):
+        for method in STREAMING_METHODS:
             vars(stub)[method] = partial(self._open, guarded, getattr(stub, method), metadata)
         async with self._guarding(guarded):
             self._update_watches()
@@ -72,7 +73,7 @@ class FailoverGuard:
     async def run_call(
         self, call: Callable[[StoreServiceStub], Awaitable[R]], stub: StoreServiceStub, *, is_repeatable: bool
     ) -> R:
-        """Make a unary call. A repeatable one raises `PrimaryReplacedError` if a mirror reports a successor.
+        """Make a call with one request. A repeatable one raises `PrimaryReplacedError` if a mirror reports a successor.
 
         No other is interrupted, because it may already have reached that successor.
         """
@@ -85,9 +86,10 @@ class FailoverGuard:
         try:
             async with self._guarding(guarded):
                 return await call(stub)
-        except AioRpcError:
+        except AioRpcError as error:
             if guarded.scope.expired():
-                raise PrimaryReplacedError from None
+                metadata = error.initial_metadata(), error.trailing_metadata()
+                raise PrimaryReplacedError(error.code(), *metadata, error.details()) from None
             raise
         finally:
             timer.cancel()
@@ -129,7 +131,9 @@ class FailoverGuard:
     def _asking_stub(self, stub: StoreServiceStub) -> StoreServiceStub:
         asking = copy(stub)
         for name, method in vars(stub).items():
-            if name not in STREAMING_METHODS:
+            if name == "PublishOnce":
+                vars(asking)[name] = partial(self._publish_and_ask, method)
+            elif name not in STREAMING_METHODS:
                 vars(asking)[name] = partial(self._call_and_ask, method)
         return asking
 
@@ -139,6 +143,16 @@ class FailoverGuard:
         self._asked_at = monotonic()
         self._note_description(await call.trailing_metadata() or {})
         return response
+
+    def _publish_and_ask(self, method: Callable[..., Any], request: bytes) -> Any:
+        call = method(request, metadata=((WATCHES, "1"),))
+        call.add_done_callback(lambda done: self._start(self._read_description(done), "primary's description"))
+        return call
+
+    async def _read_description(self, call: Any) -> None:
+        if await call.code() is StatusCode.OK:
+            self._asked_at = monotonic()
+            self._note_description(await call.initial_metadata() or {})
 
     def _note_description(self, metadata: Any) -> None:
         if pod := metadata.get(ABOUT_POD):
@@ -155,9 +169,13 @@ class FailoverGuard:
             self._watches.pop(primary).cancel()
         for primary in needed - self._watches.keys():
             watch = SuccessorWatch(primary, self._bootstrap, self._connect, self._leave)
-            task = self._watches[primary] = asyncio.create_task(watch.run(), name="successor watch")
-            self._tasks.add(task)
-            task.add_done_callback(self._tasks.discard)
+            self._watches[primary] = self._start(watch.run(), "successor watch")
+
+    def _start(self, work: Coroutine[Any, Any, None], name: str) -> "asyncio.Task[None]":
+        task = asyncio.create_task(work, name=name)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
 
     def _leave(self, primary: Primary, reporter: ClientChannel) -> None:
         """End a primary's guarded calls. Others may finish: the messages of a Get are lost if its response is."""

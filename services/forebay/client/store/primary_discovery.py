@@ -102,7 +102,7 @@ class PrimaryRoute:
     def run_call(
         self, call: Callable[[StoreServiceStub], Awaitable[R]], endpoint: Endpoint, *, is_repeatable: bool
     ) -> Awaitable[R]:
-        """Make a unary call at an endpoint; see `FailoverGuard.run_call`."""
+        """Make a call with one request at an endpoint; see `FailoverGuard.run_call`."""
         return self._guard.run_call(call, endpoint.stub, is_repeatable=is_repeatable)
 
     def _may_accept_referral(self) -> bool:

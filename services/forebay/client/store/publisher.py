@@ -405,7 +405,7 @@ class Publisher:
                 with cut_off():
                     if not is_single_call:
                         return await self._route.run_stream(self._stream, endpoint)
-                    await self._send_one_request(endpoint.stub)
+                    await self._route.run_call(self._send_one_request, endpoint, is_repeatable=True)
             except AioRpcError as error:
                 self.blocked = ""  # A new stream reports a block, but not the lack of one.
                 self._resending.note_failure(error, self._window.next)
@@ -418,7 +418,7 @@ class Publisher:
             endpoint = self._route.endpoint()
             try:
                 with cut_off():
-                    await self._request_name(endpoint.stub)
+                    await self._route.run_call(self._request_name, endpoint, is_repeatable=True)
             except AioRpcError as error:
                 await self._wait_to_retry(error, endpoint)
             else:
