@@ -126,6 +126,11 @@ class Worker:
             self._loop.call_soon_threadsafe(self._wakeup.set)
 
     @property
+    def running_jobs(self) -> int:
+        """The number of jobs that have started and not ended."""
+        return len(self._jobs)
+
+    @property
     def _abandoned(self) -> bool:
         """Whether the running jobs are given up, so that closing the consumer requeues them."""
         return self._ended or bool(self._running and self._running.cancelling() > self._earlier_cancellations)

@@ -91,7 +91,9 @@ class SyncWorker:
         if self._ended is not None:
             wait([self._ended], max(0.0, deadline - time.monotonic()))
         problem = "jobs were still running, so they return to the queue"
-        log_unfinished("worker", len(self._worker._jobs), problem, "call the worker's `close` before the program ends")
+        log_unfinished(
+            "worker", self._worker.running_jobs, problem, "call the worker's `close` before the program ends"
+        )
 
     async def _run(self) -> BaseException | None:
         """Return an error instead of raising it, because a handler's `SystemExit` would end the shared loop."""
