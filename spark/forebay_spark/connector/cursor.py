@@ -9,6 +9,7 @@
 """
 
 from collections.abc import Sequence
+from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -79,7 +80,7 @@ class QueueCursor:
             # The Store cannot know that it runs on a snapshot. These positions prove it, and end the incarnation.
             unreached = [end | LEVEL_POSITIONS - 1 for end in self.stale.ends]
             with suppress(FailedPreconditionError):
-                self._reserve(unreached if self._has_diverged else self.stale.ends, self.stale.period)
+                self._reserve(unreached if self._has_diverged else self.stale.ends, self.stale.period).result()
             self.incarnation = self._connection.positions(self.queue).incarnation
 
     def release(self) -> None:
@@ -88,10 +89,15 @@ class QueueCursor:
             self._connection.call(lambda store: store.release(self.queue))
             self._token = None
 
-    def positions(self) -> pb.GetPositionsResponse:
+    def request_positions(self) -> Future[pb.GetPositionsResponse]:
+        """Begin the call of `positions`, so that those of several queues overlap. Pass the result to it."""
+        return self._reserve(self._reached)
+
+    def positions(self, request: Future[pb.GetPositionsResponse] | None = None) -> pb.GetPositionsResponse:
         """Return and reserve the queue's positions. It fails if the claim was lost."""
+        request = request or self.request_positions()
         try:
-            positions = self._reserve(self._reached)
+            positions = request.result()
         except FailedPreconditionError as error:
             if error.reason != REPLACED:
                 raise
@@ -100,7 +106,7 @@ class QueueCursor:
             self.incarnation = self._connection.positions(self.queue).incarnation
             if self._owner:
                 self.claim(self._owner)
-            positions = self._reserve(())
+            positions = self._reserve(()).result()
         self.incarnation = positions.incarnation or self.incarnation
         if positions.incarnation or not self._read_only:  # an older Store has not recorded an observation
             self._reached = ends_of(positions)
@@ -171,9 +177,9 @@ class QueueCursor:
                 start = page.next
         return lost
 
-    def _reserve(self, reached: Sequence[int], period: int = 0) -> pb.GetPositionsResponse:
+    def _reserve(self, reached: Sequence[int], period: int = 0) -> Future[pb.GetPositionsResponse]:
         token = None if self._read_only else self._token or 0
-        return self._connection.call(
+        return self._connection.start(
             lambda store: store.positions(
                 self.queue, token, incarnation=self.incarnation, reached=reached, period=period, observe=self._read_only
             )

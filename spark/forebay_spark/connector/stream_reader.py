@@ -115,13 +115,14 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
         # A stale batch could look valid to the next run once the queue's new positions are reserved. So its queue is
         # left out of one offset, and starts over when Spark has recorded that.
         stale = self._stale_queues(last)
-        states = {}
-        for queue, cursor in self._cursors.items():
-            if queue in stale:
-                continue
-            if not self._read_only:
+        cursors = {queue: cursor for queue, cursor in self._cursors.items() if queue not in stale}
+        if not self._read_only:
+            for queue, cursor in cursors.items():
                 cursor.commit(last.get(queue))
-            positions = cursor.positions()
+        requests = {queue: cursor.request_positions() for queue, cursor in cursors.items()}
+        states = {}
+        for queue, cursor in cursors.items():
+            positions = cursor.positions(requests[queue])
             previous = cursor.resume(last.get(queue), positions)
             if self._available_now and (queue not in self._ends or previous is not last.get(queue)):
                 self._ends[queue] = ends_of(positions)

@@ -1,5 +1,6 @@
 """The connector's readers and its sink against a real Store, called as Spark calls them but without a JVM."""
 
+import asyncio
 import time
 from contextlib import ExitStack
 from dataclasses import replace
@@ -10,6 +11,7 @@ import pytest
 from cryptography import x509
 from pyspark.sql.streaming.datasource import ReadAllAvailable
 
+from forebay.client import Store
 from forebay.client.errors import NotKeptError
 from forebay.runtime import FailedPreconditionError, NotFoundError, UnavailableError
 from forebay_spark.connector import connection, task_sizes, writers
@@ -483,3 +485,16 @@ def test_the_first_batch_of_a_sink_reports_a_wrong_certificate_before_the_retry_
     sink = writers.StreamWriter({**store.options, "tls": str(tls), "retryTimeout": "1h"}, SCHEMA)
     with pytest.raises(UnavailableError, match="the TLS directory"):
         sink.write(iter(()))
+
+
+def test_positions_of_several_queues_are_requested_together(store, start, monkeypatch):
+    query = start(f"{store.new_queue()},{store.new_queue()}")
+    query.plan()
+    positions, both = Store.positions, asyncio.Barrier(2)
+
+    async def wait_for_the_other(*arguments, **options):
+        await asyncio.wait_for(both.wait(), 30)
+        return await positions(*arguments, **options)
+
+    monkeypatch.setattr(Store, "positions", wait_for_the_other)
+    assert query.batch() == []
