@@ -13,16 +13,17 @@ from forebay_spark.archive.conditions.text import used_names
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.erasure.older_rows import column_searches
 from forebay_spark.archive.erasure.row_filter import StoredFile, in_chunks, kept_rows, read_files
+from forebay_spark.archive.files import open_parquet
 from forebay_spark.archive.schemas.history import SchemaHistory
 from forebay_spark.archive.table import TableFile
 
 
 class BackfillPreview:
-    """Evaluates a condition again for its rows, with the values of their bodies in place of nulls."""
+    """Evaluates a condition again for its rows, with the values that a backfill would read from their bodies."""
 
     def __init__(self, destination: Destination, schema: pa.Schema, history: SchemaHistory, condition: str) -> None:
         self.filled: set[str] = set()
-        """The columns in which a backfill would change a selected row."""
+        """The columns in which a backfill may change a selected row."""
         self.undecided = Counter[str]()
         """The selected rows that are older than a column, and whose value cannot be derived here."""
         self._destination = destination
@@ -42,11 +43,7 @@ class BackfillPreview:
         return 0
 
     def _filled_rows(self, files: Sequence[TableFile]) -> Iterator[tuple[StoredFile, pa.RecordBatch]]:
-        older = {
-            StoredFile(file.location, *file.partition): file
-            for file in files
-            if any(search.concerns(file) for search in self._searches(file.queue))
-        }
+        older = {StoredFile(file.location, *file.partition): file for file in self._changeable(files)}
         for file, kept in kept_rows(self._destination, self._schema, list(older), [self._condition]):
             selected = ~np.asarray(kept)
             if not selected.any():
@@ -57,8 +54,19 @@ class BackfillPreview:
                 if len(filled):
                     yield file, filled
 
+    def _changeable(self, files: Sequence[TableFile]) -> Iterator[TableFile]:
+        access = self._destination.arrow_files()
+        file_system = access.open()
+        for file in files:
+            searches = [each for each in self._searches(file.queue) if each.concerns(file)]
+            if not searches:
+                continue
+            with open_parquet(access, file_system, file.location) as parquet:
+                if any(each.may_change(parquet) for each in searches):
+                    yield file
+
     def _fill(self, file: TableFile, rows: pa.RecordBatch) -> pa.RecordBatch:
-        """Return those rows, with their new values, of which all values are known and some have changed."""
+        """Return those rows, with their new values, of which all values are known and some may be new."""
         has_changed = np.zeros(len(rows), np.bool_)
         is_undecided = np.zeros(len(rows), np.bool_)
         columns = {}

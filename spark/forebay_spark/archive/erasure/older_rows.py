@@ -23,6 +23,7 @@ from forebay_spark.archive.schemas.history import SchemaHistory
 from forebay_spark.archive.schemas.kept_values import keep_values
 from forebay_spark.archive.schemas.rows import TableRows
 from forebay_spark.archive.table import TableFile
+from forebay_spark.bodies.protobuf import default_texts
 from forebay_spark.storage import ArrowFiles
 
 MAX_PARSED_ROWS = 1_000_000
@@ -94,21 +95,32 @@ class ColumnSearch:
 
     def candidates(self, file: pq.ParquetFile) -> Iterator[pa.RecordBatch]:
         """Yield the rows that may lack a value, except the misfits of this column, which no backfill fills."""
-        if not any(self._may_lack_value(rows).any() for rows in _read(file, typed_schema([self._column]))):
+        if not self._may_lack_any_value(file):
             return
         others = [] if self._column.expression else ["body"]
         schema = pa.schema([*self._typed, *map(TABLE_SCHEMA.field, ["body_error", *others])])
         for rows in _read(file, schema):
             yield rows.filter(self._is_candidate(rows))
 
+    def may_change(self, file: pq.ParquetFile) -> bool:
+        """Return whether a backfill could change the column in a file, without reading its bodies."""
+        return self._is_redefined or self._may_lack_any_value(file)
+
     def fill(self, rows: pa.RecordBatch) -> tuple[pa.Array, NDArray[np.bool_]]:
-        """Return the column with the values of the bodies in place of nulls, and the rows that this changes."""
+        """Return the column as a backfill would leave it, and the rows that this may change."""
         stored = rows[self.name]
-        is_candidate = self._is_candidate(rows)
+        # A new definition can replace any value, and can read what was a misfit.
+        is_candidate = self._is_candidate(rows) | self._is_redefined
+        is_candidate &= self._is_older(rows, CLOCK_MARGIN)
         if self._column.expression or not is_candidate.any():
             return stored, np.zeros(len(rows), np.bool_)
         parsed = self._rules.read_column(pc.if_else(is_candidate, rows["body"], None), self._column)
-        return keep_values(conform_array(parsed, stored.type), stored)
+        parsed = conform_array(parsed, stored.type)
+        if not self._is_redefined:
+            return keep_values(parsed, stored)
+        message = self._rules.message
+        values, _ = keep_values(stored, parsed, default_texts(message) if message else None)
+        return values, _mask(parsed.is_valid())
 
     def count_unfilled(self, rows: pa.RecordBatch) -> int:
         """Count the candidates to which a backfill would add a value."""
@@ -139,8 +151,11 @@ class ColumnSearch:
         is_misfit = _mask(pc.match_substring_regex(rows["body_error"], rf"column \Q{self.name}\E\W"))
         return self._may_lack_value(rows) & ~is_misfit
 
-    def _is_older(self, rows: pa.RecordBatch) -> NDArray[np.bool_]:
-        return _mask(pc.less(rows["timestamp"], self._defined))
+    def _is_older(self, rows: pa.RecordBatch, margin: timedelta = timedelta()) -> NDArray[np.bool_]:
+        return _mask(pc.less(rows["timestamp"], self._defined + margin))
+
+    def _may_lack_any_value(self, file: pq.ParquetFile) -> bool:
+        return any(self._may_lack_value(rows).any() for rows in _read(file, typed_schema([self._column])))
 
     def _may_lack_value(self, rows: pa.RecordBatch) -> NDArray[np.bool_]:
         is_nested = any(pa.types.is_nested(part.type) for part in self._named_parts(rows[self.name]))

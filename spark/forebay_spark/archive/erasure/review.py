@@ -76,7 +76,7 @@ def review_selection(destination: Destination, table: DeltaTable, files: Sequenc
             return (
                 f"the condition selects at least {Count(spared, 'row'):,} only because a column lacks the value that "
                 f"the body has: run forebay spark backfill --output {destination.root} {columns}, and call "
-                "delete_rows again. To delete such rows anyway, pass force=True"
+                "delete_rows again. If the stored values are right, as after your own UPDATE, pass force=True instead"
             )
     return ""
 

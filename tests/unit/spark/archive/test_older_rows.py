@@ -129,6 +129,34 @@ def test_nothing_is_deleted_if_a_backfill_would_spare_a_selected_row(tmp_path, c
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(
+    ("later", "stored", "condition"),
+    [
+        ("n BIGINT", {"body_error": "column n: out of range"}, "n IS NULL"),
+        ("n INT FROM other", {"n": 1}, "n = 1"),
+    ],
+)
+def test_nothing_is_deleted_if_a_changed_definition_would_spare_a_selected_row(tmp_path, later, stored, condition):
+    rows = [row(0, body=b'{"n": 5000000000, "other": 2}', **stored), row(1, body=b"{}", **stored)]
+    table = create(tmp_path, rows, FIRST, later)
+    assert delete_rows(table.root, f"{condition} AND position = 1") == 1
+    with pytest.raises(OptionError, match="nothing was deleted") as refusal:
+        delete_rows(table.root, condition)
+    [command] = re.findall("run forebay spark (.*), and", str(refusal.value))
+    assert not backfill(build_parser(["backfill"]).parse_args(command.split()), table).failures
+    assert delete_rows(table.root, condition) == 0
+
+
+@pytest.mark.slow
+def test_later_row_whose_value_was_cleared_is_deleted_from_a_file_with_older_rows(tmp_path):
+    table = Destination.open(Location.of(tmp_path), None)
+    columns = parse_schema(FIRST)
+    create_with_rows(table, [order(0, 42), row(1, 10**10, body=b'{"n": 1}')], columns=columns)
+    apply_options(table, DeltaLog(table), TableOptions(BodySchema(columns)), ["orders"])
+    assert delete_rows(table.root, "n IS NULL") == 1
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize(("condition", "force"), [("customer IS NULL", True), ("customer IS DISTINCT FROM 7", False)])
 def test_older_row_is_deleted_if_that_is_meant_or_its_body_agrees(tmp_path, caplog, condition, force):
     table = create(tmp_path, [order(0, 42)], FIRST, SECOND)
