@@ -6,7 +6,7 @@ from itertools import pairwise
 from forebay_spark.archive.conditions.syntax import tokenize, word
 
 DIFFERENCES = {
-    ("SUBSTR", "SUBSTRING"): "a negative start of substr does not count from the end: use right(TEXT, N)",
+    ("SUBSTR", "SUBSTRING"): "a start below 1 of substr lies before the text: use right(TEXT, N) for its end",
     ("CONCAT",): "concat skips a null, where Spark returns null: || is the same in both",
     ("REGEXP_REPLACE",): "regexp_replace replaces only the first match: add the argument 'g' for all",
     ("LTRIM", "RTRIM"): "with two arguments, ltrim and rtrim take the text first, and Spark takes it last",

@@ -14,7 +14,7 @@ from deltalake import DeltaTable, QueryBuilder, write_deltalake
 from numpy.typing import NDArray
 
 from forebay_spark.archive.conditions.dialects import explain_missing_function
-from forebay_spark.archive.conditions.syntax import DATE, MALFORMED
+from forebay_spark.archive.conditions.syntax import DATE, MALFORMED, tokenize, word
 from forebay_spark.archive.conditions.text import Reading, find_unchecked, prepare
 from forebay_spark.archive.conditions.times import at_time
 from forebay_spark.archive.conditions.values import NOT_DAYS
@@ -91,7 +91,10 @@ def find_doubts(schema: pa.Schema, condition: str) -> Doubts:
         prepared = prepare(condition, schema.names, type_of)
         _matching_rows(engine, prepared)
         readings = [each for each in Reading if prepare(condition, schema.names, type_of, each) != prepared]
-        return Doubts(find_unchecked(condition, schema.names, type_of), readings)
+        unchecked = find_unchecked(condition, schema.names, type_of)
+        if Reading.NULL_ELEMENTS in readings and not unchecked and "NOT" not in map(word, tokenize(condition)):
+            readings.remove(Reading.NULL_ELEMENTS)  # with only AND and OR, null and false select the same rows
+        return Doubts(unchecked, readings)
 
 
 def remaining_rows(rows: pa.Table, condition: str, reading: Reading | None = None) -> NDArray[np.bool_]:
