@@ -16,9 +16,6 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
-# PySpark forks to start Java, and gRPC's fork handlers can crash that child: https://github.com/grpc/grpc/issues/43055
-os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")
-
 import kombu
 import paho.mqtt.publish
 import pyarrow as pa
