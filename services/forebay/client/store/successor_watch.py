@@ -12,7 +12,7 @@ from grpc.aio import AioRpcError
 from forebay.protocols.referrals import ABOUT_POD, EPOCH, MIRROR, REPLACED, WATCH, for_any_caller
 from forebay.runtime import ClientChannel
 from forebay.runtime.errors import ForebayError
-from forebay.runtime.grpc.handlers import HEARTBEATS
+from forebay.runtime.grpc.heartbeats import HEARTBEATS
 from forebay.runtime.grpc.login_metadata import Metadata
 
 FIRST_DELAY_SECONDS = 1.0

@@ -12,7 +12,7 @@ from google.protobuf.message import DecodeError
 from grpc.aio import EOF, ServicerContext
 
 from forebay.runtime.errors import InvalidArgumentError
-from forebay.runtime.grpc.heartbeats import HeartbeatWriter
+from forebay.runtime.grpc.heartbeats import HEARTBEATS, HeartbeatWriter
 from forebay.runtime.grpc.login_metadata import Metadata
 from forebay.runtime.grpc.reads import read_request
 
@@ -29,8 +29,6 @@ Receive: TypeAlias = Callable[[Context], Awaitable[Any]]
 
 LOCAL = "forebay-local"
 """Metadata key of a call that the pod which receives it must answer itself, and not forward."""
-HEARTBEATS = "forebay-heartbeats"
-"""Metadata key whose value `off` stops the heartbeats of a stream."""
 
 
 def wrap_handler(handler: Handler, around: Around) -> Handler:

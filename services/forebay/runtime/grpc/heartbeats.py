@@ -17,6 +17,8 @@ from typing import Any, Self
 
 import grpc
 
+HEARTBEATS = "forebay-heartbeats"
+"""Metadata key whose value `off` stops the heartbeats of a stream."""
 HEARTBEAT_SECONDS = 25.0
 """Silence after which a heartbeat is sent. It is half of the timeout in Debian's HAProxy, and nginx allows 60 s."""
 

@@ -13,7 +13,8 @@ from forebay.protocols.referrals import ABOUT_POD, WATCH, WATCHES
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.grpc.cancellation import raise_if_interrupted
 from forebay.runtime.grpc.channel import ClientChannel
-from forebay.runtime.grpc.handlers import HEARTBEATS, LOCAL, Behavior, Context, Handler, StreamContext, shape_of
+from forebay.runtime.grpc.handlers import LOCAL, Behavior, Context, Handler, StreamContext, shape_of
+from forebay.runtime.grpc.heartbeats import HEARTBEATS
 from forebay.runtime.grpc.interceptor import REQUEST_ID, current_call, forwarded_caller
 from forebay.runtime.grpc.login_metadata import AUTHORIZATION, QUALIFIED_RESPONSES, VIRTUAL_HOST
 from forebay.runtime.grpc.status import DETAILS_KEY

@@ -24,7 +24,8 @@ from forebay.protocols.referrals import (
 )
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.grpc import heartbeats
-from forebay.runtime.grpc.handlers import HEARTBEATS, Context
+from forebay.runtime.grpc.handlers import Context
+from forebay.runtime.grpc.heartbeats import HEARTBEATS
 from forebay.runtime.grpc.login_metadata import Metadata, read_credentials, read_virtual_host
 from forebay.runtime.grpc.open_calls import OpenCall
 from forebay.runtime.network.address import parse_address
