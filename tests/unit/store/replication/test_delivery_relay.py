@@ -37,7 +37,8 @@ async def deliver(monkeypatch):
     monkeypatch.setattr(forwarding, "current_call", lambda: SimpleNamespace(metadata={}))
     # The fake channel returns the request as the call.
     channel = SimpleNamespace(stream_stream=lambda *_, **__: lambda call, **_: call)
-    forwarder = Forwarder("mirror", lambda _: SimpleNamespace(get=lambda: channel), Referrals("mirror", str, str))
+    referrals = Referrals("mirror", str, str, int)
+    forwarder = Forwarder("mirror", lambda _: SimpleNamespace(get=lambda: channel), referrals)
     forwarder.set_primary("primary")
     context = SimpleNamespace(invocation_metadata=tuple, time_remaining=lambda: None)
     details = SimpleNamespace(method=CONSUME, invocation_metadata=())
