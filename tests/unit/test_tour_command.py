@@ -125,7 +125,7 @@ def machine(tmp_path):
     return Machine(tmp_path)
 
 
-@pytest.mark.slow_except("kind")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("context", "builder", "save", "load"),
     [
@@ -173,6 +173,7 @@ def test_failed_import_into_k3d_stops_the_tour_although_k3d_reports_success(mach
     assert machine.changes()[-1].startswith("k3d image import")
 
 
+@pytest.mark.slow
 def test_helm_stays_on_the_server_that_was_checked(machine):
     machine.run("--images", "a:1", "b:1")
     pinned = json.loads(machine.read("pinned"))
@@ -196,6 +197,7 @@ def test_nodes_of_two_architectures_need_images_for_both(machine):
     assert machine.changes() == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("variables", "registry"), [([], ""), (["REGISTRY=Given.example"], "given.example")])
 def test_make_pushes_only_to_a_registry_on_its_command_line(variables, registry):
     environment = {"PATH": os.environ["PATH"], "REGISTRY": "exported.example"}
@@ -213,6 +215,7 @@ def test_images_are_pushed_to_a_registry_after_consent(machine):
     assert f"{values},spark.image.pullPolicy=Always" in machine.installation()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "server", "typed"),
     [("tunnel", "https://127.0.0.1:6443", "n\n"), ("kind-of-production", "https://k8s.example", "")],
@@ -242,6 +245,7 @@ def test_missing_context_is_named(machine):
     assert "kubectl has no cluster" in machine.run(status=1)
 
 
+@pytest.mark.slow
 def test_all_that_a_cluster_lacks_is_named_before_any_change(machine):
     machine.programs.remove("kind")
     machine.answer("helm version", "v3.9.4+gdbc6d8e")
@@ -259,6 +263,7 @@ def test_unknown_kind_of_cluster_needs_a_registry(machine):
     assert machine.changes() == []
 
 
+@pytest.mark.slow
 def test_each_installation_that_the_tour_would_disturb_is_named(machine):
     operators = operator("tour"), operator("a", namespaces=["tour"]), operator("b", clusterWide=True)
     machine.has("configmaps -A", *operators, operator("c", allNamespaces=True), operator("harmless"))
@@ -291,7 +296,7 @@ def test_second_tour_asks_for_a_cleanup(machine):
     assert machine.changes() == []
 
 
-@pytest.mark.slow_except("--namespaces=default,tour-1-SparkApplication")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("argument", "ready", "engine"),
     [
@@ -314,6 +319,7 @@ def test_engine_is_job_unless_a_spark_operator_watches_the_namespace(machine, ar
     assert ("kubectl apply -n tour -f examples/tour/spark/compaction.yaml" in machine.changes()) is not is_job
 
 
+@pytest.mark.slow
 def test_steps_of_the_page_are_explained_and_run_until_one_fails(machine):
     machine.answer("kubectl forebay store consume", status=1)  # the first command of a pipeline
     printed = machine.run("--images", "a:1", "b:1", status=1)

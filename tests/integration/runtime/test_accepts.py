@@ -72,7 +72,7 @@ async def test_flood_of_one_method_cancels_no_call_of_another():
         await results(flood)
 
 
-@pytest.mark.quick
+@pytest.mark.slow
 async def test_burst_of_one_connection_waits_in_its_client_and_cancels_no_call():
     async with serving(echo, limits_each_connection=True) as (_, channel):
         method = channel.unary_unary("/test.Service/Busy")

@@ -9,6 +9,8 @@ from forebay.api.v1alpha1 import ConduitNodeSpec
 from forebay.cli.main import app
 from forebay.conduit.specs import multicast_warnings
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(
     ("spec", "is_warned"),

@@ -15,6 +15,8 @@ from forebay_operator.reconcile.grace import GRACE
 from support.kube.fake_kube import ignore_event
 from support.kube.operator_harness import SHOP, OperatorHarness, resource, secret, store, storequeue
 
+pytestmark = pytest.mark.slow
+
 NARROW = {"namespace": "red", "names": ["red.*"]}
 WIDE = {"namespace": "red", "names": ["*"]}
 

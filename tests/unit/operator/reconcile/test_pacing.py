@@ -55,6 +55,7 @@ async def test_bulk_apply_is_published_in_batches(env, build, kind, batch):
     assert all(env.kube.objects[kind, "news", name].get("status") for name in env.configured(kind))
 
 
+@pytest.mark.slow
 async def test_revocation_is_published_before_the_next_batch(env):
     published = []
 
@@ -80,6 +81,7 @@ async def test_stream_of_edits_does_not_stop_a_bulk_apply(env):
     assert len(env.configured("StoreQueue")) == 6
 
 
+@pytest.mark.slow
 async def test_small_apply_overtakes_a_bulk_apply(env):
     env.apply(*many(storequeue, 20))
     await env.reconcile_once()
@@ -106,6 +108,7 @@ async def test_renamed_user_never_loses_its_access(env):
     assert env.configured("StoreUser") & {"leaver", "renamed"} == {"renamed"}
 
 
+@pytest.mark.slow
 async def test_new_anonymous_user_is_published_with_the_edit_that_names_it(env):
     env.apply(store(mqtt={"anonymousUser": "other"}), *many(storequeue))
     await env.reconcile_once()
@@ -114,6 +117,7 @@ async def test_new_anonymous_user_is_published_with_the_edit_that_names_it(env):
     assert "visitor" in env.configured("StoreUser")
 
 
+@pytest.mark.slow
 async def test_paused_users_do_not_hold_up_the_others(env):
     env.apply(*many(user), user("zed"))
     for each in many(user):
@@ -122,6 +126,7 @@ async def test_paused_users_do_not_hold_up_the_others(env):
     assert "zed" in env.configured("StoreUser")
 
 
+@pytest.mark.slow
 async def test_restart_postpones_nothing_that_is_configured(env):
     env.apply(*many(storequeue), *many(user))
     await env.settle()
@@ -131,6 +136,7 @@ async def test_restart_postpones_nothing_that_is_configured(env):
     assert env.service("shop", "store").document == before
 
 
+@pytest.mark.slow
 async def test_relabelled_queue_does_not_end_the_batches(env):
     relabelled = storequeue("old")
     relabelled["metadata"]["labels"] = {"helm.sh/chart": "shop-2"}
@@ -167,6 +173,7 @@ async def test_certificate_that_moves_to_a_new_user_never_loses_its_access(env):
     assert env.configured("StoreUser") & {"leaver", "successor"} == {"successor"}
 
 
+@pytest.mark.slow
 async def test_queue_that_the_owner_hands_to_a_team_does_not_wait(monkeypatch):
     monkeypatch.setattr(pacing, "NEW_QUEUES_PER_PASS", 1)
     env = PacedHarness(namespaces=["news", "red"])
@@ -181,6 +188,7 @@ async def test_queue_that_the_owner_hands_to_a_team_does_not_wait(monkeypatch):
     assert env.configured("StoreQueue") & {"old", "old.red.forebay-team"} == {"old.red.forebay-team"}
 
 
+@pytest.mark.slow
 async def test_login_that_the_owner_hands_to_a_team_does_not_wait(monkeypatch):
     monkeypatch.setattr(pacing, "NEW_USERS_PER_PASS", 1)
     env = PacedHarness(namespaces=["news", "red"])
@@ -193,6 +201,7 @@ async def test_login_that_the_owner_hands_to_a_team_does_not_wait(monkeypatch):
     assert "till.red.forebay-team" in env.configured("StoreUser")
 
 
+@pytest.mark.slow
 async def test_paused_store_applies_a_revocation_although_its_status_cannot_be_written(env):
     env.annotate(STORE, "shop", **{"forebay.dev/paused": "true"})
     env.delete(STORE_USER, "leaver")
@@ -202,6 +211,7 @@ async def test_paused_store_applies_a_revocation_although_its_status_cannot_be_w
     assert env.configured("StoreUser") == {"other"}
 
 
+@pytest.mark.slow
 async def test_failed_batch_is_retried_with_back_off(env):
     env.apply(*many(storequeue, 20))
     waits = []
@@ -213,6 +223,7 @@ async def test_failed_batch_is_retried_with_back_off(env):
     assert waits[-1] > 2 * QueueSettings().backoff.first
 
 
+@pytest.mark.slow
 async def test_bulk_apply_continues_although_the_status_cannot_be_written(env):
     env.apply(*many(storequeue, 20))
     env.kube.fail("patch", STORE, UnavailableError, 503)
@@ -222,6 +233,7 @@ async def test_bulk_apply_continues_although_the_status_cannot_be_written(env):
     assert env.queue.wait() == 0
 
 
+@pytest.mark.slow
 async def test_bulk_apply_does_not_stop_the_verification(env):
     env.apply(*many(storequeue, 20))
     await env.reconcile_once()
@@ -231,6 +243,7 @@ async def test_bulk_apply_does_not_stop_the_verification(env):
     assert ("Secret", "news", "leaver-storeuser") in env.kube.objects
 
 
+@pytest.mark.slow
 async def test_refused_users_do_not_hold_up_the_others(env):
     source = {"secretRef": {"name": "absent", "key": "password"}}
     env.apply(store(grants=[{"namespace": "red", "names": ["*"]}]))

@@ -8,6 +8,8 @@ import pytest
 
 from support.kube.operator_objects import SECRETS, UID, all_objects, settings
 
+pytestmark = pytest.mark.slow
+
 POD_NAME = "statefulset.kubernetes.io/pod-name"
 LONGEST_NAME = "n" * 40
 OBJECTS = all_objects()

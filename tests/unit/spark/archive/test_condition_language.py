@@ -187,6 +187,7 @@ def test_repeated_deletion_counts_ages_from_its_commit(condition):
     assert remaining_rows(rows, logged_deletion(commit, START.timestamp()).condition).tolist() == [False, True]
 
 
+@pytest.mark.slow
 def test_warning_says_how_a_function_differs_from_spark(orders, caplog):
     assert delete_rows(orders, "substr(code, -4) = '0301'", dry_run=True) == 0
     assert "use right(TEXT, N)" in caplog.text

@@ -12,6 +12,8 @@ from support.store.amqp_peer import AmqpPeer, encode_method
 from support.store.broker import BrokerHarness
 from support.store.hub import CONFIRMED, RecordingConsumer, queue
 
+pytestmark = pytest.mark.slow
+
 UNSENT = bytes(EARLY_BYTES + 1)
 """Too large to be sent at once, so that it stays in its consumer's batch until that is read."""
 
@@ -49,7 +51,6 @@ async def test_busy_queues_take_turns_at_the_prefetch_of_a_channel(core, peer, p
     assert min(served[prefetch:].count(name) for name in "abc") >= 12
 
 
-@pytest.mark.slow_except("0", "2")
 @pytest.mark.parametrize("seed", range(5))
 async def test_prefetch_of_a_channel_is_always_used_in_full(core, peer, seed):
     random = Random(seed)

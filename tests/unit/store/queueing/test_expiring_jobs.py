@@ -63,6 +63,7 @@ SPECS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", [*SPECS, "expired", "busy consumer", "older worker"])
 async def test_reservation_stays_whole_unless_another_consumer_may_take_the_message(fleet, case):
     worker = await fleet.begin("a1", 1, ttl_ms=4000, **SPECS.get(case, {}))

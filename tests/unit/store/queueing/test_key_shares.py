@@ -9,6 +9,8 @@ from support.common.fake_clock import FakeClock, settle
 from support.common.power_loss import PowerLossDisk
 from support.store.hub import CONFIRMED, HubHarness, RecordingConsumer, RecordingPublisher, message, queue
 
+pytestmark = pytest.mark.slow
+
 
 class Client(RecordingConsumer):
     """A consumer with a buffer, such as that of an AMQP library."""
@@ -62,7 +64,6 @@ async def test_slow_job_holds_up_only_one_other_key(queues):
     assert (slow.held, other.held) == (2, 0)
 
 
-@pytest.mark.slow_except("1")
 @pytest.mark.parametrize("earlier_jobs", [1, 2, 5])
 async def test_slow_job_after_ordinary_ones_gets_no_keys_for_as_long_as_others_work(queues, earlier_jobs):
     await queues.start()
@@ -73,7 +74,6 @@ async def test_slow_job_after_ordinary_ones_gets_no_keys_for_as_long_as_others_w
     assert slow.held == 2
 
 
-@pytest.mark.slow
 async def test_two_slow_jobs_in_a_row_do_not_end_the_bound(queues):
     await queues.start()
     await queues.send(range(200))
@@ -105,7 +105,6 @@ async def test_consumer_that_begins_to_gather_gets_its_prefetch_after_one_partia
     assert client.held == 50
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("warm_up", [0, 3])
 async def test_workers_that_start_one_after_another_leave_few_keys_behind_a_slow_job(queues, warm_up):
     await queues.start()
@@ -117,7 +116,6 @@ async def test_workers_that_start_one_after_another_leave_few_keys_behind_a_slow
     assert slow.held == 2
 
 
-@pytest.mark.slow
 async def test_consumer_with_long_concurrent_jobs_gets_its_prefetch_after_the_first(queues):
     await queues.start()
     await queues.send(range(200))
@@ -204,7 +202,6 @@ async def gather(queues, clients, keys, size):
                 await client.finish(size)
 
 
-@pytest.mark.slow
 async def test_consumer_that_gathers_a_batch_gets_it_beside_one_that_could_take_everything(queues):
     await queues.start()
     first = queues.client()
@@ -244,7 +241,6 @@ async def test_consumer_that_looks_ahead_earns_its_window(queues):
         await queues.pass_time(0.1)
 
 
-@pytest.mark.slow
 async def test_consumer_that_looks_ahead_earns_its_window_beside_one_that_keeps_settling(queues):
     await queues.start()
     await queues.send(range(100))

@@ -10,6 +10,8 @@ from forebay.protocols.conduit.errors import WindowFullError
 from support.conduit.simulated_network import Impairments, SimNet, numbered
 from support.conduit.wan import RID, pair
 
+pytestmark = pytest.mark.slow
+
 SIZE = 1000
 WINDOW_SAMPLES = DEFAULT_WINDOW_BYTES // (SIZE + HEADER_BYTES)
 others = pytest.mark.parametrize(
@@ -77,7 +79,6 @@ def test_other_policies_take_effect_behind_their_own_fragmented_sample(policy):
     assert accepted(device, device.publish(RID, **policy), numbered(2, 40 * SIZE)) == 1
 
 
-@pytest.mark.slow_except("1-drop", "1-error", "40-spill")
 @others
 @pytest.mark.parametrize("before", [1, 40])
 def test_blocking_publisher_leaves_others_one_window(policy, before):
@@ -108,13 +109,11 @@ def test_fixed_window_limits_a_blocking_write():
     assert accepted(device, device.publish(RID), numbered(60, SIZE)) == WINDOW_SAMPLES
 
 
-@pytest.mark.slow
 def test_window_below_the_size_of_a_datagram_has_no_further_capacity():
     device, _ = warm_pair(conduit=ConduitSettings(window_bytes=1100, max_window_bytes=1 << 20))
     assert device.node.write_capacity(device.publish(RID), device.net.now).nbytes == 1100
 
 
-@pytest.mark.slow_except("{'fill_bytes': 128}-1", "{'max_window_bytes': 40000}-1")
 @pytest.mark.parametrize("conduit", [0, 1])
 @pytest.mark.parametrize("settings", [{}, {"fill_bytes": 128}, {"max_window_bytes": 40_000}], ids=str)
 def test_blocking_publisher_can_write_its_capacity_until_an_unanswered_path_is_full(conduit, settings):
