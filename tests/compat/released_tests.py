@@ -146,6 +146,11 @@ def with_moved_imports(source: str) -> str:
     return re.sub(rf"from forebay\.cli\.hosting(?=(\.| import )({'|'.join(MOVED)})\b)", "from forebay.hosting", source)
 
 
+def with_present_fakes(source: str) -> str:
+    """Return the text of a test file, whose fake of the private `Store._call` accepts that method's options."""
+    return source.replace('"_call", lambda call:', '"_call", lambda call, **_:')
+
+
 def excluded(version: str) -> list[str]:
     """Return the tests of a release that do not run."""
     reasons = CORRECTED[version] | INTERNAL[version]

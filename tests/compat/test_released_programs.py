@@ -7,7 +7,15 @@ import sys
 import pytest
 
 from compat.released_code import extract, marks_for
-from compat.released_tests import COMMITS, PUBLIC, QUICK, excluded, with_moved_imports, with_present_wording
+from compat.released_tests import (
+    COMMITS,
+    PUBLIC,
+    QUICK,
+    excluded,
+    with_moved_imports,
+    with_present_fakes,
+    with_present_wording,
+)
 from support.common.commands import run_command
 from support.common.environment import CHECKOUT
 from support.common.prerequisites import missing
@@ -37,7 +45,9 @@ def tree(version, tmp_path_factory):
     for name in packages:
         (tree / name).symlink_to(CHECKOUT / name)
     for file in tree.glob("tests/**/*.py"):
-        file.write_text(with_present_wording(with_moved_imports(file.read_text())))
+        source = with_moved_imports(file.read_text())
+        source = with_present_fakes(source)
+        file.write_text(with_present_wording(source))
     return tree
 
 

@@ -111,7 +111,7 @@ async def test_listings_show_whole_names_without_control_characters(store, addre
 async def test_listing_follows_all_pages(store, monkeypatch):
     pages = {at: pb.ListExchangesResponse(exchanges=[{"name": str(at)}], next_offset=(at + 1) % 3) for at in range(3)}
     stub = Mock(ListExchanges=AsyncMock(side_effect=lambda request, **_: pages[request.offset]))
-    monkeypatch.setattr(store, "_call", lambda call: call(stub))
+    monkeypatch.setattr(store, "_call", lambda call, **_: call(stub))
     assert [each.name async for each in store.exchanges()] == ["0", "1", "2"]
 
 
