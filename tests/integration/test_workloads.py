@@ -22,8 +22,8 @@ SYSTEM_SEEDS = (1, 7, 12, 15, 28)
 """Together they have every feature and action that needs no JVM. The rollout includes a handover."""
 FAILED_SEEDS = (15, 95)
 """Seeds that have failed before, which every run of CI repeats."""
-CONDUIT_SEEDS = (17, 61, 86, 2, 9, 69)
-"""Every run of CI has the first, and the next two, which have failed before."""
+CONDUIT_SEEDS = (17, 42, 61, 86, 2, 9, 69)
+"""Every run of CI has the first, and the next three, which have failed before."""
 
 
 def run_workload(module, *arguments):
@@ -52,7 +52,7 @@ def test_a_service_loses_nothing_in_planned_failovers_of_its_spill(service):
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("seed", long_except(CONDUIT_SEEDS[:3], CONDUIT_SEEDS, "a further seed"))
+@pytest.mark.parametrize("seed", long_except(CONDUIT_SEEDS[:4], CONDUIT_SEEDS, "a further seed"))
 def test_conduit_applications_handle_or_count_every_confirmed_sample(seed):
     run_workload("support.workload.conduit_apps", seed, 1)
 

@@ -12,6 +12,8 @@ if TYPE_CHECKING:
     from forebay.runtime.clock import Clock
 
 OVERFLOW_REMEDY = "read faster, raise queued_samples, or choose another slow policy"
+UNCONFIRMED = "the node is stopping, and a subscriber may not have received its last samples"
+UNCONFIRMED_REMEDY = "read faster and cancel the call at the response with `last`, or use a durable subscription"
 
 
 class DiscardReport:
@@ -22,6 +24,7 @@ class DiscardReport:
         self._discarded = 0
         self._discard_log = ThrottledLog(DISCARDED, clock.monotonic)
         self._unread_log = ThrottledLog(UNREAD, clock.monotonic, DETAILED)
+        self._unconfirmed_log = ThrottledLog(UNCONFIRMED, clock.monotonic, DETAILED)
         self._overflow_log = ThrottledLog(
             "a subscriber was ended, because its queue overflowed", clock.monotonic, DETAILED
         )
@@ -36,6 +39,10 @@ class DiscardReport:
         """Count the samples that were left in the queue of a subscriber."""
         self._counters.missed += samples
         self._unread_log.warn(uri=uri, samples=samples, remedy=UNREAD_REMEDY)
+
+    def record_unconfirmed(self, uri: str, samples: int) -> None:
+        """Log the samples that may still be in transit when the node closes a subscriber's connection."""
+        self._unconfirmed_log.warn(uri=uri, samples=samples, remedy=UNCONFIRMED_REMEDY)
 
     def record_overflow(self, uri: str) -> None:
         """Log that a subscriber takes nothing more."""

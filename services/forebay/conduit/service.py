@@ -160,6 +160,10 @@ class ConduitNodeService(SpillingService[ConduitNode, Selection]):
         else:
             self._end_streams()
 
+    async def flush_streams(self, deadline: float) -> None:
+        """Wait briefly until the subscribers' queues are written."""
+        await self._servicer.flush_subscribers(deadline)
+
     async def _finish_queries(self) -> None:
         await hand_over(self._servicer.finish_queries())
         self._end_streams()

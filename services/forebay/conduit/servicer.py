@@ -34,7 +34,7 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceServicer as GeneratedServicer
 from forebay.protocols.conduit.declarations.declaration_registry import KnownDeclaration, inventory
 from forebay.protocols.conduit.errors import UnknownPeerError, UnknownPublisherError
-from forebay.runtime.ending import until
+from forebay.runtime.ending import hand_over, until
 from forebay.runtime.errors import FailedPreconditionError, NotFoundError, UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
 from forebay.runtime.grpc.handlers import send_heartbeats
@@ -51,6 +51,8 @@ SERVICE = pb.DESCRIPTOR.services_by_name["ConduitService"].full_name
 DEFAULT_PAGE_SIZE = 100
 MAX_PAGE_SIZE = 1000
 DEFAULT_CLOSE_REASON = "closed at a client's request"
+FLUSH_SHARE = 0.05
+"""Part of a stop's grace period for which subscribers' queues delay it, and part that is kept for ending streams."""
 
 
 class Stream(Protocol):
@@ -92,6 +94,16 @@ class ConduitServicer(GeneratedServicer):
         self._ending.set()
         for stream in self._streams:
             stream.end()
+
+    async def flush_subscribers(self, deadline: float) -> None:
+        """Wait briefly for the subscribers' streams. Those that are slower may stay open almost until `deadline`."""
+        margin = (deadline - asyncio.get_running_loop().time()) * FLUSH_SHARE
+        await hand_over(until(lambda: not self._unflushed()), margin)
+        for stream in self._unflushed():
+            stream.linger(deadline - margin)
+
+    def _unflushed(self) -> list[SubscribeStream]:
+        return [each for each in self._streams if isinstance(each, SubscribeStream) and not each.is_flushed]
 
     async def Attach(self, request: pb.AttachRequest, context: Context) -> AsyncIterator[pb.AttachResponse]:
         """Attach a client; see the proto."""

@@ -216,16 +216,23 @@ class Host:
         self.state.phase = Phase.DRAINING
         await self._health.enter_graceful_shutdown()
         log.info("draining")
-        if self._started:
-            await asyncio.sleep(drain.endpoints)
-            self.service.quiesce()
+        grace = await self._quiesce(drain) if self._started else drain.calls
         self._health.end_watches()
-        await self._server.stop(drain.calls)
+        await self._server.stop(grace)
         await self._calls.wait_idle()
         log.info("calls ended")
         if self._started:
             await self.service.drain()
             log.info("drained")
+
+    async def _quiesce(self, drain: DrainSettings) -> float:
+        """Tell the service to finish its calls, and return the seconds that remain for them."""
+        await asyncio.sleep(drain.endpoints)
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + drain.calls
+        self.service.quiesce()
+        await self.service.flush_streams(deadline)
+        return max(0.0, deadline - loop.time())
 
     async def _close(self) -> None:
         await self._server.stop(0)

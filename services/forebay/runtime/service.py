@@ -92,6 +92,13 @@ class Service(Protocol):
     def quiesce(self) -> None:
         """Begin shutting down: refuse new work, and end long streams, with UNAVAILABLE if they have work left."""
 
+    async def flush_streams(self, deadline: float) -> None:
+        """After `quiesce`, wait briefly for the last responses that no client will acknowledge.
+
+        The server then stops, and waits until clients have received what it has written by then. Later responses can
+        be lost with their connection. Calls are cancelled at `deadline`, a time of the event loop.
+        """
+
     def collect(self) -> Iterable[Metric]:
         """Return a consistent snapshot of the service's metrics."""
         return ()

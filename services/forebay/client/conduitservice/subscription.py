@@ -219,6 +219,9 @@ class Subscription:
             response = await call.read()
         if not isinstance(response, pb.SubscribeResponse):
             raise failed("the service has ended the stream")
+        if response.last:
+            call.cancel()
+            raise failed("the service is shutting down")
         self._responses += 1
         if call is self._latest:
             self._received += response.missed + _count(response)

@@ -108,6 +108,10 @@ class Subscriber:
             self._discards.record_unread(self._resource, unsent)
         self._report_if_abandoned()
 
+    def report_unconfirmed(self, samples: int) -> None:
+        """Note that the node stops without knowing whether the client has received its last samples."""
+        self._discards.record_unconfirmed(self._resource, samples)
+
     def _end_after_delivery(self) -> None:
         self._discards.record_overflow(self._resource)
         asyncio.get_running_loop().call_soon(self.withdraw)

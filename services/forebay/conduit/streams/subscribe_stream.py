@@ -40,6 +40,21 @@ class SubscribeStream:
         self._ended = False
         self._writing = 0
         """Samples in the response that gRPC has not accepted yet."""
+        self._linger_until: float | None = None
+        self._late = 0
+        """Samples written since `linger`."""
+
+    @property
+    def is_flushed(self) -> bool:
+        """Whether the stream is ending, and has no more samples to write."""
+        return self._ended and not (self._writing or self._subscriber.queue.samples)
+
+    def linger(self, deadline: float) -> None:
+        """If it writes more samples, stay open until the client cancels the call, or until `deadline`.
+
+        A stopping gRPC server closes a connection with its last call, which discards what is still in transit.
+        """
+        self._linger_until = deadline
 
     @property
     def cut_off(self) -> int:
@@ -65,8 +80,14 @@ class SubscribeStream:
             self._changed.clear()
             if response := self._due():
                 yield response
+                if self._linger_until is not None:
+                    self._late += self._writing
                 self._writing = 0
             elif self._ended:
+                if self._linger_until is not None and self._late:
+                    yield pb.SubscribeResponse(last=True)
+                    await asyncio.sleep(self._linger_until - asyncio.get_running_loop().time())
+                    self._subscriber.report_unconfirmed(self._late)
                 raise stopping()
             elif queue.overrun:
                 raise ResourceExhaustedError(

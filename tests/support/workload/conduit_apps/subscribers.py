@@ -14,6 +14,7 @@ from forebay.client.conduitservice.subscription import CLOSE_SECONDS
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.unmatched import UNREAD
 from forebay.runtime import from_rpc_error
+from forebay.runtime.grpc.cancellation import failed
 from support.conduit.calls import attached
 from support.workload.base import number_of
 from support.workload.conduit_apps.ledger import Inbox
@@ -153,6 +154,9 @@ class StubSubscriber(Subscriber):
     async def _read(self, call, visit: Visit, leaving: asyncio.Event) -> None:
         try:
             async for response in call:
+                if response.last:
+                    call.cancel()
+                    raise failed("the service is shutting down")
                 self.inbox.report("missed", response.missed)
                 for delivery in response.deliveries:
                     if await self.handle(delivery.samples, visit):

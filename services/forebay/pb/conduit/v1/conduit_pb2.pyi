@@ -398,12 +398,14 @@ class SubscribeRequest(_message.Message):
     def __init__(self, client: _Optional[bytes] = ..., subscriber: _Optional[int] = ..., max_response_bytes: _Optional[int] = ...) -> None: ...
 
 class SubscribeResponse(_message.Message):
-    __slots__ = ("deliveries", "missed")
+    __slots__ = ("deliveries", "missed", "last")
     DELIVERIES_FIELD_NUMBER: _ClassVar[int]
     MISSED_FIELD_NUMBER: _ClassVar[int]
+    LAST_FIELD_NUMBER: _ClassVar[int]
     deliveries: _containers.RepeatedCompositeFieldContainer[Delivery]
     missed: int
-    def __init__(self, deliveries: _Optional[_Iterable[_Union[Delivery, _Mapping]]] = ..., missed: _Optional[int] = ...) -> None: ...
+    last: bool
+    def __init__(self, deliveries: _Optional[_Iterable[_Union[Delivery, _Mapping]]] = ..., missed: _Optional[int] = ..., last: _Optional[bool] = ...) -> None: ...
 
 class Delivery(_message.Message):
     __slots__ = ("peer_id", "rid", "uri", "samples", "position")
