@@ -4,6 +4,7 @@ import zlib
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from forebay.api.kinds import SERVICE_KINDS
 from forebay.api.v1alpha1 import SecretReference
 from forebay.api.violations import Path
 from forebay_operator.body import Body
@@ -13,6 +14,8 @@ PARTS = 64
 """Number of parts among which the manifests and the short Secret values are divided."""
 METADATA = ("name", "namespace", "uid", "generation")
 """The metadata that services read. Labels and annotations would only cause needless revisions."""
+OPERATOR_FIELDS = ("clientNamespaces",)
+"""Fields of a service that only the operator reads. Pods that are pinned to an earlier release do not know them."""
 
 
 def part_of(name: str) -> int:
@@ -35,7 +38,7 @@ class Entry(NamedTuple):
         metadata = {name: body["metadata"][name] for name in METADATA if name in body["metadata"]}
         manifest = {"apiVersion": body["apiVersion"], "kind": body["kind"], "metadata": metadata}
         references = tuple((path, qualified_name(body, each), each) for path, each in references_in(body))
-        return cls(manifest | {"spec": body.get("spec", {})}, references, part_of(metadata["name"]))
+        return cls(manifest | {"spec": _spec_for_pods(body)}, references, part_of(metadata["name"]))
 
     @classmethod
     def reused(cls, known: "Entry | None", body: Body) -> "Entry":
@@ -46,9 +49,16 @@ class Entry(NamedTuple):
         """Return whether a resource of the same name would give this entry."""
         known = self.manifest["metadata"]
         metadata = body["metadata"]
-        spec = body.get("spec", {})
+        spec = _spec_for_pods(body)
         return bool(
             known.get("generation") == metadata.get("generation")
             and known.get("uid") == metadata.get("uid")
             and (self.manifest["spec"] is spec or self.manifest["spec"] == spec)
         )
+
+
+def _spec_for_pods(body: Body) -> Body:
+    spec: Body = body.get("spec", {})
+    if body["kind"] not in SERVICE_KINDS:
+        return spec
+    return {name: value for name, value in spec.items() if name not in OPERATOR_FIELDS}

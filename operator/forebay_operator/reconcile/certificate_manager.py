@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Collection
 
+from forebay.api.access.exports import unnamed_clients
 from forebay.api.access.principals import KUBECTL
 from forebay.api.v1alpha1 import ServerTls, Service
 from forebay.api.v1alpha1.workload import CaReference
@@ -13,17 +14,20 @@ from forebay_operator.errors import MissingError
 from forebay_operator.kube.kinds import SECRET
 from forebay_operator.principals import OPERATOR, client_names, server_name, server_names
 from forebay_operator.queue import Depth, Key
+from forebay_operator.reconcile.client_exports import ClientExports
 from forebay_operator.reconcile.context import ReconcileContext
-from forebay_operator.reconcile.listed_clients import stated_clients
+from forebay_operator.reconcile.listed_clients import stated_clients, stated_rules
 from forebay_operator.reconcile.secret_store import secret_bytes
 from forebay_operator.resources import ServiceNames, recorded_clients, server_secret
+from forebay_operator.resources.client_copies import copies_annotation
 from forebay_operator.resources.connection import client_secret
 
 
 class CertificateManager:
     """Issues and renews the certificates of services."""
 
-    def __init__(self, context: ReconcileContext) -> None:
+    def __init__(self, context: ReconcileContext, exports: ClientExports) -> None:
+        self._exports = exports
         self._context = context
         self._own: dict[str, Certificates] = {}
         """The operator's own certificate, by namespace."""
@@ -38,11 +42,13 @@ class CertificateManager:
         found = await self._context.secrets.find(names.namespace, names.tls)
         served = await self._server_certificates(service, names, authority, found)
         recorded = recorded_clients(found) if found else set()
+        copies = await self._exports.plan(service, found)
         # Record the clients before issuing, so that a crash cannot leave an untracked Secret.
         await self._put_server(service, served, found, recorded.union(service.spec.clients))
-        await self._issue(service, names, authority, served.authorities)
+        issued = await self._issue(service, names, authority, served.authorities)
         key = Key(*service.identity)
-        await self._context.listed_clients.accept(key, service.spec.clients)
+        await self._context.listed_clients.accept(key, service.spec.clients, service.spec.exported_clients)
+        await self._exports.prepare(key, copies, issued)
         if removed := recorded.difference(service.spec.clients):
             await self._delete_client_secrets(service, names, removed)
             found = await self._context.secrets.find(names.namespace, names.tls)
@@ -54,16 +60,25 @@ class CertificateManager:
         return served.authorities
 
     async def other_clients(self, service: Body) -> frozenset[str]:
-        """Return the clients of the namespace's other services, except those that this one lists or has removed."""
+        """Return the clients of the namespace's other services, except those that this one lists or has removed.
+
+        An exported client is among them only if a rule of this service names it.
+        """
         key = Key(*identity_of(service))
         others = await self._context.listed_clients.of_others(key) - stated_clients(service)
-        found = await self._context.secrets.find(key.namespace, ServiceNames(*key).tls) if others else None
+        if not others:
+            return others
+        exported = await self._context.listed_clients.exported(key.namespace)
+        exported |= await self._context.authorities.exported(key.namespace)
+        others -= unnamed_clients(exported, stated_rules(service), key.namespace)
+        found = await self._context.secrets.find(key.namespace, ServiceNames(*key).tls)
         return others - recorded_clients(found) if found else others
 
     async def trust_stored(self, service: Service) -> bool:
         """Trust the certificate that the pods already have, whatever `spec.tls` says. Return whether there is one."""
         names = ServiceNames.of(service)
         found = await self._context.secrets.find(names.namespace, names.tls)
+        self._exports.of(Key(*service.identity), found)  # The service may be deleted before it is certified again.
         if served := certificates_in(secret_bytes(found or {})):
             authority = await self._context.authorities.of(names.namespace, Depth.RECONCILE)
             own = self._own_certificate(names.namespace, authority)
@@ -107,24 +122,32 @@ class CertificateManager:
     async def _put_server(
         self, service: Service, served: Certificates, found: Body | None, clients: Collection[str]
     ) -> None:
-        await self._context.secrets.put(server_secret(service, *served[:3], clients), found)
+        secret = server_secret(service, *served[:3], clients)
+        exports = self._exports.of(Key(*service.identity))
+        secret["metadata"]["annotations"] |= copies_annotation(exports.recorded, found)
+        await self._context.secrets.put(secret, found)
 
-    async def _issue(self, service: Service, names: ServiceNames, authority: Authority, trusted: bytes) -> None:
-        """Ensure that every client has a certificate, with `trusted` as its CA bundle."""
+    async def _issue(
+        self, service: Service, names: ServiceNames, authority: Authority, trusted: bytes
+    ) -> dict[str, Body]:
+        """Ensure that every client has a certificate, with `trusted` as its CA bundle, and return their Secrets."""
         clients = {KUBECTL, *service.spec.clients}
-        await asyncio.gather(
+        secrets = await asyncio.gather(
             *(self._ensure_client_secret(service, names, client, authority, trusted) for client in clients)
         )
+        return dict(zip(clients, secrets, strict=True))
 
     async def _ensure_client_secret(
         self, service: Service, names: ServiceNames, client: str, authority: Authority, trusted: bytes
-    ) -> None:
+    ) -> Body:
         """Write a client's Secret, reissuing its certificate if that is due."""
         found = await self._context.secrets.find(names.namespace, names.client(client))
         current = certificates_in(secret_bytes(found)) if found else None
         wanted = client_names(client, names.namespace)
         certificates = renewed(current, authority, wanted, self._context.now(), trusted)
-        await self._context.secrets.put(client_secret(service, client, certificates), found)
+        secret = client_secret(service, client, certificates)
+        await self._context.secrets.put(secret, found)
+        return secret
 
     async def _delete_client_secrets(self, service: Service, names: ServiceNames, clients: Collection[str]) -> None:
         """Delete the Secrets of clients that were removed from the spec."""

@@ -26,6 +26,7 @@ from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.certificate_manager import CertificateManager, service_key
 from forebay_operator.reconcile.checks import REPORTED_ERRORS, check_allowed, parse_resource, to_issue, to_outcome
 from forebay_operator.reconcile.child_statuses import ChildReport
+from forebay_operator.reconcile.client_exports import ClientExports
 from forebay_operator.reconcile.config_publisher import ConfigPublisher, is_any_behind, poll_pods
 from forebay_operator.reconcile.config_sources import ConfigSources, dependencies, gather, list_children, spill_url
 from forebay_operator.reconcile.config_store import StoredConfig
@@ -92,7 +93,8 @@ class ServiceReconciler(Generic[S]):
         self.paused: dict[Key, ObservedService] = {}
         self._context = context
         self._kind: ServiceKind[S] = kind
-        self._certificates = CertificateManager(context)
+        self._exports = ClientExports(context)
+        self._certificates = CertificateManager(context, self._exports)
         self._publisher = ConfigPublisher(context)
 
     async def reconcile(self, key: Key, depth: Depth) -> Outcome:
@@ -113,6 +115,7 @@ class ServiceReconciler(Generic[S]):
             foreign = await list_foreign_children(self._context, key, body, stored.manifests)
             children += foreign.current
         if body is None:
+            await self._exports.delete_all(key)
             return await self._orphaned(key, children)
         self._context.known.add(key)
         observed = replace(self._continued(key, body, children), foreign=foreign)
@@ -164,7 +167,7 @@ class ServiceReconciler(Generic[S]):
         if rollout := self._kind.rollout:
             body = await rollout.admit(body, observed.workload, observed.clients, stored.manifests)
             service, observed.is_held = parse_resource(body, self._kind.model), body != observed.service
-        body = with_clients(body, await self._certificates.other_clients(body))
+        body = with_clients(body, await self._certificates.other_clients(body), self._exports.of(key).conflicts)
         children = admission.children if admission else observed.children
         sources = await gather(context, body, children, stored.manifests, depth, has_secrets=self._kind.has_secrets)
         if connect := self._kind.connect:
@@ -265,7 +268,10 @@ class ServiceReconciler(Generic[S]):
         except REPORTED_ERRORS:
             with suppress(*REPORTED_ERRORS):  # the first error is the one to report
                 await self._publish_held(observed, stored, depth)
+            await self._exports.synchronize(key)
             raise
+        # After the configuration, so that another namespace cannot delay a revocation.
+        warnings += await self._exports.synchronize(key)
         has_spill = referenced_name(observed.service, "spillRef")
         spill_hash = server_digest(spill_url(observed.stated)) if observed.stated and has_spill else ""
         objects = self._kind.objects(service, spill_hash, context.settings, monitoring=context.monitoring)

@@ -22,7 +22,7 @@ from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.checks import check_ours, parse_resource
 from forebay_operator.reconcile.config_sources import ConfigSources
 from forebay_operator.reconcile.context import ReconcileContext
-from forebay_operator.reconcile.pinned_services import outdated_services
+from forebay_operator.reconcile.pinned_services import KNOWS_USERS, outdated_services
 from forebay_operator.reconcile.secret_store import resource_version, secret_bytes
 from forebay_operator.resources import digest
 from forebay_operator.resources.connection import PASSWORD, user_secret, user_secret_name
@@ -336,7 +336,7 @@ class UserSecrets:
     async def _outdated_services(self) -> list[str]:
         async with self._outdated_lock:
             if self._outdated is None:
-                self._outdated = await outdated_services(self.context, self.store.metadata.namespace)
+                self._outdated = await outdated_services(self.context, self.store.metadata.namespace, KNOWS_USERS)
             return self._outdated
 
 

@@ -43,6 +43,7 @@ LIVE_FIELDS: dict[str, Any] = {
     "tls": True,
     "access": True,
     "clients": True,
+    "client_namespaces": True,
     "image": True,
     "pod": True,
     "service": True,

@@ -368,6 +368,33 @@ class TextMap(ValueType):
 
 
 @dataclass(frozen=True)
+class PatternMap(ValueType):
+    """A map whose values match a pattern."""
+
+    kind = "map of strings"
+    values: SchemaText
+    max_entries: int
+    reserved: str
+    """A key that is not allowed."""
+
+    @property
+    def bounds(self) -> str:
+        """Description of the allowed values."""
+        return f"keys other than {self.reserved}, each with {self.values.expected}"
+
+    def read(self, value: object) -> dict[str, str]:
+        """Validate and return a map."""
+        texts = TextMap(self.max_entries).read(value)
+        if self.reserved in texts:
+            raise validation_error(f"{quote_value(self.reserved)} is reserved; use another key")
+        return {key: self.values.read(text) for key, text in texts.items()}
+
+    def schema(self) -> dict[str, Any]:
+        """Return an object schema."""
+        return {"type": "object", "maxProperties": self.max_entries, "additionalProperties": self.values.schema()}
+
+
+@dataclass(frozen=True)
 class PrefixedStringMap(ValueType):
     """A map of strings whose keys share a prefix."""
 

@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Sequence
 
 from forebay.api.access.expansion import rules_of, with_named_clients
+from forebay.api.access.exports import describe_conflict, refused_exports, unlisted_entries
 from forebay.api.access.principals import CLIENTS, FOREBAY, KUBECTL, client_principal
 from forebay.api.access.roles import ROLE_PREFIX, ROLES
 from forebay.api.conditions import AllOf
@@ -15,12 +16,25 @@ def access_warnings(services: Sequence[Service]) -> Iterator[tuple[Service, Warn
     """Yield the warnings about the services of one namespace, each with the service that it concerns."""
     listed = {client for service in services for client in service.spec.clients} - {KUBECTL}
     restricted = {client: service for service in services for client in sorted(listed) if _restricts(service, client)}
+    exported = {client for service in services for client in service.spec.exported_clients}
     for service in services:
+        for problem, remedy in (*unlisted_entries(service), *_export_conflicts(service, services)):
+            yield service, WarningRule(service.kind, "clientNamespaces", AllOf(), problem, remedy)
         for warning in _unknown_words(service):
             yield service, warning
+        refused = refused_exports(service, exported)
+        clients = [each for each in restricted if each not in refused and _is_open(service, each)]
         # The methods of a Shovel only show its status.
-        if not isinstance(service, Shovel) and (clients := [each for each in restricted if _is_open(service, each)]):
+        if clients and not isinstance(service, Shovel):
             yield service, _open_to(service, clients, restricted[clients[0]])
+
+
+def _export_conflicts(service: Service, services: Sequence[Service]) -> Iterator[tuple[str, str]]:
+    own = service.spec.exported_clients
+    for other in services:
+        for client, namespace in other.spec.exported_clients.items():
+            if own.get(client, namespace) != namespace:
+                yield describe_conflict(client, own[client], f"{other.kind} {other.metadata.name}", namespace)
 
 
 def _restricts(service: Service, client: str) -> bool:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:44aa445e34bfec0d74a026f77d7dd37c5d1a43367fdd1ca6149cc6def1301d85
+    forebay.dev/checksum: sha256:05751ae7cf7d11054f1fccb1911dadb29afee8a96b5658e0d62010249c5597b1
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1303,6 +1303,18 @@ spec:
                     remove one of them
                   reason: FieldValueForbidden
                   fieldPath: .type
+              clientNamespaces:
+                description: For a name in `clients`, another managed namespace in which the operator keeps a copy of its
+                  Secret. Only the services that list such a client, or name it in an access rule, admit it.
+                type: object
+                maxProperties: 1000
+                additionalProperties:
+                  type: string
+                  maxLength: 63
+                  pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$
+                x-kubernetes-validations:
+                - rule: '!("kubectl" in self)'
+                  message: kubectl is reserved; use another key
               listeners:
                 description: Network listeners.
                 type: object

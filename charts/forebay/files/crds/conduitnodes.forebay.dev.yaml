@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:7d4cbf01ca2e400edb64a0603484c3cbaa634940a64825f76f580fe07685b96e
+    forebay.dev/checksum: sha256:3dd5e9bcf02a727c3af2b07074ed197f157f9ce48734dbe0881f16e9517dfb63
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1293,6 +1293,18 @@ spec:
                     remove one of them
                   reason: FieldValueForbidden
                   fieldPath: .type
+              clientNamespaces:
+                description: For a name in `clients`, another managed namespace in which the operator keeps a copy of its
+                  Secret. Only the services that list such a client, or name it in an access rule, admit it.
+                type: object
+                maxProperties: 1000
+                additionalProperties:
+                  type: string
+                  maxLength: 63
+                  pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$
+                x-kubernetes-validations:
+                - rule: '!("kubectl" in self)'
+                  message: kubectl is reserved; use another key
               peerId:
                 description: ID by which peers identify the node, including across restarts. In Kubernetes the first pod uses
                   this ID and each other pod appends its ordinal as one more byte. If omitted, it is derived from the resource's

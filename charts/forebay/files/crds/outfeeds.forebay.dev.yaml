@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:e9e1f2db55f8ce417229dc190912ff8e25353bf2cb2508db08605d0ef05b2281
+    forebay.dev/checksum: sha256:c09730123a851c8783d014238898ba95a91200a762fa4056285ebce6b82afef4
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1288,6 +1288,18 @@ spec:
                     remove one of them
                   reason: FieldValueForbidden
                   fieldPath: .type
+              clientNamespaces:
+                description: For a name in `clients`, another managed namespace in which the operator keeps a copy of its
+                  Secret. Only the services that list such a client, or name it in an access rule, admit it.
+                type: object
+                maxProperties: 1000
+                additionalProperties:
+                  type: string
+                  maxLength: 63
+                  pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$
+                x-kubernetes-validations:
+                - rule: '!("kubectl" in self)'
+                  message: kubectl is reserved; use another key
               spillRef:
                 description: Spill that stores the backlogs of slow or unavailable peers.
                 type: object

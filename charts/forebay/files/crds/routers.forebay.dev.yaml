@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:f592bd4c878d87b94f533197b810ff0388c38a6d0e4b724014011abe81f35933
+    forebay.dev/checksum: sha256:f37fe9ce8846e5acd10875bdd36eca80f91375d7bee42f9f7624fde55ddc08ec
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1298,6 +1298,18 @@ spec:
                     remove one of them
                   reason: FieldValueForbidden
                   fieldPath: .type
+              clientNamespaces:
+                description: For a name in `clients`, another managed namespace in which the operator keeps a copy of its
+                  Secret. Only the services that list such a client, or name it in an access rule, admit it.
+                type: object
+                maxProperties: 1000
+                additionalProperties:
+                  type: string
+                  maxLength: 63
+                  pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$
+                x-kubernetes-validations:
+                - rule: '!("kubectl" in self)'
+                  message: kubectl is reserved; use another key
               domain:
                 description: 'Domain name: the part after `@` in thread names. A change requires a restart, which the operator
                   performs.'

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:bca9a90495d49d30576c6afa6c83f8c9c46662f52b497cdf41419c87395622d0
+    forebay.dev/checksum: sha256:84a827e88d70c81c16aea16297758d1610643142e96016ca416264afdb22798d
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1298,6 +1298,18 @@ spec:
                     remove one of them
                   reason: FieldValueForbidden
                   fieldPath: .type
+              clientNamespaces:
+                description: For a name in `clients`, another managed namespace in which the operator keeps a copy of its
+                  Secret. Only the services that list such a client, or name it in an access rule, admit it.
+                type: object
+                maxProperties: 1000
+                additionalProperties:
+                  type: string
+                  maxLength: 63
+                  pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$
+                x-kubernetes-validations:
+                - rule: '!("kubectl" in self)'
+                  message: kubectl is reserved; use another key
               source:
                 description: Where messages come from.
                 type: object

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:bb736202b7ba77143592b4664b6130aea8a7ee32ed847102dacd50a0dd698dcc
+    forebay.dev/checksum: sha256:fc7466a2a9a05d4d4ec7191b5b5fa90c188a1a8c7479a23a04ddbfa261febbdb
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1302,6 +1302,18 @@ spec:
                     remove one of them
                   reason: FieldValueForbidden
                   fieldPath: .type
+              clientNamespaces:
+                description: For a name in `clients`, another managed namespace in which the operator keeps a copy of its
+                  Secret. Only the services that list such a client, or name it in an access rule, admit it.
+                type: object
+                maxProperties: 1000
+                additionalProperties:
+                  type: string
+                  maxLength: 63
+                  pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$
+                x-kubernetes-validations:
+                - rule: '!("kubectl" in self)'
+                  message: kubectl is reserved; use another key
               listeners:
                 description: Network listeners.
                 type: object

@@ -35,6 +35,7 @@ from forebay.api.values import (
     Duration,
     IpText,
     Number,
+    PatternMap,
     PrefixedStringMap,
     RegularExpression,
     SchemaText,
@@ -103,6 +104,8 @@ def _bounds_validations(value: ValueType) -> Iterator[Validation]:
     elif isinstance(value, Number):
         # Schema bounds do not work here: Kubernetes truncates them to integers when the value is an integer.
         yield Validation(cel.number_within(value), f"expected {value.bounds}")
+    elif isinstance(value, PatternMap):
+        yield Validation(f"!({cel.literal(value.reserved)} in self)", f"{value.reserved} is reserved; use another key")
     elif isinstance(value, PrefixedStringMap):
         yield Validation(cel.keys_have_prefix(value), f"expected {value.expected}")
     elif isinstance(value, StringMap) and value.reserved:

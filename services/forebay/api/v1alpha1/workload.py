@@ -9,9 +9,9 @@ from annotated_types import MaxLen, MinLen
 from pydantic import model_validator
 from pydantic_core import PydanticCustomError
 
-from forebay.api.access.principals import CLIENTS, FOREBAY
+from forebay.api.access.principals import CLIENTS, FOREBAY, KUBECTL
 from forebay.api.access.roles import FOREBAY_RULES
-from forebay.api.model import Items, Model
+from forebay.api.model import MAX_LIST_LENGTH, Items, Model
 from forebay.api.rules import (
     AllowedWhen,
     ClusterRule,
@@ -24,9 +24,9 @@ from forebay.api.rules import (
     error_context,
     get_field,
 )
-from forebay.api.v1alpha1.metadata import IPV4, IPV6, MAX_ACCESS_RULES, WORD, DataKey, Name
+from forebay.api.v1alpha1.metadata import IPV4, IPV6, LABEL, MAX_ACCESS_RULES, WORD, DataKey, Name
 from forebay.api.v1alpha1.scheduling import Affinity, Labels, Toleration, TopologySpreadConstraint
-from forebay.api.values import LABEL_KEY, Cpu, Integer, IpText, Size, StringMap, Text
+from forebay.api.values import LABEL_KEY, Cpu, Integer, IpText, PatternMap, SchemaText, Size, StringMap, Text
 
 CA_KEY = "ca.crt"
 RESERVED_PREFIX = "forebay.dev/"
@@ -210,6 +210,12 @@ class VolumeOptions(Model):
     """The StorageClass of new volumes in a cluster; existing volumes keep theirs. Default: the chart's value."""
 
 
+ClientNamespaces = Annotated[
+    dict[str, str], PatternMap(SchemaText(f"^{LABEL}$", "the name of a namespace", 63), MAX_LIST_LENGTH, KUBECTL)
+]
+"""The plugin's certificate must stay in its namespace: every service admits it, and it cannot be revoked."""
+
+
 class ServiceSpec(Model):
     """The Kubernetes settings of every service."""
 
@@ -219,6 +225,17 @@ class ServiceSpec(Model):
     """Metadata, placement and identity of the pods in a cluster. A change restarts them."""
     service: ServiceOptions | None = None
     """Settings of the Kubernetes Service that exposes the gRPC and health ports."""
+    client_namespaces: ClientNamespaces | None = None
+    """For a name in `clients`, another managed namespace in which the operator keeps a copy of its Secret.
+
+    Only the services that list such a client, or name it in an access rule, admit it.
+    """
+
+    @property
+    def exported_clients(self) -> dict[str, str]:
+        """The entries of `client_namespaces` for listed clients. Others are valid, so they block no revocation."""
+        listed = get_field(self, "clients")
+        return {client: namespace for client, namespace in (self.client_namespaces or {}).items() if client in listed}
 
     @model_validator(mode="after")
     def check_rule_count(self) -> Self:

@@ -5,6 +5,7 @@ from fnmatch import fnmatchcase
 from typing import NamedTuple
 
 from forebay.api.access.expansion import expanded, rules_of
+from forebay.api.access.exports import refused_exports
 from forebay.api.access.methods import ATTACH_TO_RECEIVE, ATTACH_TO_SEND, WHOLE, forms
 from forebay.api.access.principals import client_principal, server_principal
 from forebay.api.v1alpha1 import AccessRule, Service
@@ -71,7 +72,7 @@ def check_access(kubectl: Kubectl, reference: str, caller: str, method: str, out
     principal = client_principal(caller, service.metadata.namespace) if caller in client_names(service) else caller
     full = full_method(service.kind, method)
     is_unlisted = is_unlisted_client(principal, service.metadata.namespace, service.spec.clients)
-    if is_unlisted and is_listed_elsewhere(kubectl, principal.partition(".")[0]):
+    if is_unlisted and is_admitted_from_elsewhere(kubectl, service, principal.partition(".")[0]):
         is_unlisted = False
         echo(OTHER_CLIENT_NOTE, err=True)
     denial = denial_at(service, principal, full, is_unlisted=is_unlisted)
@@ -93,10 +94,12 @@ def limit_at(service: Service, principal: str, method: str) -> str:
     return next((LIMITS[each] for each in allowed if WHOLE.get(each) == method), "")
 
 
-def is_listed_elsewhere(kubectl: Kubectl, client: str) -> bool:
-    """Return whether a service of the namespace lists a client. Raises `KubectlError`."""
-    services = kubectl.items(",".join(PLURALS[kind] for kind in SERVICES))
-    return any(client in each.get("spec", {}).get("clients", ()) for each in services)
+def is_admitted_from_elsewhere(kubectl: Kubectl, service: Service, client: str) -> bool:
+    """Return whether a service admits a client because another one lists it. Raises `KubectlError`."""
+    specs = [each.get("spec", {}) for each in kubectl.items(",".join(PLURALS[kind] for kind in SERVICES))]
+    exported = (name for spec in specs for name in spec.get("clientNamespaces", ()))
+    is_listed = any(client in spec.get("clients", ()) for spec in specs)
+    return is_listed and client not in refused_exports(service, exported)
 
 
 def denial_at(service: Service, principal: str, method: str, *, is_unlisted: bool = False) -> str:

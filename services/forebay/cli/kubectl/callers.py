@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from forebay.api.access.expansion import rules_of
+from forebay.api.access.exports import refused_exports
 from forebay.api.access.methods import PARTS
 from forebay.api.access.principals import KUBECTL, client_principal, resource_principal, server_principal
 from forebay.api.access.roles import ROLES
@@ -93,11 +94,15 @@ def _is_client(principal: str, service: Service) -> bool:
 def _identities(service: Service, resources: Sequence[Resource]) -> Iterator[tuple[str, str, str]]:
     """Yield the name, source and principal of each certificate that the operator has issued, except to users."""
     namespace, own = service.metadata.namespace, client_names(service)
+    sources = {client: f"spec.clients, in {target}" for client, target in service.spec.exported_clients.items()}
+    sources[KUBECTL] = "the plugin"
     for client in own:
-        yield client, "the plugin" if client == KUBECTL else "spec.clients", client_principal(client, namespace)
+        yield client, sources.get(client, "spec.clients"), client_principal(client, namespace)
+    exported = (client for each in resources for client in each.spec.get("clientNamespaces", ()))
+    refused = refused_exports(service, exported)
     for each in resources:
         for client in each.spec.get("clients", ()):
-            if client not in own:
+            if client not in own and client not in refused:
                 yield client, OTHER_CLIENT + each.title, client_principal(client, namespace)
         if _has_client_certificate(each):
             yield each.title, "its client certificate", resource_principal(each.kind, each.name, namespace)

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from cryptography import x509
 
+from forebay.api.access.exports import copy_name
 from forebay.cli.kubectl.cluster import resolve_service
 from forebay.cli.kubectl.credentials import certificate_files, client_names, secret_files, secret_name, write_files
 from forebay.cli.kubectl.errors import KubectlError
@@ -38,11 +39,20 @@ def show_clients(kubectl: Kubectl, reference: str, output: Output) -> None:
     names = {client: secret_name(service, client) for client in client_names(service)}
     secrets = [Object(body) for body in kubectl.items("secrets", *names.values())]
     found = clients(names, {secret.name: secret for secret in secrets})
+    copies = {
+        client: {"namespace": namespace, "copy": copy_name(names[client], service.metadata.namespace)}
+        for client, namespace in service.spec.exported_clients.items()
+    }
     if output is Output.JSON:
-        print_json([client_json(client) for client in found])
+        print_json([client_json(client) | copies.get(client.name, {}) for client in found])
         return
-    rows = [(each.name, each.secret, " ".join(each.principals) or "not issued yet", expiry(each)) for each in found]
-    print_table("", ("client", "secret", "principal", "expires"), rows)
+    columns = ("namespace", "copy") if copies else ()
+    rows = []
+    for each in found:
+        copy = copies.get(each.name, dict.fromkeys(columns, ""))
+        principal = " ".join(each.principals) or "not issued yet"
+        rows.append((each.name, each.secret, principal, expiry(each), *copy.values()))
+    print_table("", ("client", "secret", "principal", "expires", *columns), rows)
 
 
 def clients(names: Mapping[str, str], secrets: Mapping[str, Object]) -> list[Client]:
