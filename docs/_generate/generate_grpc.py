@@ -3,6 +3,7 @@
 Usage: generate_grpc.py [--check]
 """
 
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -14,6 +15,8 @@ from google.protobuf.descriptor_pb2 import FileDescriptorProto, FileDescriptorSe
 
 PROTOS = Path(__file__).parents[2] / "protos"
 PAGE = Path(__file__).parents[1] / "reference/grpc-api.md"
+LEGEND = re.compile(r'\n\n"Repeat" says.*(\n.+)*')
+"""A paragraph that each proto needs, and that the introduction has once."""
 INTRODUCTION = """\
 # gRPC API
 
@@ -37,6 +40,8 @@ Each service serves its own API, `ConfigService` and the standard health service
   [Security](../operations/security.md).
 - **Errors** carry a `google.rpc.Status` in the `grpc-status-details-bin` trailer. `ErrorInfo` gives a stable reason,
   `BadRequest` the invalid fields, and `RetryInfo` the time to wait before a retry.
+- **Retries.** In the tables, "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline"
+  says what remains after a deadline, a cancellation or a lost connection.
 - **Message size.** Batches fit gRPC's default limit of 4 MiB. See
   [Messages over 4 MiB](../guarantees.md#messages-over-4-mib).
 """
@@ -61,6 +66,7 @@ def sections(file: FileDescriptorProto) -> Iterator[str]:
     for service_index, service in enumerate(file.service):
         path = (FileDescriptorProto.SERVICE_FIELD_NUMBER, service_index)
         description = "\n".join(line.removeprefix(" ") for line in comments[path].splitlines())
+        description = LEGEND.sub("", description)
         lines = [f"## {service.name}\n", f"`{file.package}.{service.name}`, in `protos/{file.name}`.\n"]
         lines += [f"{description}\n", "| Method | Request | Response | Description |", "|---|---|---|---|"]
         for index, method in enumerate(service.method):

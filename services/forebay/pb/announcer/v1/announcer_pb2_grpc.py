@@ -9,6 +9,13 @@ from forebay.pb.announcer.v1 import announcer_pb2 as forebay_dot_announcer_dot_v
 
 class AnnouncerServiceStub:
     """A BitTorrent tracker that forwards announces to upstream trackers.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
+
+    A call with a single response has a deadline of 30 s by default, and 300 s at most. A request above 16 MiB fails with
+    RESOURCE_EXHAUSTED and no error details: split it instead of repeating it. Send keepalive pings every 20 s, or a
+    stream may never notice a lost connection.
     """
 
     def __init__(self, channel):
@@ -51,10 +58,19 @@ class AnnouncerServiceStub:
 
 class AnnouncerServiceServicer:
     """A BitTorrent tracker that forwards announces to upstream trackers.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
+
+    A call with a single response has a deadline of 30 s by default, and 300 s at most. A request above 16 MiB fails with
+    RESOURCE_EXHAUSTED and no error details: split it instead of repeating it. Send keepalive pings every 20 s, or a
+    stream may never notice a lost connection.
     """
 
     def Announce(self, request, context):
         """Handles a batch of announces like those received over HTTP or UDP. Each one succeeds or fails independently.
+        Repeat: safe; a peer and its completed download count once.
+        Deadline: any of the announces may have been recorded and forwarded.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -62,6 +78,7 @@ class AnnouncerServiceServicer:
 
     def Scrape(self, request, context):
         """Returns the statistics of the given swarms.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -69,6 +86,7 @@ class AnnouncerServiceServicer:
 
     def ListForwarders(self, request, context):
         """Lists all forwarders, including why any are disabled or suspended.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -76,6 +94,7 @@ class AnnouncerServiceServicer:
 
     def EnableForwarder(self, request, context):
         """Enables a disabled or suspended forwarder.
+        Repeat: safe. Deadline: the change may still take effect.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -84,6 +103,7 @@ class AnnouncerServiceServicer:
     def GetQueue(self, request, context):
         """Returns the status of the job queue, the retry schedule and the workers. With a Spill, the call waits up to one
         second for the reported jobs to reach Redis, so that they survive a crash.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -91,6 +111,7 @@ class AnnouncerServiceServicer:
 
     def ListSwarms(self, request, context):
         """Lists the swarms, one page at a time.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -139,6 +160,13 @@ def add_AnnouncerServiceServicer_to_server(servicer, server):
  # This class is part of an EXPERIMENTAL API.
 class AnnouncerService:
     """A BitTorrent tracker that forwards announces to upstream trackers.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
+
+    A call with a single response has a deadline of 30 s by default, and 300 s at most. A request above 16 MiB fails with
+    RESOURCE_EXHAUSTED and no error details: split it instead of repeating it. Send keepalive pings every 20 s, or a
+    stream may never notice a lost connection.
     """
 
     @staticmethod

@@ -9,6 +9,9 @@ from forebay.pb.backup.v1 import backup_pb2 as forebay_dot_backup_dot_v1_dot_bac
 
 class BackupServiceStub:
     """Copies the data of a running service. A caller of this service can read every stored message.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
     """
 
     def __init__(self, channel):
@@ -26,6 +29,9 @@ class BackupServiceStub:
 
 class BackupServiceServicer:
     """Copies the data of a running service. A caller of this service can read every stored message.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
     """
 
     def Backup(self, request, context):
@@ -34,6 +40,7 @@ class BackupServiceServicer:
         The archive is complete only if the call ends with OK. ABORTED means that another backup is running, that the
         client stopped reading for 60 seconds, or that the service could not retain or read its files. A Store's mirror
         returns UNAVAILABLE with the reason NOT_PRIMARY.
+        Repeat: safe; it starts a new archive. Deadline: the archive is incomplete, and the service keeps its data.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -57,6 +64,9 @@ def add_BackupServiceServicer_to_server(servicer, server):
  # This class is part of an EXPERIMENTAL API.
 class BackupService:
     """Copies the data of a running service. A caller of this service can read every stored message.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
     """
 
     @staticmethod

@@ -12,6 +12,13 @@ class ConduitServiceStub:
 
     A client's declarations belong to its attachment and are withdrawn when the Attach stream ends. Samples that it has
     already published are still delivered. Durable subscriptions belong to the node and need no attachment.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
+
+    A call with a single response has a deadline of 30 s by default, and 300 s at most. A request above 65 MiB fails with
+    RESOURCE_EXHAUSTED and no error details: split it instead of repeating it. Send keepalive pings every 20 s, or a
+    stream may never notice a lost connection.
     """
 
     def __init__(self, channel):
@@ -152,10 +159,18 @@ class ConduitServiceServicer:
 
     A client's declarations belong to its attachment and are withdrawn when the Attach stream ends. Samples that it has
     already published are still delivered. Durable subscriptions belong to the node and need no attachment.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
+
+    A call with a single response has a deadline of 30 s by default, and 300 s at most. A request above 65 MiB fails with
+    RESOURCE_EXHAUSTED and no error details: split it instead of repeating it. Send keepalive pings every 20 s, or a
+    stream may never notice a lost connection.
     """
 
     def Attach(self, request, context):
         """Attaches a client for the life of the stream. The first response has the `client` token that other calls need.
+        Repeat: safe, but the new client has no declarations. Deadline: ends the attachment, so set none.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -163,6 +178,8 @@ class ConduitServiceServicer:
 
     def DeclareResource(self, request, context):
         """Defines a resource and returns once all peers have replied. Fails with ALREADY_EXISTS if a peer refuses it.
+        Repeat: makes a second declaration.
+        Deadline: withdraws a declaration that still waits for peers; a completed one lasts until the attachment ends.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -170,6 +187,7 @@ class ConduitServiceServicer:
 
     def DeclareSelection(self, request, context):
         """Binds an ID to a URI pattern.
+        Repeat: makes a second declaration. Deadline: the declaration may exist until the attachment ends.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -177,6 +195,7 @@ class ConduitServiceServicer:
 
     def DeclareBinding(self, request, context):
         """Declares an additional ID for the URI of a resource or selection. Fails with NOT_FOUND if that is not defined.
+        Repeat: makes a second declaration. Deadline: the declaration may exist until the attachment ends.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -184,6 +203,7 @@ class ConduitServiceServicer:
 
     def DeclarePublisher(self, request, context):
         """Declares a publisher for use with `Publish`.
+        Repeat: makes a second declaration. Deadline: the declaration may exist until the attachment ends.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -191,6 +211,8 @@ class ConduitServiceServicer:
 
     def DeclareSubscriber(self, request, context):
         """Declares a subscriber for use with `Subscribe`. Samples are queued for it from now on.
+        Repeat: not safe; end the attachment, and attach again.
+        Deadline: a subscriber that nobody reads may take samples until the attachment ends.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -198,6 +220,7 @@ class ConduitServiceServicer:
 
     def DeclareToken(self, request, context):
         """Declares a liveliness token, which lasts until it is undeclared or the attachment ends.
+        Repeat: makes a second declaration. Deadline: the declaration may exist until the attachment ends.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -205,6 +228,7 @@ class ConduitServiceServicer:
 
     def Undeclare(self, request, context):
         """Withdraws a declaration. Fails with NOT_FOUND if the client has none with that number.
+        Repeat: safe, but fails with NOT_FOUND if the first call succeeded. Deadline: the change may still take effect.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -213,6 +237,8 @@ class ConduitServiceServicer:
     def Publish(self, request_iterator, context):
         """Publishes batches of samples and returns the outcome of each. The first request names the publisher. No further
         requests are read while samples wait for window space.
+        Repeat: not safe; subscribers can get the samples twice.
+        Deadline: samples without a result may still be delivered, including those that wait for window space.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -220,6 +246,7 @@ class ConduitServiceServicer:
 
     def GetPublisher(self, request, context):
         """Returns whether a publisher has subscribers, and how many of its samples were lost.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -229,6 +256,7 @@ class ConduitServiceServicer:
         """Waits until every sample that a publisher has had accepted is in the queue of a subscriber, unmatched or lost.
         To deliver a batch, pass its `position`, and publish it again from the first sample that was not `taken`. Publish
         all of it again if `lost` has risen.
+        Repeat: safe. Deadline: ends only the wait, and the samples are still sent.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -238,6 +266,8 @@ class ConduitServiceServicer:
         """Streams a subscriber's samples. Only one stream may read a subscriber at a time. A later one gets the samples that are
         still queued, but not those that were sent on an earlier one. To leave without a loss, call `Undeclare`, and read the
         stream until it ends with NOT_FOUND. A node that stops also sends the queued samples before it ends the stream.
+        Repeat: safe, but fails with FAILED_PRECONDITION until the node has seen the earlier stream end.
+        Deadline: samples in transit are lost, and the subscriber stays declared.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -245,6 +275,7 @@ class ConduitServiceServicer:
 
     def Pull(self, request, context):
         """Requests the samples that peers have buffered for a pull subscriber.
+        Repeat: requests up to `limit` further samples. Deadline: the samples may still arrive.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -252,6 +283,8 @@ class ConduitServiceServicer:
 
     def Query(self, request, context):
         """Sends a query to all peers and streams their replies. The last response has `end` set.
+        Repeat: safe only if the peers' handlers may run twice.
+        Deadline: they may still run, and their replies are discarded.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -260,6 +293,7 @@ class ConduitServiceServicer:
     def Answer(self, request_iterator, context):
         """Answers the queries of peers for the life of the stream. The first request names the URI or pattern, and an empty
         first response confirms it. Queries that are still open when the stream ends list this node in `unanswered`.
+        Repeat: safe. Deadline: withdraws the handler, and its open queries stay unanswered.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -267,6 +301,7 @@ class ConduitServiceServicer:
 
     def WatchPeers(self, request, context):
         """Streams the connected peers, followed by each session change.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -274,6 +309,7 @@ class ConduitServiceServicer:
 
     def ListDeclarations(self, request, context):
         """Lists the declarations of the node and its peers.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -282,6 +318,7 @@ class ConduitServiceServicer:
     def CloseSession(self, request, context):
         """Closes the session with a peer, or fails with NOT_FOUND. A peer that is still scouting reconnects soon afterwards.
         With `peer_id`, the node also stops waiting for the peer's absent durable subscriptions, and then needs no session.
+        Repeat: also closes a session that the peer has opened since. Deadline: the session may have been closed.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -289,6 +326,7 @@ class ConduitServiceServicer:
 
     def GetNode(self, request, context):
         """Returns the node's status and its connected peers.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -297,6 +335,7 @@ class ConduitServiceServicer:
     def CreateSubscription(self, request, context):
         """Creates a durable subscription, or changes the limits of an existing one. It stores matching samples in the Spill
         until they are acknowledged. Fails with ALREADY_EXISTS if the name is in use for another URI.
+        Repeat: safe. Deadline: the subscription may exist, and store samples.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -304,6 +343,7 @@ class ConduitServiceServicer:
 
     def GetSubscription(self, request, context):
         """Returns a durable subscription, or fails with NOT_FOUND.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -311,6 +351,7 @@ class ConduitServiceServicer:
 
     def ListSubscriptions(self, request, context):
         """Lists the durable subscriptions.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -318,6 +359,7 @@ class ConduitServiceServicer:
 
     def DeleteSubscription(self, request, context):
         """Deletes a durable subscription and its samples, or fails with NOT_FOUND.
+        Repeat: safe, but fails with NOT_FOUND if the first call succeeded. Deadline: the change may still take effect.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -326,13 +368,15 @@ class ConduitServiceServicer:
     def Consume(self, request, context):
         """Streams the samples of a durable subscription, starting at the oldest unacknowledged one. Only one stream may read
         a subscription at a time; another fails with FAILED_PRECONDITION and the reason CONSUMER_ATTACHED.
+        Repeat: safe. Deadline: unacknowledged samples are delivered again on the next stream.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Acknowledge(self, request, context):
-        """Deletes the samples of a durable subscription up to a position. Repeating it has no effect.
+        """Deletes the samples of a durable subscription up to a position.
+        Repeat: safe. Deadline: the samples may have been deleted.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -479,6 +523,13 @@ class ConduitService:
 
     A client's declarations belong to its attachment and are withdrawn when the Attach stream ends. Samples that it has
     already published are still delivered. Durable subscriptions belong to the node and need no attachment.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
+
+    A call with a single response has a deadline of 30 s by default, and 300 s at most. A request above 65 MiB fails with
+    RESOURCE_EXHAUSTED and no error details: split it instead of repeating it. Send keepalive pings every 20 s, or a
+    stream may never notice a lost connection.
     """
 
     @staticmethod

@@ -9,6 +9,9 @@ from forebay.pb.config.v1 import config_pb2 as forebay_dot_config_dot_v1_dot_con
 
 class ConfigServiceStub:
     """Reconfigures a running service without a restart, and reports the results.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
     """
 
     def __init__(self, channel):
@@ -36,6 +39,9 @@ class ConfigServiceStub:
 
 class ConfigServiceServicer:
     """Reconfigures a running service without a restart, and reports the results.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
     """
 
     def Apply(self, request, context):
@@ -43,6 +49,7 @@ class ConfigServiceServicer:
 
         An invalid resource is reported in its result and does not affect the others. INVALID_ARGUMENT means that the
         document itself is malformed.
+        Repeat: safe. Deadline: a change that has begun continues; `GetStatus` shows the applied revision.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -52,6 +59,7 @@ class ConfigServiceServicer:
         """Returns what `Apply` would do with a document, and changes nothing.
 
         Failures that only applying reveals, such as a port in use, are not predicted.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -59,6 +67,7 @@ class ConfigServiceServicer:
 
     def GetStatus(self, request, context):
         """Returns the applied revision, readiness and degradations.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -92,6 +101,9 @@ def add_ConfigServiceServicer_to_server(servicer, server):
  # This class is part of an EXPERIMENTAL API.
 class ConfigService:
     """Reconfigures a running service without a restart, and reports the results.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
     """
 
     @staticmethod

@@ -11,6 +11,9 @@ class LifecycleServiceStub:
     """Manages detached data and the record of losses. Served by every Outfeed and by the primary pod of every Store.
 
     `ConfigService.Apply` detaches the data of a resource that it omits, and adopts it when the name returns.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
     """
 
     def __init__(self, channel):
@@ -50,10 +53,14 @@ class LifecycleServiceServicer:
     """Manages detached data and the record of losses. Served by every Outfeed and by the primary pod of every Store.
 
     `ConfigService.Apply` detaches the data of a resource that it omits, and adopts it when the name returns.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
     """
 
     def ListDetached(self, request, context):
         """Lists detached data, oldest first.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -61,6 +68,9 @@ class LifecycleServiceServicer:
 
     def Reattach(self, request, context):
         """Attaches detached data to a queue or peer. Deletes nothing.
+        Repeat: safe if `source` is an ID; it fails if the data is already attached. With a name and `swap`, it can undo
+        the first call.
+        Deadline: a change that has begun continues.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -68,6 +78,8 @@ class LifecycleServiceServicer:
 
     def PurgeDetached(self, request, context):
         """Deletes detached data permanently.
+        Repeat: safe if `source` is an ID; it fails with NOT_FOUND if the first call succeeded.
+        Deadline: a change that has begun continues.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -75,6 +87,7 @@ class LifecycleServiceServicer:
 
     def ListLosses(self, request, context):
         """Lists what was found missing or damaged on disk since the last `ClearLosses`.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -82,6 +95,7 @@ class LifecycleServiceServicer:
 
     def ClearLosses(self, request, context):
         """Empties the record of losses, which ends their conditions. It restores and deletes no message.
+        Repeat: also clears the losses that were found since. Deadline: a change that has begun continues.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -127,6 +141,9 @@ class LifecycleService:
     """Manages detached data and the record of losses. Served by every Outfeed and by the primary pod of every Store.
 
     `ConfigService.Apply` detaches the data of a resource that it omits, and adopts it when the name returns.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
     """
 
     @staticmethod

@@ -10,6 +10,9 @@ from forebay.pb.outfeed.v1 import outcome_log_pb2 as forebay_dot_outfeed_dot_v1_
 class OutcomeLogServiceStub:
     """Serves the closed files of the outcome log, which never change. The Outfeed deletes the oldest files when the log
     exceeds its size limit, so a listed file may no longer exist when it is read.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
     """
 
     def __init__(self, channel):
@@ -38,10 +41,14 @@ class OutcomeLogServiceStub:
 class OutcomeLogServiceServicer:
     """Serves the closed files of the outcome log, which never change. The Outfeed deletes the oldest files when the log
     exceeds its size limit, so a listed file may no longer exist when it is read.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
     """
 
     def ListOutcomeFiles(self, request, context):
         """Lists the closed files, oldest first.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -49,13 +56,15 @@ class OutcomeLogServiceServicer:
 
     def ReadOutcomeFile(self, request, context):
         """Streams one closed file. It is complete only if the call ends with OK. NOT_FOUND means that it was deleted.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ReleaseOutcomeFiles(self, request, context):
-        """Removes files from the log after the caller has stored their contents. Repeating the call is harmless.
+        """Removes files from the log after the caller has stored their contents.
+        Repeat: safe. Deadline: the files may still be removed.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -90,6 +99,9 @@ def add_OutcomeLogServiceServicer_to_server(servicer, server):
 class OutcomeLogService:
     """Serves the closed files of the outcome log, which never change. The Outfeed deletes the oldest files when the log
     exceeds its size limit, so a listed file may no longer exist when it is read.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
     """
 
     @staticmethod

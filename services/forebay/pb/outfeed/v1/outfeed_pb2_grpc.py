@@ -9,6 +9,13 @@ from forebay.pb.outfeed.v1 import outfeed_pb2 as forebay_dot_outfeed_dot_v1_dot_
 
 class OutfeedServiceStub:
     """Accepts news articles, and inspects and controls their delivery to peers.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
+
+    A call with a single response has a deadline of 30 s by default, and 300 s at most. A request above 16 MiB fails with
+    RESOURCE_EXHAUSTED and no error details: split it instead of repeating it. Send keepalive pings every 20 s, or a
+    stream may never notice a lost connection.
     """
 
     def __init__(self, channel):
@@ -76,14 +83,24 @@ class OutfeedServiceStub:
 
 class OutfeedServiceServicer:
     """Accepts news articles, and inspects and controls their delivery to peers.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
+
+    A call with a single response has a deadline of 30 s by default, and 300 s at most. A request above 16 MiB fails with
+    RESOURCE_EXHAUSTED and no error details: split it instead of repeating it. Send keepalive pings every 20 s, or a
+    stream may never notice a lost connection.
     """
 
     def Offer(self, request_iterator, context):
         """Accepts articles. Each article's verdict is sent once it is durable.
 
         The client sends batches without waiting for verdicts; flow control provides backpressure. Verdicts arrive in
-        article order. If the disk or the feed log is full, the stream ends with RESOURCE_EXHAUSTED. Articles without a
-        verdict may or may not have been accepted, and can safely be offered again.
+        article order. If the disk or the feed log is full, the stream ends with RESOURCE_EXHAUSTED and the reason
+        INTAKE_FULL.
+        Repeat: safe; an article that the history still has gets OUTCOME_DUPLICATE. With `Article.peers`, it can be queued
+        twice.
+        Deadline: articles without a verdict may have been accepted.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -91,6 +108,7 @@ class OutfeedServiceServicer:
 
     def Explain(self, request, context):
         """Reports which peers would receive an article, and why the others would not. Stores and sends nothing.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -98,6 +116,7 @@ class OutfeedServiceServicer:
 
     def ListPeers(self, request, context):
         """Returns the current status of peers.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -105,6 +124,7 @@ class OutfeedServiceServicer:
 
     def WatchPeers(self, request, context):
         """Streams the status of peers, immediately and then at each interval, until the client cancels.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -113,6 +133,7 @@ class OutfeedServiceServicer:
     def Pause(self, request, context):
         """Stops sending to a peer until Resume or a service restart. Its articles are kept in its backlog. To pause
         permanently, set the Peerfeed's `spec.pause`.
+        Repeat: safe. Deadline: the change may still take effect.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -120,6 +141,7 @@ class OutfeedServiceServicer:
 
     def Resume(self, request, context):
         """Undoes Pause. Fails with FAILED_PRECONDITION if the peer is paused by `spec.pause`.
+        Repeat: safe. Deadline: the change may still take effect.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -127,6 +149,7 @@ class OutfeedServiceServicer:
 
     def Flush(self, request, context):
         """Moves a peer's memory queue to its backlog, and returns once that is durable. Does not affect articles in flight.
+        Repeat: safe. Deadline: the articles may not be durable in the backlog yet.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -134,6 +157,7 @@ class OutfeedServiceServicer:
 
     def ListDeadLetters(self, request, context):
         """Lists a peer's dead-lettered articles, oldest first.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -141,6 +165,7 @@ class OutfeedServiceServicer:
 
     def ListRefusals(self, request, context):
         """Lists the replies with which peers declined articles since the service started, with counts.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -148,6 +173,7 @@ class OutfeedServiceServicer:
 
     def ReplayDeadLetters(self, request, context):
         """Requeues a peer's dead-lettered articles, with their tries reset.
+        Repeat: safe; it also requeues the articles that have failed since. Deadline: some may have been requeued.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -155,6 +181,7 @@ class OutfeedServiceServicer:
 
     def PurgeDeadLetters(self, request, context):
         """Permanently deletes a peer's dead-lettered articles.
+        Repeat: also deletes the matching articles that were dead-lettered since. Deadline: some may have been deleted.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -228,6 +255,13 @@ def add_OutfeedServiceServicer_to_server(servicer, server):
  # This class is part of an EXPERIMENTAL API.
 class OutfeedService:
     """Accepts news articles, and inspects and controls their delivery to peers.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
+
+    A call with a single response has a deadline of 30 s by default, and 300 s at most. A request above 16 MiB fails with
+    RESOURCE_EXHAUSTED and no error details: split it instead of repeating it. Send keepalive pings every 20 s, or a
+    stream may never notice a lost connection.
     """
 
     @staticmethod

@@ -10,6 +10,13 @@ from forebay.pb.router.v1 import router_pb2 as forebay_dot_router_dot_v1_dot_rou
 class RouterServiceStub:
     """Routes messages between named threads. A thread belongs to a process, which attaches to a router. The routers of a
     domain know all its threads, and reach other domains over links.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
+
+    A call with a single response has a deadline of 30 s by default, and 300 s at most. A request above 65 MiB fails with
+    RESOURCE_EXHAUSTED and no error details: split it instead of repeating it. Send keepalive pings every 20 s, or a
+    stream may never notice a lost connection.
     """
 
     def __init__(self, channel):
@@ -78,6 +85,13 @@ class RouterServiceStub:
 class RouterServiceServicer:
     """Routes messages between named threads. A thread belongs to a process, which attaches to a router. The routers of a
     domain know all its threads, and reach other domains over links.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
+
+    A call with a single response has a deadline of 30 s by default, and 300 s at most. A request above 65 MiB fails with
+    RESOURCE_EXHAUSTED and no error details: split it instead of repeating it. Send keepalive pings every 20 s, or a
+    stream may never notice a lost connection.
     """
 
     def Send(self, request, context):
@@ -85,6 +99,8 @@ class RouterServiceServicer:
 
         NOT_FOUND, UNAVAILABLE with reason `DROPPED`, and ABORTED mean that none was handled. UNKNOWN, a timeout or a lost
         connection means that some may have been. The error's metadata `dropped` and `unknown` list message indexes.
+        Repeat: not safe, except for dropped messages; the recipient cannot recognize a copy.
+        Deadline: does not withdraw the messages. Even those that still wait for a member of a group can be handled later.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -92,6 +108,9 @@ class RouterServiceServicer:
 
     def Request(self, request, context):
         """Sends a message and returns its reply. It fails like `Send`.
+        Repeat: safe only if it was dropped, or may be handled twice.
+        Deadline: a request that is still queued is dropped, but one that a handler or a `Subscribe` stream has taken still
+        runs, and its reply is discarded.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -100,6 +119,9 @@ class RouterServiceServicer:
     def Subscribe(self, request_iterator, context):
         """Registers a thread and streams its messages until either side ends the stream. The first request must have `start`.
         The caller acknowledges every delivery.
+        Repeat: safe, but a `name` fails with ALREADY_EXISTS until the router has seen the earlier stream end.
+        Deadline: ends the thread, so set none. Unacknowledged deliveries are not sent again: their senders learn that the
+        outcome is unknown.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -110,6 +132,8 @@ class RouterServiceServicer:
 
         The first request must have `hello`, and the first response has `welcome`. A process that disconnects without
         `leaving`, or misses its heartbeats, counts as crashed, and all domains are notified of its threads.
+        Repeat: safe; the same `Hello.incarnation` replaces the earlier attachment.
+        Deadline: counts as a disconnection, so set none.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -117,6 +141,8 @@ class RouterServiceServicer:
 
     def Link(self, request_iterator, context):
         """Links two routers, in the same domain or in different ones. The first message in each direction has `hello`.
+        Repeat: safe; a higher `LinkHello.link` replaces the earlier link.
+        Deadline: ends the link, and unacknowledged frames are sent on the next one.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -124,6 +150,7 @@ class RouterServiceServicer:
 
     def ListThreads(self, request, context):
         """Lists the threads of the domain, sorted by name.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -131,6 +158,7 @@ class RouterServiceServicer:
 
     def ListAlarms(self, request, context):
         """Lists the active alarms, oldest first.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -138,6 +166,7 @@ class RouterServiceServicer:
 
     def WatchAlarms(self, request, context):
         """Streams the active alarms, and then every change.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -145,6 +174,7 @@ class RouterServiceServicer:
 
     def ClearAlarm(self, request, context):
         """Clears an alarm. Fails with NOT_FOUND if it is not active.
+        Repeat: also clears the alarm if it was raised again. Deadline: the change may still take effect.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -152,6 +182,7 @@ class RouterServiceServicer:
 
     def Trace(self, request, context):
         """Streams copies of the messages that pass this router.
+        Repeat: safe, but misses the messages between the streams. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -159,6 +190,7 @@ class RouterServiceServicer:
 
     def GetRouter(self, request, context):
         """Returns the router's counters, processes, links and routes.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -233,6 +265,13 @@ def add_RouterServiceServicer_to_server(servicer, server):
 class RouterService:
     """Routes messages between named threads. A thread belongs to a process, which attaches to a router. The routers of a
     domain know all its threads, and reach other domains over links.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
+
+    A call with a single response has a deadline of 30 s by default, and 300 s at most. A request above 65 MiB fails with
+    RESOURCE_EXHAUSTED and no error details: split it instead of repeating it. Send keepalive pings every 20 s, or a
+    stream may never notice a lost connection.
     """
 
     @staticmethod

@@ -9,6 +9,9 @@ from forebay.pb.shovel.v1 import shovel_pb2 as forebay_dot_shovel_dot_v1_dot_sho
 
 class ShovelServiceStub:
     """Reports on one Shovel. Its manifest configures and pauses it.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
     """
 
     def __init__(self, channel):
@@ -26,10 +29,14 @@ class ShovelServiceStub:
 
 class ShovelServiceServicer:
     """Reports on one Shovel. Its manifest configures and pauses it.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
     """
 
     def GetShovel(self, request, context):
         """Returns the shovel's state, endpoints, lag and counters.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -53,6 +60,9 @@ def add_ShovelServiceServicer_to_server(servicer, server):
  # This class is part of an EXPERIMENTAL API.
 class ShovelService:
     """Reports on one Shovel. Its manifest configures and pauses it.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
     """
 
     @staticmethod

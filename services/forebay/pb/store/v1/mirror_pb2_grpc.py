@@ -9,6 +9,9 @@ from forebay.pb.store.v1 import mirror_pb2 as forebay_dot_store_dot_v1_dot_mirro
 
 class MirrorServiceStub:
     """Served by every pod of a Store with mirrors. Only those pods may call its methods, except for `Promote`.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
     """
 
     def __init__(self, channel):
@@ -41,10 +44,14 @@ class MirrorServiceStub:
 
 class MirrorServiceServicer:
     """Served by every pod of a Store with mirrors. Only those pods may call its methods, except for `Promote`.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
     """
 
     def Follow(self, request_iterator, context):
         """Replication from a primary that predates `Replicate`, and always sends a full copy. The first request has `begin`.
+        Repeat: safe; the copy starts again. Deadline: the mirror falls behind, so set none.
         buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
@@ -54,6 +61,7 @@ class MirrorServiceServicer:
     def Replicate(self, request_iterator, context):
         """Brings a mirror up to date and keeps it so. The first request has `begin` and is answered with the inventory.
         A mirror that knows a later epoch refuses with FAILED_PRECONDITION and the reason STALE_EPOCH.
+        Repeat: safe; it continues from the inventory. Deadline: the mirror falls behind, so set none.
         buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
         buf:lint:ignore RPC_REQUEST_STANDARD_NAME
         buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
@@ -64,6 +72,7 @@ class MirrorServiceServicer:
 
     def GetReplica(self, request, context):
         """Returns the state of this pod's replica, for an election.
+        Repeat: safe. Deadline: `fence_epoch` may have taken effect.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -72,6 +81,7 @@ class MirrorServiceServicer:
     def Promote(self, request, context):
         """Makes this pod the primary when no pod can be elected safely. Confirmed messages may be lost.
         Fails with FAILED_PRECONDITION if the Store has a primary or can elect one.
+        Repeat: safe, but fails if the first call has promoted the pod. Deadline: a promotion that has begun continues.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -110,6 +120,9 @@ def add_MirrorServiceServicer_to_server(servicer, server):
  # This class is part of an EXPERIMENTAL API.
 class MirrorService:
     """Served by every pod of a Store with mirrors. Only those pods may call its methods, except for `Promote`.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
     """
 
     @staticmethod

@@ -14,6 +14,13 @@ class StoreServiceStub:
     `/::NAME`. With the metadata `forebay-virtual-host: HOST` (percent-encoded), a plain name is in that virtual host.
 
     A StoreUser logs in with the metadata `authorization: Basic`, followed by `NAME:PASSWORD` in base64.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
+
+    A call with a single response has a deadline of 30 s by default, and 300 s at most. A request above 65 MiB fails with
+    RESOURCE_EXHAUSTED and no error details: split it instead of repeating it. Send keepalive pings every 20 s, or a
+    stream may never notice a lost connection.
     """
 
     def __init__(self, channel):
@@ -191,6 +198,13 @@ class StoreServiceServicer:
     `/::NAME`. With the metadata `forebay-virtual-host: HOST` (percent-encoded), a plain name is in that virtual host.
 
     A StoreUser logs in with the metadata `authorization: Basic`, followed by `NAME:PASSWORD` in base64.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
+
+    A call with a single response has a deadline of 30 s by default, and 300 s at most. A request above 65 MiB fails with
+    RESOURCE_EXHAUSTED and no error details: split it instead of repeating it. Send keepalive pings every 20 s, or a
+    stream may never notice a lost connection.
     """
 
     def Publish(self, request_iterator, context):
@@ -198,8 +212,9 @@ class StoreServiceServicer:
         durable in every queue that it was routed to.
 
         Clients may pipeline requests. The server applies flow control while too much is unconfirmed or an alarm is active.
-        Outcomes are returned as ranges, in publish order. A message that has no outcome when the stream ends may or may
-        not have been stored: republish it with the same publisher name and number, and it is deduplicated.
+        Outcomes are returned as ranges, in publish order.
+        Repeat: safe only with the same publisher name and numbers, by which queues recognize copies.
+        Deadline: messages without an outcome may still be stored.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -208,8 +223,8 @@ class StoreServiceServicer:
     def Send(self, request, context):
         """Publishes messages in one call, and returns the outcome of each once it is durable. An invalid message does not
         fail the others. While an alarm blocks publishing, the call fails with UNAVAILABLE (`PUBLISHING_BLOCKED`) and
-        stores nothing. After a timeout or a lost connection, the messages may have been stored: see
-        `SendRequest.publisher`.
+        stores nothing.
+        Repeat: safe only with the same `publisher` and `first`. Deadline: any of the messages may still be stored.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -218,6 +233,9 @@ class StoreServiceServicer:
     def Consume(self, request_iterator, context):
         """Consumes from a queue. The first request names the queue; later ones settle deliveries. Set `start.auto_credit`,
         unless the client grants credit itself.
+        Repeat: safe.
+        Deadline: ends the consumer, so set none. Deliveries that have not appeared in `settled` may be delivered again,
+        after any reservation for `start.worker`. With `no_ack`, those in transit are lost.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -226,6 +244,8 @@ class StoreServiceServicer:
     def Get(self, request, context):
         """Removes and returns up to `count` messages from the head of a queue, without waiting. They are acknowledged
         automatically.
+        Repeat: not safe; it removes further messages.
+        Deadline: messages may have been removed, and are then lost. Use `Consume` if that matters.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -233,6 +253,7 @@ class StoreServiceServicer:
 
     def Browse(self, request, context):
         """Returns messages of a queue without removing them.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -240,6 +261,7 @@ class StoreServiceServicer:
 
     def Purge(self, request, context):
         """Deletes all messages of a queue except unacknowledged ones.
+        Repeat: also deletes the messages that were published since. Deadline: a purge that has begun continues.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -249,6 +271,7 @@ class StoreServiceServicer:
         """Resends dead letters from `amq.set-aside`, each to the current dead-letter target of its original queue. The move
         is atomic. A dead letter that the target still does not take goes to the end of `amq.set-aside`. A StoreUser must
         be an administrator with full access.
+        Repeat: safe; it examines the next dead letters. Deadline: some may still be resent.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -256,6 +279,7 @@ class StoreServiceServicer:
 
     def ListQueues(self, request, context):
         """Lists all queues, sorted by name.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -263,6 +287,7 @@ class StoreServiceServicer:
 
     def GetQueue(self, request, context):
         """Returns a queue's status, consumers and internal state.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -270,6 +295,7 @@ class StoreServiceServicer:
 
     def GetStore(self, request, context):
         """Returns the store's alarms, disk and memory usage, and replicas.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -278,6 +304,7 @@ class StoreServiceServicer:
     def GetPublisher(self, request, context):
         """Returns the last sequence number that the queues have stored from a named publisher, so that a restarted publisher
         can continue after it.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -287,6 +314,8 @@ class StoreServiceServicer:
         """Claims a durable queue for a reader that reads by position. Until the claim is released, Consume, Get, Purge and
         other owners fail with FAILED_PRECONDITION (`CLAIMED`). The claim survives restarts and failovers. The queue's own
         TTL and length limits still apply, but no policy removes a message.
+        Repeat: safe with the same `owner`; only the newest token is valid.
+        Deadline: the queue may be claimed, until `ReleaseQueue`.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -295,6 +324,7 @@ class StoreServiceServicer:
     def ReleaseQueue(self, request, context):
         """Ends the claim on a queue. The messages remain. To end another user's claim, a StoreUser needs `configure`
         permission.
+        Repeat: also ends a claim that was made since. Deadline: the change may still take effect.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -302,6 +332,7 @@ class StoreServiceServicer:
 
     def GetPositions(self, request, context):
         """Returns a queue's incarnation, and the positions that each of its priority levels holds.
+        Repeat: safe. Deadline: `token` or `observe` may have taken effect.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -309,13 +340,15 @@ class StoreServiceServicer:
 
     def ReadRange(self, request, context):
         """Returns the messages in a range of positions without removing them. It needs no claim.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def CommitPositions(self, request, context):
-        """Removes the messages before the given positions from a claimed queue. It is safe to repeat.
+        """Removes the messages before the given positions from a claimed queue.
+        Repeat: safe. Deadline: the messages may have been removed.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -324,6 +357,7 @@ class StoreServiceServicer:
     def DeclareQueue(self, request, context):
         """Creates a queue, unless it exists with the same settings. Other settings fail with FAILED_PRECONDITION
         (`INEQUIVALENT`). When the call returns, the in-sync mirrors have stored a durable queue too.
+        Repeat: safe, unless the name is empty, which creates another queue. Deadline: the queue may still be created.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -331,6 +365,8 @@ class StoreServiceServicer:
 
     def DeleteQueue(self, request, context):
         """Deletes a declared queue and its bindings. The messages of a durable queue are detached, and can be reattached.
+        Repeat: safe, unless it was created again since. With `must_exist`, it fails if the first call succeeded.
+        Deadline: the change may still take effect.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -338,6 +374,7 @@ class StoreServiceServicer:
 
     def DeclareExchange(self, request, context):
         """Creates an exchange, unless it exists with the same settings.
+        Repeat: safe. Deadline: the change may be in effect, but not yet durable.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -345,6 +382,8 @@ class StoreServiceServicer:
 
     def DeleteExchange(self, request, context):
         """Deletes a declared exchange and its bindings.
+        Repeat: safe, unless it was created again since. With `must_exist`, it fails if the first call succeeded.
+        Deadline: the change may still take effect.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -352,6 +391,7 @@ class StoreServiceServicer:
 
     def Bind(self, request, context):
         """Binds a queue or an exchange to an exchange.
+        Repeat: safe. Deadline: the change may be in effect, but not yet durable.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -359,6 +399,8 @@ class StoreServiceServicer:
 
     def Unbind(self, request, context):
         """Removes a binding that a client has created.
+        Repeat: safe, unless it was created again since. With `must_exist`, it fails if the first call succeeded.
+        Deadline: the change may still take effect.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -366,6 +408,7 @@ class StoreServiceServicer:
 
     def ListExchanges(self, request, context):
         """Lists the exchanges, sorted by name.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -373,6 +416,7 @@ class StoreServiceServicer:
 
     def ListBindings(self, request, context):
         """Lists the bindings, sorted by exchange.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -380,6 +424,7 @@ class StoreServiceServicer:
 
     def ListConnections(self, request, context):
         """Lists the connections, oldest first.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -387,6 +432,7 @@ class StoreServiceServicer:
 
     def ListClientEvents(self, request, context):
         """Lists why connections were recently refused or ended, newest first.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -394,6 +440,7 @@ class StoreServiceServicer:
 
     def ListSessions(self, request, context):
         """Lists the MQTT sessions, oldest first.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -401,6 +448,8 @@ class StoreServiceServicer:
 
     def DeleteSession(self, request, context):
         """Ends MQTT sessions: disconnects their clients, and drops their subscriptions and pending messages.
+        Repeat: also ends matching sessions that have begun since; a `client_id` without one fails with NOT_FOUND.
+        Deadline: some may have ended.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -408,6 +457,7 @@ class StoreServiceServicer:
 
     def ListRetained(self, request, context):
         """Lists the retained MQTT messages, sorted by virtual host and topic.
+        Repeat: safe. Deadline: leaves nothing behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -415,6 +465,7 @@ class StoreServiceServicer:
 
     def DeleteRetained(self, request, context):
         """Deletes retained MQTT messages. Subscribers receive an empty message for each topic; queues receive nothing.
+        Repeat: also deletes the matching messages that were retained since. Deadline: some may have been deleted.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -422,6 +473,7 @@ class StoreServiceServicer:
 
     def LoadMqttState(self, request, context):
         """Loads another broker's MQTT sessions or messages, durably and each only once. It needs an administrator with full access.
+        Repeat: safe. Deadline: a load that has begun continues.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -429,6 +481,8 @@ class StoreServiceServicer:
 
     def CloseConnections(self, request, context):
         """Closes connections. Unacknowledged deliveries return to their queues, and persistent sessions remain.
+        Repeat: also closes matching connections that were opened since; without any, it fails with NOT_FOUND.
+        Deadline: they may have been closed.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -612,6 +666,13 @@ class StoreService:
     `/::NAME`. With the metadata `forebay-virtual-host: HOST` (percent-encoded), a plain name is in that virtual host.
 
     A StoreUser logs in with the metadata `authorization: Basic`, followed by `NAME:PASSWORD` in base64.
+
+    "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
+    deadline, a cancellation or a lost connection.
+
+    A call with a single response has a deadline of 30 s by default, and 300 s at most. A request above 65 MiB fails with
+    RESOURCE_EXHAUSTED and no error details: split it instead of repeating it. Send keepalive pings every 20 s, or a
+    stream may never notice a lost connection.
     """
 
     @staticmethod
