@@ -1,23 +1,38 @@
-// Subscribes to a Router under a name, and answers a request to that name: node router.js 127.0.0.1:7720
-import { once } from "node:events";
-import { promisify } from "node:util";
-import { connect } from "./connect.js";
+// Joins a group at a Router, and answers a request to that group: node router.js 127.0.0.1:7720
+import { status } from "@grpc/grpc-js";
+import { App } from "./app.js";
+import { call } from "./connect.js";
+import { TemporaryError } from "./retry.js";
 
-const router = connect("router", "RouterService", ...process.argv.slice(2));
+// A group, unlike a thread's name, allows several replicas, and is never taken by a connection that has broken.
+const GROUP = "node-shouters";
 
-const stream = router.Subscribe();
-stream.write({ start: { name: "node-shouter" } });
-const [{ address }] = await once(stream, "data"); // the first response confirms the subscription
-stream.on("data", ({ deliveries }) => {
-  for (const { id, message } of deliveries) {
-    const reply = { name: "shouted", body: Buffer.from(message.body.toString().toUpperCase()) };
-    stream.write({ acks: [{ id, reply }] });
+// This is repeated even if its outcome is unknown. That is correct only if a request may be handled twice.
+async function ask(router, { body }) {
+  const request = { recipient: GROUP, distribution: "DISTRIBUTION_ONE_MEMBER", message: { name: "shout", body } };
+  try {
+    const { message } = await call(router, "Request", request);
+    console.log(message.body.toString());
+  } catch (error) {
+    // The group has no member, or the member has disconnected.
+    throw [status.NOT_FOUND, status.UNKNOWN].includes(error.code) ? new TemporaryError(error.message) : error;
   }
-});
+}
 
-const request = promisify(router.Request.bind(router));
-const answer = await request({ recipient: address, message: { name: "shout", body: Buffer.from("hello from Node") } });
-console.log(answer.message.body.toString());
-stream.end();
-await once(stream, "end");
-router.close();
+async function answer(router, ready) {
+  const stream = router.Subscribe();
+  stream.write({ start: { groups: [GROUP] } });
+  for await (const { address, deliveries } of stream) {
+    // After `drain`, the Router ends the stream once all deliveries are acknowledged.
+    if (address) ready(() => stream.write({ drain: true }));
+    for (const { id, message } of deliveries) {
+      const reply = { name: "shouted", body: Buffer.from(message.body.toString().toUpperCase()) };
+      stream.write({ acks: [{ id, reply }] });
+    }
+  }
+}
+
+const app = new App("router", "RouterService");
+const finish = await app.receive(answer);
+await app.run("sender", (router) => app.produce((message) => ask(router, message)));
+await finish();

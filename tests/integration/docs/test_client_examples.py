@@ -1,97 +1,205 @@
-"""The Go and Node programs in examples/clients work against real services, one of them with mutual TLS."""
+"""The Go and Node.js programs in examples/clients, against real services."""
 
 import asyncio
-import os
-import shutil
 import subprocess
+from contextlib import AsyncExitStack, contextmanager
 from ipaddress import ip_address
 
 import pytest
 from cryptography import x509
 
+from support.announcer.server import AnnouncerServer
 from support.common.certificate_authority import CertificateAuthority
-from support.common.environment import CACHE, CHECKOUT, FOREBAY
+from support.common.client_examples import (
+    BUILD_COMMANDS,
+    ENVIRONMENT,
+    PROGRAMS,
+    build_examples,
+    has_failed_on_all_connections,
+    results,
+)
+from support.common.eventually import eventually
 from support.common.link_model import duplex
 from support.common.lossy_proxy import TcpProxy
-from support.common.prerequisites import missing
-from support.conduit.server import ConduitServer
-from support.router.server import RouterServer
-from support.store.server import run_store
+from support.common.processes import Running
+from support.conduit.server import ConduitProcess
+from support.outfeed.server import OutfeedServer
+from support.peers.valkey import run_valkey
+from support.router.server import RouterProcess
+from support.store.server import StoreServer
 
 pytestmark = pytest.mark.external
 
-LANGUAGES = {
-    "Go": ("go generate", "go run ./{}"),
-    "Node": ("npm ci --offline --ignore-scripts --no-audit", "node {}.js"),
-}
-ENVIRONMENT = os.environ | {
-    "PATH": f"{FOREBAY.parent}:{os.environ['PATH']}:{CACHE}/clients/bin",
-    "GOPROXY": "off",
-    # Go compiles gRPC and its standard library first: omit optimization, debug data and tracing, and run GC less.
-    # -trimpath lets the build cache serve any directory.
-    "GOFLAGS": "-trimpath '-gcflags=all=-N -l -dwarf=false' -ldflags=-s -tags=grpcnotrace",
-    "GOGC": "400",
-    "GOMAXPROCS": "1",
-    "CGO_ENABLED": "0",
-}
+each_language = pytest.mark.parametrize("language", BUILD_COMMANDS)
+each_program = pytest.mark.parametrize("program", PROGRAMS)
 
 
-async def run(command, directory):
-    result = await asyncio.to_thread(
-        subprocess.run, command.split(), cwd=directory, env=ENVIRONMENT, capture_output=True, text=True, check=False
-    )
-    assert result.returncode == 0, result.stderr
-    return result.stdout
+class Examples:
+    """Runs the programs, and builds those of a language on first use."""
+
+    def __init__(self, scratch):
+        self._scratch = scratch
+        self._built = {}
+
+    def command(self, language, program):
+        if language not in self._built:
+            self._built[language] = build_examples(language, self._scratch / language)
+        directory = self._built[language]
+        return [directory / "bin" / program] if language == "Go" else ["node", directory / f"{program}.js"]
+
+    async def run(self, language, program, *arguments):
+        """Return the exit status, the output and the log."""
+        command = [*self.command(language, program), *arguments]
+        result = await asyncio.to_thread(
+            subprocess.run, command, env=ENVIRONMENT, capture_output=True, text=True, check=False, timeout=120
+        )
+        return result.returncode, result.stdout, result.stderr
+
+    @contextmanager
+    def started(self, language, program, log, *arguments):
+        running = Running([*self.command(language, program), *arguments], log, ENVIRONMENT)
+        try:
+            yield running
+        finally:
+            running.kill()
 
 
-async def check_job_outlasts_a_cut(store, directory):
-    """Cut a slow link while the acknowledgement is on its way."""
-    forward, backward = duplex()
-    forward.delay = 0.5
-    async with TcpProxy(("127.0.0.1", store.grpc_port), forward=forward, backward=backward) as proxy:
-        command = ["go", "run", "./store", proxy.address]
-        worker = await asyncio.create_subprocess_exec(*command, cwd=directory, env=ENVIRONMENT, stdout=subprocess.PIPE)
-        assert await worker.stdout.readline() == b"hello from Go\n"
-        proxy.cut()
-        forward.delay = 0
-        assert (await worker.stdout.read(), await worker.wait()) == (b"", 0)
+@pytest.fixture(scope="module")
+def examples(tmp_path_factory):
+    return Examples(tmp_path_factory.mktemp("examples"))
 
 
-@pytest.mark.parametrize("language", LANGUAGES)
-async def test_go_and_node_examples_exchange_a_message_with_each_service(language, tmp_path):
-    if not (CACHE / "clients").exists():
-        missing("run tests/support/peers/scripts/install-clients.sh")
-    shutil.copytree(CHECKOUT / "protos", tmp_path / "protos")
-    directory = shutil.copytree(CHECKOUT / "examples/clients", tmp_path / "examples/clients") / language.lower()
-    prepare, program = LANGUAGES[language]
-    await run(prepare, directory)
+@pytest.fixture
+async def server(program, tmp_path):
+    """The program's service, not yet started."""
+    async with AsyncExitStack() as stack:
+        match program:
+            case "store":
+                server = StoreServer(tmp_path)
+                server.queue("orders", bindings=["orders.#"])
+            case "router":
+                server = RouterProcess(tmp_path, "east")
+            case "conduit":
+                server = ConduitProcess(tmp_path, "press")
+            case "outfeed":
+                redis = await stack.enter_async_context(run_valkey())
+                server = OutfeedServer(tmp_path, redis.url, watch=False)
+            case "announcer":
+                server = AnnouncerServer(tmp_path)
+        stack.push_async_callback(server.close)
+        yield server
 
-    async with run_store({"orders": {"bindings": ["orders.#"]}}, tmp_path) as store:
-        assert await run(f"{program.format('store')} {store.address}", directory) == f"hello from {language}\n"
-        async with store.client() as client:
-            assert await client.get("orders") == []
-            if language == "Go":
-                await check_job_outlasts_a_cut(store, directory)
-                assert not (await client.queue("orders")).status.messages
 
-    router = RouterServer(tmp_path, "east")
+def certify(server):
+    """Give a service and its client certificates of a new CA, and return the client's mounted Secret."""
     authority = CertificateAuthority()
     names = x509.DNSName("localhost"), x509.IPAddress(ip_address("127.0.0.1"))
-    router.server_tls = authority.write(tmp_path / "server", "router", *names)
-    router.operator_tls = authority.write(tmp_path / "operator", "operator")
-    tls = authority.write(tmp_path / "client", "app")
-    await router.start()
-    try:
-        address = router.address.replace("127.0.0.1", "localhost")
-        assert await run(f"{program.format('router')} {address} {tls}", directory) == f"HELLO FROM {language.upper()}\n"
-    finally:
-        await router.close()
+    server.server_tls = authority.write(server.directory / "server", "server", *names)
+    server.operator_tls = authority.write(server.directory / "operator", "operator")
+    secret = authority.write(server.directory / "client", "app")
+    (secret / "FOREBAY_ADDRESS").write_text(f"localhost:{server.grpc_port}")
+    return secret
 
-    if language == "Node":
-        conduit = ConduitServer(tmp_path, "press")
-        await conduit.start()
-        try:
-            output = await run(f"{program.format('conduit')} {conduit.address}", directory)
-            assert output == "/plant/oven-1/temp hello from Node\n"
-        finally:
-            await conduit.close()
+
+async def until_output(running, check):
+    await eventually(lambda: check(running.log.read_text()) or not running.running)
+    assert running.running, running.tail()
+
+
+async def until_next_result(running):
+    before = len(results(running.log.read_text()))
+    await until_output(running, lambda output: len(results(output)) > before)
+
+
+@each_program
+@each_language
+async def test_example_exchanges_one_message_and_exits(examples, language, program, server):
+    greeting = f"hello from {language}"
+    expected = {
+        "store": greeting,
+        "router": greeting.upper(),
+        "conduit": f"/plant/oven-1/temp {greeting}",
+        "outfeed": f"OUTCOME_NO_PEER {greeting}",
+        "announcer": "seeders: 1",
+    }
+    arguments = [f"localhost:{server.grpc_port}", certify(server)] if program == "router" else [server.address]
+    await server.start()
+    # A second run would see a seeder that the first has left behind.
+    for _ in range(2 if program == "announcer" else 1):
+        assert await examples.run(language, program, *arguments) == (0, f"{expected[program]}\n", "")
+    if program == "store":
+        await assert_queue_is_empty(server)
+
+
+async def assert_queue_is_empty(server):
+    async with server.client() as client:
+        queue = await client.queue("orders")
+    assert not queue.status.messages
+
+
+@each_program
+@each_language
+async def test_example_outlasts_a_restart_with_a_new_ca_and_stops_on_sigterm(
+    examples, language, program, server, tmp_path
+):
+    secret = certify(server)
+    await server.start()
+    with examples.started(language, program, tmp_path / "output", "--loop", secret) as running:
+        await until_next_result(running)
+        await server.stop()
+        await until_output(running, lambda output: has_failed_on_all_connections(program, output))
+        certify(server)
+        await server.start()
+        await until_next_result(running)
+        assert await asyncio.to_thread(running.stop) == 0, running.tail()
+    numbers = set(results(running.log.read_text()))
+    assert numbers >= set(range(1, max(numbers)))
+
+
+@pytest.mark.parametrize("program", ["store"])
+@each_language
+async def test_example_fails_if_no_queue_takes_its_message(examples, language, server):
+    server.queue("orders", bindings=["invoices.#"])
+    await server.start()
+    status, _, log = await examples.run(language, "store", "--loop", server.address)
+    assert status == 1
+    assert "OUTCOME_UNROUTED" in log
+
+
+@pytest.mark.parametrize("program", ["router"])
+@each_language
+async def test_example_does_not_retry_denied_access(examples, language, server):
+    secret = certify(server)
+    server.spec["access"] = [{"principal": "another"}]
+    await server.start()
+    status, _, log = await examples.run(language, "router", "--loop", secret)
+    assert status == 1
+    assert "denied" in log.lower()
+
+
+@pytest.mark.parametrize("program", ["store"])
+async def test_go_job_runs_once_although_its_acknowledgement_is_cut_off(examples, server, tmp_path):
+    await server.start()
+    forward, backward = duplex()
+    forward.delay = 0.5
+    async with TcpProxy(("127.0.0.1", server.grpc_port), forward=forward, backward=backward) as proxy:
+        with examples.started("Go", "store", tmp_path / "output", proxy.address) as running:
+            await eventually(running.log.read_text)
+            proxy.cut()
+            forward.delay = 0
+            assert await asyncio.to_thread(running.wait, 120) == 0, running.tail()
+    assert running.log.read_text().count("hello from Go") == 1
+    await assert_queue_is_empty(server)
+
+
+@pytest.mark.long("an outage in real time")
+@pytest.mark.parametrize("program", ["router"])
+@each_language
+async def test_idle_receiver_notices_a_silent_connection_and_receives_again(examples, language, server, tmp_path):
+    await server.start()
+    with examples.started(language, "router", tmp_path / "output", "--loop", server.address) as running:
+        await until_next_result(running)
+        server.freeze()
+        await until_output(running, lambda output: "receiver failed" in output)
+        server.thaw()
+        await until_next_result(running)

@@ -1,40 +1,61 @@
-// Publishes one message to a Store, then runs it as a job: go run ./store 127.0.0.1:7672
+// Publishes a message to a Store, and runs it as a job: go run ./store 127.0.0.1:7672
 package main
 
 import (
 	"context"
 	"fmt"
-	"log"
-	"os"
+	"sync"
 
+	"google.golang.org/grpc"
+
+	"example/app"
 	"example/connect"
 	pb "example/gen/forebay/store/v1"
 )
 
 func main() {
-	conn := must(connect.Open(os.Args[1:]))
-	defer conn.Close()
-	store, ctx := pb.NewStoreServiceClient(conn), context.Background()
-
-	message := &pb.Message{Address: "orders.eu.new", Body: []byte("hello from Go")}
-	result := must(store.Send(ctx, &pb.SendRequest{Messages: []*pb.Message{message}})).Results[0]
-	if result.Outcome != pb.Outcome_OUTCOME_CONFIRMED {
-		log.Fatal("not stored: ", result)
+	program := app.Start()
+	var working sync.WaitGroup
+	startWorker := sync.OnceFunc(func() { working.Go(func() { work(program) }) })
+	if program.Continues() {
+		startWorker()
 	}
-
-	worker := newWorker(store, "orders")
-	check(worker.runOneJob(ctx, func(message *pb.Message) { // A real worker would loop forever.
-		fmt.Println(string(message.Body))
-	}))
+	program.Run("sender", func(conn *grpc.ClientConn) error {
+		store := pb.NewStoreServiceClient(conn)
+		return program.Produce(func(ctx context.Context, message app.Message) error { return send(ctx, store, message) })
+	})
+	startWorker() // Without --loop, the job follows the message.
+	working.Wait()
 }
 
-func check(err error) {
+func send(ctx context.Context, store pb.StoreServiceClient, message app.Message) error {
+	response, err := store.Send(ctx, &pb.SendRequest{
+		Publisher: message.AppID, // With a name and a number, the call is safe to repeat.
+		First:     message.Number,
+		Messages:  []*pb.Message{{Address: "orders.eu.new", Body: message.Body}},
+	})
 	if err != nil {
-		log.Fatal(err)
+		return err
 	}
+	result := response.Results[0]
+	switch {
+	case result.Outcome == pb.Outcome_OUTCOME_CONFIRMED, result.Outcome == pb.Outcome_OUTCOME_DUPLICATE:
+		return nil
+	case result.Outcome == pb.Outcome_OUTCOME_REFUSED && result.Code == 0 && !result.TooLarge:
+		return connect.Temporary(result.Reason) // For example, the queue is full.
+	}
+	return fmt.Errorf("not stored: %v", result)
 }
 
-func must[T any](value T, err error) T {
-	check(err)
-	return value
+func work(program *app.App) {
+	worker := newWorker("orders", func(message *pb.Message) { fmt.Println(string(message.Body)) })
+	hasWork := func() bool { return program.Continues() || worker.hasJob() }
+	program.RunWhile("receiver", func(conn *grpc.ClientConn) error {
+		store := pb.NewStoreServiceClient(conn)
+		for {
+			if err := worker.runOneJob(program.Stop, store); err != nil || !hasWork() {
+				return err
+			}
+		}
+	}, hasWork)
 }

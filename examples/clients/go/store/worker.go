@@ -4,52 +4,52 @@ import (
 	"context"
 	"crypto/rand"
 	"hash/crc32"
+	"io"
 	"time"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	pb "example/gen/forebay/store/v1"
 )
 
 // A worker runs a job that outlasts broken streams, because the Store reserves its message.
 type worker struct {
-	store    pb.StoreServiceClient
 	queue    string
+	handle   func(*pb.Message)
 	identity *pb.WorkerStart // Its Jobs list the job in hand.
 	started  time.Time
 	done     chan struct{} // Closed when the handler has returned.
 }
 
-func newWorker(store pb.StoreServiceClient, queue string) *worker {
+func newWorker(queue string, handle func(*pb.Message)) *worker {
 	id := make([]byte, 16)
-	must(rand.Read(id))
-	return &worker{store: store, queue: queue, identity: &pb.WorkerStart{Id: id}}
+	rand.Read(id)
+	return &worker{queue: queue, handle: handle, identity: &pb.WorkerStart{Id: id}}
 }
 
-// runOneJob returns when the job's acknowledgement is durable, or the job is no longer this worker's.
-func (w *worker) runOneJob(ctx context.Context, handle func(*pb.Message)) error {
-	w.identity.Jobs = nil
-	for {
-		err := w.runStream(ctx, handle)
-		// A proxy that resets a stream causes Internal.
-		if code := status.Code(err); code != codes.Unavailable && code != codes.Internal {
-			return err
-		}
-		time.Sleep(200 * time.Millisecond)
-	}
+func (w *worker) hasJob() bool {
+	return len(w.identity.Jobs) > 0
 }
 
-func (w *worker) runStream(ctx context.Context, handle func(*pb.Message)) error {
-	ctx, cancel := context.WithCancel(ctx)
+// runOneJob returns when the job's acknowledgement is durable, the job is no longer this worker's, or stop ends the
+// wait for a job. After an error, the next call continues the same job.
+func (w *worker) runOneJob(stop context.Context, store pb.StoreServiceClient) error {
+	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	stream, err := w.store.Consume(ctx)
+	stream, err := store.Consume(ctx)
 	if err != nil {
 		return err
 	}
 	_ = stream.Send(&pb.ConsumeRequest{Start: w.nextStart()}) // Recv reports the error.
+	if w.hasJob() {
+		stop = context.WithoutCancel(stop)
+	}
+	// With LastSeen, a delivery that is on its way returns to the queue at once.
+	cancelLeaving := context.AfterFunc(stop, func() { _ = stream.Send(&pb.ConsumeRequest{LastSeen: new(uint64)}) })
+	defer cancelLeaving()
 	for {
 		response, err := stream.Recv()
+		if err == io.EOF {
+			return nil
+		}
 		if err != nil {
 			return err
 		}
@@ -58,14 +58,17 @@ func (w *worker) runStream(ctx context.Context, handle func(*pb.Message)) error 
 			w.identity.Incarnation = report.Incarnation
 		}
 		for _, delivery := range response.Deliveries {
-			w.begin(delivery, handle)
-			go acknowledge(stream, delivery.Number, w.done)
+			if cancelLeaving() {
+				w.begin(delivery)
+				go acknowledge(stream, delivery.Number, w.done)
+			}
 		}
 		for _, number := range report.GetResumed() {
 			go acknowledge(stream, number, w.done)
 		}
 		if len(response.Settled) > 0 || len(report.GetLost()) > 0 {
 			<-w.done
+			w.identity.Jobs = nil
 			return nil
 		}
 	}
@@ -87,7 +90,7 @@ func (w *worker) nextStart() *pb.ConsumeStart {
 	return start
 }
 
-func (w *worker) begin(delivery *pb.Delivery, handle func(*pb.Message)) {
+func (w *worker) begin(delivery *pb.Delivery) {
 	body := delivery.Message.Body
 	w.identity.Jobs = []*pb.JobName{{
 		Position:   delivery.Position,
@@ -98,7 +101,7 @@ func (w *worker) begin(delivery *pb.Delivery, handle func(*pb.Message)) {
 	w.started = time.Now()
 	w.done = make(chan struct{})
 	go func(done chan struct{}) {
-		handle(delivery.Message)
+		w.handle(delivery.Message)
 		close(done)
 	}(w.done)
 }
