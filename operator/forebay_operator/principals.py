@@ -1,5 +1,7 @@
 """The DNS names in server and client certificates."""
 
+from collections.abc import Sequence
+
 from forebay.api.access.principals import client_principal, resource_principal
 from forebay.api.v1alpha1 import StoreUser
 from forebay.runtime.security.access import USER_DOMAIN
@@ -16,10 +18,10 @@ def server_name(workload: str, namespace: str) -> str:
     return f"{workload}.{namespace}.svc"
 
 
-def server_names(workload: str, namespace: str) -> tuple[str, ...]:
-    """Return all names of a service: every form of its Service's name, its pods' names, and localhost."""
+def server_names(workload: str, namespace: str, external: Sequence[str] = ()) -> tuple[str, ...]:
+    """Return all names of a service: every form of its Service's name, its pods' names, localhost, and `external`."""
     service = server_name(workload, namespace)
-    return (
+    internal = (
         service,
         workload,
         f"{workload}.{namespace}",
@@ -27,6 +29,7 @@ def server_names(workload: str, namespace: str) -> tuple[str, ...]:
         f"*.{workload}-pods.{namespace}.svc",
         "localhost",
     )
+    return tuple(dict.fromkeys((*internal, *external)))
 
 
 def client_names(client: str, namespace: str) -> tuple[str, ...]:

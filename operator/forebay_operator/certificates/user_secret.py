@@ -1,24 +1,29 @@
 """Validation of user-provided TLS Secrets."""
 
+from codecs import BOM_UTF8
 from collections.abc import Mapping
 from datetime import datetime
 
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
 
-from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, Certificates
+from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, Certificates, covers, dns_names
 from forebay_operator.certificates.authority import Authority
 
 
 def secret_problem(data: Mapping[str, bytes], name: str, now: datetime) -> str:
-    """Return why a Secret cannot serve as the certificate for DNS name `name`, or an empty string."""
+    """Return why a Secret cannot serve as the certificate for DNS name `name`, or an empty string.
+
+    `name` is empty for an external certificate, which may have any DNS name, and whose CA need not be known.
+    """
     if missing := [key for key in (CHAIN, KEY) if not data.get(key)]:
         return f"{missing[0]} is missing; provide {CHAIN} and {KEY}, as `kubectl create secret tls` does"
     try:
         chain = x509.load_pem_x509_certificates(data[CHAIN])
-        if not (authorities := _authorities(data)):
+        if authorities := _authorities(data):
+            x509.load_pem_x509_certificates(authorities)
+        elif name:
             return f"its CA is unknown; name the Secret that has it in spec.tls.caSecretRef, or add {AUTHORITIES}"
-        x509.load_pem_x509_certificates(authorities)
     except ValueError:
         return f"{CHAIN} or {AUTHORITIES} is not a PEM certificate"
     return _key_problem(data[KEY], chain[0]) or _use_problem(chain[0], name, now)
@@ -29,6 +34,11 @@ def with_operator_ca(data: Mapping[str, bytes], authority: Authority) -> Certifi
     trusted = _authorities(data).rstrip() + b"\n" + authority.bundle
     end = x509.load_pem_x509_certificate(data[CHAIN]).not_valid_after_utc
     return Certificates(data[CHAIN], data[KEY], trusted, end)
+
+
+def external_pem(data: Mapping[str, bytes]) -> bytes:
+    """Return a valid Secret's chain and key as one file."""
+    return (data[CHAIN].rstrip() + b"\n" + data[KEY]).replace(BOM_UTF8, b"")
 
 
 def _authorities(data: Mapping[str, bytes]) -> bytes:
@@ -57,22 +67,9 @@ def _use_problem(certificate: x509.Certificate, name: str, now: datetime) -> str
         return f"the certificate expired on {certificate.not_valid_after_utc:%Y-%m-%d %H:%M} UTC: renew it"
     if now < certificate.not_valid_before_utc:
         return f"the certificate is valid only from {certificate.not_valid_before_utc:%Y-%m-%d %H:%M} UTC: replace it"
-    names = _dns_names(certificate)
-    if not any(_covers(pattern, name) for pattern in names):
+    names = dns_names(certificate.public_bytes(Encoding.PEM))
+    if not (name or names):
+        return "the certificate has no DNS name for which a client could ask: add one to its dnsNames"
+    if name and not covers(names, name):
         return f"the certificate is valid for {', '.join(names) or 'no DNS name'}: add {name} to its dnsNames"
     return ""
-
-
-def _dns_names(certificate: x509.Certificate) -> list[str]:
-    try:
-        extension = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName)
-    except x509.ExtensionNotFound:
-        return []
-    return list(extension.value.get_values_for_type(x509.DNSName))
-
-
-def _covers(pattern: str, name: str) -> bool:
-    """Return whether a certificate name matches a host. A wildcard matches only the first label (RFC 6125)."""
-    if pattern.startswith("*."):
-        return pattern[1:].lower() == name[name.index(".") :].lower()
-    return pattern.lower() == name.lower()

@@ -14,7 +14,7 @@ PARTS = 64
 """Number of parts among which the manifests and the short Secret values are divided."""
 METADATA = ("name", "namespace", "uid", "generation")
 """The metadata that services read. Labels and annotations would only cause needless revisions."""
-OPERATOR_FIELDS = ("clientNamespaces",)
+OPERATOR_FIELDS = ("clientNamespaces", "serverNames")
 """Fields of a service that only the operator reads. Pods that are pinned to an earlier release do not know them."""
 
 

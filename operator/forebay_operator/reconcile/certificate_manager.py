@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Collection
+from typing import NamedTuple
 
 from forebay.api.access.exports import unnamed_clients
 from forebay.api.access.principals import KUBECTL
@@ -9,7 +10,14 @@ from forebay.api.v1alpha1 import ServerTls, Service
 from forebay.api.v1alpha1.workload import CaReference
 from forebay.runtime.security.certificates import AUTHORITIES, Certificates
 from forebay_operator.body import Body, identity_of
-from forebay_operator.certificates import Authority, certificates_in, renewed, secret_problem, with_operator_ca
+from forebay_operator.certificates import (
+    Authority,
+    certificates_in,
+    external_pem,
+    renewed,
+    secret_problem,
+    with_operator_ca,
+)
 from forebay_operator.errors import MissingError
 from forebay_operator.kube.kinds import SECRET
 from forebay_operator.principals import OPERATOR, client_names, server_name, server_names
@@ -21,6 +29,17 @@ from forebay_operator.reconcile.secret_store import secret_bytes
 from forebay_operator.resources import ServiceNames, recorded_clients, server_secret
 from forebay_operator.resources.client_copies import copies_annotation
 from forebay_operator.resources.connection import client_secret
+
+
+class Served(NamedTuple):
+    """The certificates that a service presents."""
+
+    own: Certificates
+    """Its identity in the cluster, with the CAs that it and Forebay's other parts trust."""
+    issuers: bytes
+    """The CAs of both certificates, which applications trust."""
+    external: bytes = b""
+    """A chain and its key, whose CA the service does not trust."""
 
 
 class CertificateManager:
@@ -45,7 +64,7 @@ class CertificateManager:
         copies = await self._exports.plan(service, found)
         # Record the clients before issuing, so that a crash cannot leave an untracked Secret.
         await self._put_server(service, served, found, recorded.union(service.spec.clients))
-        issued = await self._issue(service, names, authority, served.authorities)
+        issued = await self._issue(service, names, authority, served.issuers)
         key = Key(*service.identity)
         await self._context.listed_clients.accept(key, service.spec.clients, service.spec.exported_clients)
         await self._exports.prepare(key, copies, issued)
@@ -56,8 +75,8 @@ class CertificateManager:
             still_valid = removed & await self._context.listed_clients.of_others(key)
             await self._put_server(service, served, found, still_valid.union(service.spec.clients))
         own = self._own_certificate(names.namespace, authority)
-        await self._context.pods.trust(service_key(names), own._replace(authorities=served.authorities))
-        return served.authorities
+        await self._context.pods.trust(service_key(names), own._replace(authorities=served.own.authorities))
+        return served.issuers
 
     async def other_clients(self, service: Body) -> frozenset[str]:
         """Return the clients of the namespace's other services, except those that this one lists or has removed.
@@ -87,12 +106,19 @@ class CertificateManager:
 
     async def _server_certificates(
         self, service: Service, names: ServiceNames, authority: Authority, found: Body | None
-    ) -> Certificates:
-        """Return the user-provided certificate, or else the existing or a newly issued one."""
-        if service.spec.tls is None:
-            current = certificates_in(secret_bytes(found)) if found else None
-            return renewed(current, authority, server_names(names.main, names.namespace), self._context.now())
-        return with_operator_ca(await self._read_user_secret(names, service.spec.tls), authority)
+    ) -> Served:
+        """Return the operator's certificate, renewed if that is due, or the user's, or both."""
+        tls = service.spec.tls
+        data = await self._read_user_secret(names, tls) if tls else {}
+        if tls and tls.trust_clients:
+            provided = with_operator_ca(data, authority)
+            return Served(provided, provided.authorities)
+        current = certificates_in(secret_bytes(found)) if found else None
+        wanted = server_names(names.main, names.namespace, service.spec.server_names)
+        own = renewed(current, authority, wanted, self._context.now())
+        if tls is None:
+            return Served(own, own.authorities)
+        return Served(own, with_operator_ca(data, authority).authorities, external_pem(data))
 
     async def _read_user_secret(self, names: ServiceNames, tls: ServerTls) -> dict[str, bytes]:
         """Read and validate the Secret that `spec.tls` names."""
@@ -108,7 +134,8 @@ class CertificateManager:
         data = secret_bytes(found)
         if tls.ca_secret_ref:
             data[AUTHORITIES] = await self._read_authorities(names.namespace, tls.ca_secret_ref)
-        if problem := secret_problem(data, server_name(names.main, names.namespace), self._context.now()):
+        needed = server_name(names.main, names.namespace) if tls.trust_clients else ""
+        if problem := secret_problem(data, needed, self._context.now()):
             raise MissingError("CertificateUnusable", f"{where}: {problem}")
         return data
 
@@ -119,10 +146,8 @@ class CertificateManager:
         where = f"Secret {reference.name} (spec.tls.caSecretRef)"
         raise MissingError("SecretMissing", f"{where} is missing, or has no key {reference.key}; add it")
 
-    async def _put_server(
-        self, service: Service, served: Certificates, found: Body | None, clients: Collection[str]
-    ) -> None:
-        secret = server_secret(service, *served[:3], clients)
+    async def _put_server(self, service: Service, served: Served, found: Body | None, clients: Collection[str]) -> None:
+        secret = server_secret(service, *served.own[:3], clients, served.external)
         exports = self._exports.of(Key(*service.identity))
         secret["metadata"]["annotations"] |= copies_annotation(exports.recorded, found)
         await self._context.secrets.put(secret, found)

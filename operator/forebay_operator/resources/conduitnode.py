@@ -42,6 +42,7 @@ LIVE_FIELDS: dict[str, Any] = {
     "memory": True,
     "tls": True,
     "access": True,
+    "server_names": True,
     "clients": True,
     "client_namespaces": True,
     "image": True,

@@ -6,7 +6,7 @@ from urllib.parse import quote
 
 from forebay.api.v1alpha1 import Resource, Spill
 from forebay.runtime.config.parts import INDEX
-from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY
+from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, EXTERNAL, KEY
 from forebay_operator.body import Body
 from forebay_operator.resources.names import ServiceNames, SpillNames
 from forebay_operator.resources.ownership import owned
@@ -43,11 +43,18 @@ def tls_secret(service: Resource, name: str, chain: bytes, key: bytes, authoriti
 
 
 def server_secret(
-    service: Resource, chain: bytes, key: bytes, authorities: bytes, clients: Collection[str] = ()
+    service: Resource,
+    chain: bytes,
+    key: bytes,
+    authorities: bytes,
+    clients: Collection[str] = (),
+    external: bytes = b"",
 ) -> Body:
     """Build a service's own TLS Secret, annotated with the names of its clients."""
     body = tls_secret(service, ServiceNames.of(service).tls, chain, key, authorities)
     body["metadata"]["annotations"] = {CLIENTS: ",".join(sorted(clients))}
+    if external:
+        body["data"][EXTERNAL] = b64encode(external).decode()
     return body
 
 

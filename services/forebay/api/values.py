@@ -313,6 +313,21 @@ class UnreservedText(Text):
 
 
 @dataclass(frozen=True)
+class ExternalName(Text):
+    """A DNS name that matches a pattern and is not in a reserved domain."""
+
+    reserved: tuple[str, ...] = ()
+    """Suffixes, each with its leading dot."""
+
+    def read(self, value: object) -> str:
+        """Validate and return a string."""
+        text = super().read(value)
+        if text.endswith(self.reserved):
+            raise validation_error(f"{quote_value(text)} is reserved; expected {self.expected}")
+        return text
+
+
+@dataclass(frozen=True)
 class RegularExpression(ValueType):
     """A regular expression in RE2 syntax, which matches in linear time."""
 

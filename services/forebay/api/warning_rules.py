@@ -20,6 +20,7 @@ from forebay.api.conditions import (
     Not,
     Unchosen,
 )
+from forebay.api.kinds import SERVICE_KINDS
 from forebay.api.v1alpha1 import Resource
 from forebay.api.v1alpha1.store import MQTT_LISTENERS
 from forebay.api.violations import Violation
@@ -152,6 +153,24 @@ def _anonymous_mqtt() -> WarningRule:
     )
 
 
+def _custom_certificate(kind: str) -> Iterator[WarningRule]:
+    replaces_own = AllOf(Has("tls"), Not(Equals("tls.trustClients", False)))
+    yield WarningRule(
+        kind,
+        "tls",
+        AllOf(replaces_own, Not(Lists("access"))),
+        "is set without spec.access, so every certificate of its CA may call every method",
+        "set spec.tls.trustClients to false, use spec.serverNames instead, or add access rules",
+    )
+    yield WarningRule(
+        kind,
+        "serverNames",
+        AllOf(replaces_own, Lists("serverNames")),
+        "has no effect, because spec.tls replaces the operator's certificate",
+        "set spec.tls.trustClients to false, or remove one of them",
+    )
+
+
 DEFAULTS = (
     _lone_primary(Equals("mirrors", 1), "set it and spec.mirrors to 2"),
     _lone_primary(AllOf(Has("mirrors"), Not(Equals("mirrors", 0), Equals("mirrors", 1))), "set it to 2"),
@@ -235,5 +254,6 @@ EXPOSURES = (
         "list the allowed ones in spec.torrents",
     ),
     _anonymous_mqtt(),
+    *(rule for kind in SERVICE_KINDS for rule in _custom_certificate(kind)),
 )
-"""Access from outside a cluster without authentication. A Router always authenticates, and an Outfeed is refused."""
+"""Access by strangers in a cluster. An exposed Router always authenticates, and an open Outfeed is refused."""

@@ -44,7 +44,7 @@ class ServiceState:
         """Return the degradations of the service and its certificates."""
         found = [*self._service.degradations(), *self.runtime_degradations()]
         if self.certificates is not None and self.certificates.problem:
-            expires = self.certificates.current.expires
+            expires = self.certificates.expires
             message = (
                 f"{self.certificates.problem}; keeping the previous certificates, which expire at {expires:%F %T} UTC"
             )

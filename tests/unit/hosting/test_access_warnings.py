@@ -69,3 +69,16 @@ def test_overlay_of_the_tour_restricts_every_service_and_causes_no_warning():
         if each["kind"] not in ("Spill", "StoreQueue", "Peerfeed"):
             each["spec"] |= rules.pop((each["kind"], each["metadata"]["name"]))
     assert (rules, risks(manifests)) == ({}, [])
+
+
+def test_exported_client_does_not_open_a_service_that_does_not_list_it():
+    router = manifest("Router", **ROUTER["spec"], clientNamespaces={"viewer": "shop"})
+    assert warnings(router, manifest("Store")) == []
+
+
+def test_entries_for_an_unlisted_client_and_for_two_namespaces_are_named():
+    router = manifest("Router", clients=["till"], clientNamespaces={"till": "shop", "tll": "shop"})
+    store = manifest("Store", clients=["till"], clientNamespaces={"till": "billing"})
+    unlisted, conflict, _ = map(str, risks([router, store]))
+    assert "spec.clientNamespaces: tll is not in spec.clients" in unlisted
+    assert "till cannot go to shop, because Store main sends that identity to billing" in conflict

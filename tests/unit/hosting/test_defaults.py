@@ -80,7 +80,14 @@ AMQP_STORE = manifest("Store", listeners={"amqp": {}})
 LIMITED = {"backlog": {"maxArticleBytes": "1GB"}}
 RANGES = {"loadBalancerSourceRanges": ["192.0.2.0/24"]}
 KEYS = {"keys": [{"id": 1, "keyFrom": {"secretRef": MAIN | {"key": "key"}}}]}
+COMPANY = {"secretRef": MAIN}
+SERVICES = [*map(manifest, ("Store", "Router")), *outfeed(), shovel("jobs", queue="done")]
+SERVICES += [manifest(kind, externalService=RANGES) for kind in ("Announcer", "ConduitNode")]
+REPLACED = {"tls": COMPANY, "serverNames": ["mq.example.com"]}
 CASES = [
+    *(([each | {"spec": each["spec"] | REPLACED}], ["tls", "serverNames"]) for each in SERVICES),
+    ([manifest("Store", tls=COMPANY, access=[{"principal": "@forebay"}])], []),
+    ([manifest("Store", tls=COMPANY | {"trustClients": False}, serverNames=["mq.example.com"])], []),
     ([manifest("Store", mirrors=2)], ["minInSyncReplicas"]),
     ([manifest("Store", mirrors=2, minInSyncReplicas=1)], []),
     ([manifest("Store", restoreFrom=BUCKET | {"allowEmpty": True})], ["restoreFrom.allowEmpty"]),

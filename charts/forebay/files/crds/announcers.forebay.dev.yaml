@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:05751ae7cf7d11054f1fccb1911dadb29afee8a96b5658e0d62010249c5597b1
+    forebay.dev/checksum: sha256:a6cd3938d9ef376b513a067ac634fe17d69d9bcf317475fd5d3b2cb85f024f7a
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1315,6 +1315,18 @@ spec:
                 x-kubernetes-validations:
                 - rule: '!("kubectl" in self)'
                   message: kubectl is reserved; use another key
+              serverNames:
+                description: Further DNS names for the certificate that the operator issues, such as that of a load balancer.
+                type: array
+                items:
+                  type: string
+                  maxLength: 253
+                  x-kubernetes-validations:
+                  - rule: self.matches("^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?\\.)*[a-z]([-a-z0-9]{0,61}[a-z0-9])?$") && !self.endsWith(".forebay")
+                      && !self.endsWith(".svc") && !self.endsWith(".invalid")
+                    message: expected a lower-case DNS name that has no wildcard and does not end in .forebay, .svc or .invalid
+                maxItems: 32
+                x-kubernetes-list-type: atomic
               listeners:
                 description: Network listeners.
                 type: object
@@ -1529,6 +1541,11 @@ spec:
                         default: ca.crt
                     required:
                     - name
+                  trustClients:
+                    description: Whether the certificate replaces the operator's, so that its CAs can issue any client's name.
+                      If false, the service presents it only to clients that ask for one of its external DNS names, and accepts
+                      only client certificates from the operator.
+                    type: boolean
                 required:
                 - secretRef
               spillRef:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:3dd5e9bcf02a727c3af2b07074ed197f157f9ce48734dbe0881f16e9517dfb63
+    forebay.dev/checksum: sha256:86d354d5a16b7eb350af471e10091f481979df32a0e1c62373736e023d50164e
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1305,6 +1305,18 @@ spec:
                 x-kubernetes-validations:
                 - rule: '!("kubectl" in self)'
                   message: kubectl is reserved; use another key
+              serverNames:
+                description: Further DNS names for the certificate that the operator issues, such as that of a load balancer.
+                type: array
+                items:
+                  type: string
+                  maxLength: 253
+                  x-kubernetes-validations:
+                  - rule: self.matches("^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?\\.)*[a-z]([-a-z0-9]{0,61}[a-z0-9])?$") && !self.endsWith(".forebay")
+                      && !self.endsWith(".svc") && !self.endsWith(".invalid")
+                    message: expected a lower-case DNS name that has no wildcard and does not end in .forebay, .svc or .invalid
+                maxItems: 32
+                x-kubernetes-list-type: atomic
               peerId:
                 description: ID by which peers identify the node, including across restarts. In Kubernetes the first pod uses
                   this ID and each other pod appends its ordinal as one more byte. If omitted, it is derived from the resource's
@@ -2589,6 +2601,11 @@ spec:
                         default: ca.crt
                     required:
                     - name
+                  trustClients:
+                    description: Whether the certificate replaces the operator's, so that its CAs can issue any client's name.
+                      If false, the service presents it only to clients that ask for one of its external DNS names, and accepts
+                      only client certificates from the operator.
+                    type: boolean
                 required:
                 - secretRef
               access:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:c09730123a851c8783d014238898ba95a91200a762fa4056285ebce6b82afef4
+    forebay.dev/checksum: sha256:f6151a8c84bdf6b97672309d435dc6d9076a0a176dd18eccdf2be1dbcbfe3dcc
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1300,6 +1300,18 @@ spec:
                 x-kubernetes-validations:
                 - rule: '!("kubectl" in self)'
                   message: kubectl is reserved; use another key
+              serverNames:
+                description: Further DNS names for the certificate that the operator issues, such as that of a load balancer.
+                type: array
+                items:
+                  type: string
+                  maxLength: 253
+                  x-kubernetes-validations:
+                  - rule: self.matches("^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?\\.)*[a-z]([-a-z0-9]{0,61}[a-z0-9])?$") && !self.endsWith(".forebay")
+                      && !self.endsWith(".svc") && !self.endsWith(".invalid")
+                    message: expected a lower-case DNS name that has no wildcard and does not end in .forebay, .svc or .invalid
+                maxItems: 32
+                x-kubernetes-list-type: atomic
               spillRef:
                 description: Spill that stores the backlogs of slow or unavailable peers.
                 type: object
@@ -1593,6 +1605,11 @@ spec:
                         default: ca.crt
                     required:
                     - name
+                  trustClients:
+                    description: Whether the certificate replaces the operator's, so that its CAs can issue any client's name.
+                      If false, the service presents it only to clients that ask for one of its external DNS names, and accepts
+                      only client certificates from the operator.
+                    type: boolean
                 required:
                 - secretRef
               storage:

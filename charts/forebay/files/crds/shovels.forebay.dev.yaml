@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:84a827e88d70c81c16aea16297758d1610643142e96016ca416264afdb22798d
+    forebay.dev/checksum: sha256:469b88801c4e00bcea0659b4155fd9aa830da50d218d1f61da8b1145389c08de
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1310,6 +1310,18 @@ spec:
                 x-kubernetes-validations:
                 - rule: '!("kubectl" in self)'
                   message: kubectl is reserved; use another key
+              serverNames:
+                description: Further DNS names for the certificate that the operator issues, such as that of a load balancer.
+                type: array
+                items:
+                  type: string
+                  maxLength: 253
+                  x-kubernetes-validations:
+                  - rule: self.matches("^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?\\.)*[a-z]([-a-z0-9]{0,61}[a-z0-9])?$") && !self.endsWith(".forebay")
+                      && !self.endsWith(".svc") && !self.endsWith(".invalid")
+                    message: expected a lower-case DNS name that has no wildcard and does not end in .forebay, .svc or .invalid
+                maxItems: 32
+                x-kubernetes-list-type: atomic
               source:
                 description: Where messages come from.
                 type: object
@@ -1876,6 +1888,11 @@ spec:
                         default: ca.crt
                     required:
                     - name
+                  trustClients:
+                    description: Whether the certificate replaces the operator's, so that its CAs can issue any client's name.
+                      If false, the service presents it only to clients that ask for one of its external DNS names, and accepts
+                      only client certificates from the operator.
+                    type: boolean
                 required:
                 - secretRef
               access:

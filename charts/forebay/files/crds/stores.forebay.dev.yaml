@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:fc7466a2a9a05d4d4ec7191b5b5fa90c188a1a8c7479a23a04ddbfa261febbdb
+    forebay.dev/checksum: sha256:6453bdc96ac80a2ea9ee7c05449f183176714cce65cad493c6c7ee95c0cd25ed
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1314,6 +1314,18 @@ spec:
                 x-kubernetes-validations:
                 - rule: '!("kubectl" in self)'
                   message: kubectl is reserved; use another key
+              serverNames:
+                description: Further DNS names for the certificate that the operator issues, such as that of a load balancer.
+                type: array
+                items:
+                  type: string
+                  maxLength: 253
+                  x-kubernetes-validations:
+                  - rule: self.matches("^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?\\.)*[a-z]([-a-z0-9]{0,61}[a-z0-9])?$") && !self.endsWith(".forebay")
+                      && !self.endsWith(".svc") && !self.endsWith(".invalid")
+                    message: expected a lower-case DNS name that has no wildcard and does not end in .forebay, .svc or .invalid
+                maxItems: 32
+                x-kubernetes-list-type: atomic
               listeners:
                 description: Network listeners.
                 type: object
@@ -1430,6 +1442,9 @@ spec:
                             description: Whether every client needs a trusted certificate, also one that logs in with a password.
                             type: boolean
                             default: false
+                          trustClients:
+                            description: Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored.
+                            type: boolean
                         required:
                         - secretRef
                   mqtt:
@@ -1489,6 +1504,9 @@ spec:
                             description: Whether every client needs a trusted certificate, also one that logs in with a password.
                             type: boolean
                             default: false
+                          trustClients:
+                            description: Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored.
+                            type: boolean
                         required:
                         - secretRef
                   ws:
@@ -1572,6 +1590,9 @@ spec:
                             description: Whether every client needs a trusted certificate, also one that logs in with a password.
                             type: boolean
                             default: false
+                          trustClients:
+                            description: Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored.
+                            type: boolean
                         required:
                         - secretRef
                   management:
@@ -1609,6 +1630,9 @@ spec:
                                     or digit
                             required:
                             - name
+                          trustClients:
+                            description: Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored.
+                            type: boolean
                   relay:
                     description: Listener through which mirrors pass their AMQP, MQTT and management connections to the primary.
                       Only used with mirrors.
@@ -2179,6 +2203,11 @@ spec:
                         default: ca.crt
                     required:
                     - name
+                  trustClients:
+                    description: Whether the certificate replaces the operator's, so that its CAs can issue any client's name.
+                      If false, the service presents it only to clients that ask for one of its external DNS names, and accepts
+                      only client certificates from the operator.
+                    type: boolean
                 required:
                 - secretRef
               storage:

@@ -33,6 +33,7 @@ from forebay.api.rules import (
 from forebay.api.values import (
     Cpu,
     Duration,
+    ExternalName,
     IpText,
     Number,
     PatternMap,
@@ -77,6 +78,9 @@ def value_validations(value: ValueType) -> Iterator[Validation]:
     if isinstance(value, UnreservedText):
         rule = f"{cel.matches('self', value.pattern)} && !self.startsWith({cel.literal(value.prefix)})"
         yield Validation(rule, f"expected {value.expected}")
+    elif isinstance(value, ExternalName):
+        free = (f"!self.endsWith({cel.literal(suffix)})" for suffix in value.reserved)
+        yield Validation(" && ".join([cel.matches("self", value.pattern), *free]), f"expected {value.expected}")
     elif isinstance(value, ZoneName):
         # An unknown zone, like an invalid regular expression below, is an error that fails the rule.
         rule = f"{cel.matches('self', value.pattern)} && timestamp('2026-01-01T00:00:00Z').getHours(self) >= 0"

@@ -4,10 +4,10 @@ from typing import Annotated
 
 from pydantic import Field
 
-from forebay.api.model import Items, Model
+from forebay.api.model import NO_CRD_DEFAULT, Items, Model
 from forebay.api.v1alpha1.metadata import LABEL, MAX_ACCESS_RULES, AccessRule, NamedSecret
 from forebay.api.v1alpha1.workload import CaReference
-from forebay.api.values import Integer, Text
+from forebay.api.values import Flag, Integer, Text
 
 Port = Annotated[int, Integer(1, 65535, "")]
 BindAddress = Annotated[
@@ -24,6 +24,8 @@ ClientName = Annotated[
     Text(f"^{LABEL}$", "lower-case letters, digits and '-', starting and ending with a letter or digit", max_length=63),
 ]
 """A name for which the operator issues a client certificate."""
+TrustClients = Annotated[Flag, NO_CRD_DEFAULT]
+"""Without a default in the CRD, the field does not appear in the resources that predate it."""
 
 
 class GrpcListener(Model):
@@ -45,7 +47,7 @@ class HealthListener(Model):
 
 
 class ServerTls(Model):
-    """A custom certificate, used instead of one issued by the operator."""
+    """A custom certificate, which the operator has not issued."""
 
     secret_ref: NamedSecret
     """Secret with the keys `tls.crt`, `tls.key` and, optionally, `ca.crt`. Only used in Kubernetes."""
@@ -53,4 +55,10 @@ class ServerTls(Model):
     """Secret with the CAs of the server's certificate and of trusted clients.
 
     Defaults to `ca.crt` of `secretRef`. A self-signed certificate needs neither.
+    """
+    trust_clients: TrustClients = True
+    """Whether the certificate replaces the operator's, so that its CAs can issue any client's name.
+
+    If false, the service presents it only to clients that ask for one of its external DNS names, and accepts only
+    client certificates from the operator.
     """

@@ -20,7 +20,16 @@ from forebay.api.rules import (
 )
 from forebay.api.v1alpha1.metadata import Resource, ServerCertificateSecret, ServiceMetadata
 from forebay.api.v1alpha1.scheduledbackup import RestoreSource
-from forebay.api.v1alpha1.service import Access, BindAddress, ClientName, GrpcListener, HealthListener, Port, ServerTls
+from forebay.api.v1alpha1.service import (
+    Access,
+    BindAddress,
+    ClientName,
+    GrpcListener,
+    HealthListener,
+    Port,
+    ServerTls,
+    TrustClients,
+)
 from forebay.api.v1alpha1.store_grant import MAX_GRANTS, Grant
 from forebay.api.v1alpha1.storeexchange import AmqpName, VirtualHostName
 from forebay.api.v1alpha1.workload import (
@@ -77,6 +86,8 @@ class StoreListenerTls(Model):
     """Secret with the server's `tls.crt` and `tls.key` and, optionally, a `ca.crt` that verifies clients."""
     require_client_certificate: Flag = False
     """Whether every client needs a trusted certificate, also one that logs in with a password."""
+    trust_clients: TrustClients = True
+    """Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored."""
 
 
 class AmqpsListener(Model):
@@ -115,6 +126,8 @@ class ManagementTls(Model):
 
     secret_ref: ServerCertificateSecret | None = None
     """Secret with a custom certificate. Default: the certificate of the gRPC server."""
+    trust_clients: TrustClients = True
+    """Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored."""
 
 
 Origin = Annotated[

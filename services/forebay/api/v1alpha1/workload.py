@@ -26,7 +26,18 @@ from forebay.api.rules import (
 )
 from forebay.api.v1alpha1.metadata import IPV4, IPV6, LABEL, MAX_ACCESS_RULES, WORD, DataKey, Name
 from forebay.api.v1alpha1.scheduling import Affinity, Labels, Toleration, TopologySpreadConstraint
-from forebay.api.values import LABEL_KEY, Cpu, Integer, IpText, PatternMap, SchemaText, Size, StringMap, Text
+from forebay.api.values import (
+    LABEL_KEY,
+    Cpu,
+    ExternalName,
+    Integer,
+    IpText,
+    PatternMap,
+    SchemaText,
+    Size,
+    StringMap,
+    Text,
+)
 
 CA_KEY = "ca.crt"
 RESERVED_PREFIX = "forebay.dev/"
@@ -214,6 +225,15 @@ ClientNamespaces = Annotated[
     dict[str, str], PatternMap(SchemaText(f"^{LABEL}$", "the name of a namespace", 63), MAX_LIST_LENGTH, KUBECTL)
 ]
 """The plugin's certificate must stay in its namespace: every service admits it, and it cannot be revoked."""
+ServerName = Annotated[
+    str,
+    ExternalName(
+        rf"^({LABEL}\.)*[a-z]([-a-z0-9]{{0,61}}[a-z0-9])?$",
+        "a lower-case DNS name that has no wildcard and does not end in .forebay, .svc or .invalid",
+        reserved=(".forebay", ".svc", ".invalid"),
+    ),
+]
+"""A server's certificate also identifies it as a client, so it must not get one of Forebay's own principals."""
 
 
 class ServiceSpec(Model):
@@ -230,6 +250,8 @@ class ServiceSpec(Model):
 
     Only the services that list such a client, or name it in an access rule, admit it.
     """
+    server_names: Annotated[Items[ServerName], MaxLen(32)] = ()
+    """Further DNS names for the certificate that the operator issues, such as that of a load balancer."""
 
     @property
     def exported_clients(self) -> dict[str, str]:

@@ -27,7 +27,7 @@ def host_metrics(state: ServiceState, revisions: Revisions, stream_limit: int) -
     yield GaugeMetricFamily("forebay_grpc_stream_limit", "Maximum number of clients' streams.", value=stream_limit)
     yield from _spill_metrics(state)
     if state.certificates is not None:
-        expires = state.certificates.current.expires.timestamp()
+        expires = state.certificates.expires.timestamp()
         yield GaugeMetricFamily(
             "forebay_certificate_expiry_timestamp_seconds",
             "Expiry of the service's certificate, in Unix time.",

@@ -2,6 +2,7 @@
 
 import ssl
 from base64 import b64decode
+from collections.abc import Iterable
 from datetime import UTC, datetime
 from pathlib import Path
 from threading import Lock
@@ -12,9 +13,13 @@ from forebay.util.aliases import former_attribute, renamed
 from forebay.util.library_log import LibraryLogger
 
 CHAIN, KEY, AUTHORITIES = "tls.crt", "tls.key", "ca.crt"
+EXTERNAL = "external.pem"
+"""An optional second chain and its key, which a server presents to clients that ask for one of its names."""
 KEY_MISMATCH = {"KEY_VALUES_MISMATCH", "KEY_TYPE_MISMATCH", "NO_CERTIFICATE_ASSIGNED"}
 """OpenSSL's reasons for a key that belongs to another certificate."""
 DER_SEQUENCE, DER_UTC_TIME = 0x30, 0x17
+DER_EXTENSIONS, DER_DNS_NAME = 0xA3, 0x82
+SUBJECT_ALT_NAME = bytes.fromhex("551d11")
 
 log = LibraryLogger(__name__)
 
@@ -53,6 +58,19 @@ def load(directory: Path) -> Certificates:
     return Certificates(chain, key, authorities, expires) if _read(directory) == files else load(directory)
 
 
+def _load_external(directory: Path) -> bytes:
+    path = directory / EXTERNAL
+    try:
+        pem = path.read_bytes()
+        expiry_of(pem)
+        ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(path, password="")
+    except FileNotFoundError:
+        return b""
+    except (ValueError, IndexError, OSError) as error:
+        raise CertificateError(f"{path}: expected a PEM certificate and its unencrypted key: {error}") from error
+    return pem
+
+
 def _read(directory: Path) -> list[bytes]:
     try:
         return [(directory / name).read_bytes() for name in (CHAIN, KEY, AUTHORITIES)]
@@ -72,12 +90,39 @@ def _validate(directory: Path, authorities: bytes) -> None:
 
 def expiry_of(chain: bytes) -> datetime:
     """Return `notAfter` of the first certificate (RFC 5280, section 4.1)."""
-    encoded = chain.partition(b"-----BEGIN CERTIFICATE-----")[2].partition(b"-----END")[0]
-    fields = _der_values(_der_values(_der_values(b64decode(encoded))[0][1])[0][1])
+    fields = _certificate_fields(chain)
     validity = [content for tag, content in fields if tag == DER_SEQUENCE][2]  # after the algorithm and the issuer
     tag, time = _der_values(validity)[1]
     century = "" if tag != DER_UTC_TIME else "19" if time >= b"50" else "20"
     return datetime.strptime(century + time.decode(), "%Y%m%d%H%M%S%z")
+
+
+def dns_names(chain: bytes) -> list[str]:
+    """Return the DNS names of the first certificate (RFC 5280, section 4.2.1.6)."""
+    extensions = dict(_certificate_fields(chain)).get(DER_EXTENSIONS)
+    for _, extension in _der_members(extensions) if extensions else ():
+        identifier, *_, value = (content for _, content in _der_values(extension))
+        if identifier == SUBJECT_ALT_NAME:
+            return [name.decode("ascii", "replace") for tag, name in _der_members(value) if tag == DER_DNS_NAME]
+    return []
+
+
+def covers(names: Iterable[str], host: str) -> bool:
+    """Return whether a certificate's names match a host. A wildcard matches only the first label (RFC 6125)."""
+    host = host.lower()
+    wildcard = f"*.{host.partition('.')[2]}"
+    return any(name.lower() in (host, wildcard) for name in names)
+
+
+def _certificate_fields(chain: bytes) -> list[tuple[int, bytes]]:
+    encoded = chain.partition(b"-----BEGIN CERTIFICATE-----")[2].partition(b"-----END")[0]
+    _, signed = _der_members(b64decode(encoded))[0]
+    return _der_values(signed)
+
+
+def _der_members(sequence: bytes) -> list[tuple[int, bytes]]:
+    _, content = _der_values(sequence)[0]
+    return _der_values(content)
 
 
 def _der_values(data: bytes) -> list[tuple[int, bytes]]:
@@ -108,11 +153,18 @@ class CertificateDirectory:
         self._lock = Lock()
         self._stamp = self._fingerprint()
         self.current = self._load()
+        self.external = _load_external(directory)
+        """The content of `external.pem`, if any. `current` becomes another object when this changes."""
         self.problem = ""
         """The reason that the newest files were rejected; empty if they are in use."""
 
+    @property
+    def expires(self) -> datetime:
+        """When the first of the certificates that a server presents expires."""
+        return min(self.current.expires, expiry_of(self.external)) if self.external else self.current.expires
+
     def refresh(self) -> bool:
-        """Reload the files if they have changed, and return whether `current` changed."""
+        """Reload the files if they have changed, and return whether their content changed."""
         with self._lock:
             stamp = self._fingerprint()
             if stamp == self._stamp:
@@ -124,7 +176,7 @@ class CertificateDirectory:
 
     def _fingerprint(self) -> tuple[object, ...]:
         """Return a value that changes whenever one of the files does."""
-        return tuple(self._stat(name) for name in (CHAIN, KEY, AUTHORITIES))
+        return tuple(self._stat(name) for name in (CHAIN, KEY, AUTHORITIES, EXTERNAL))
 
     def _stat(self, name: str) -> tuple[int, int, int] | None:
         try:
@@ -136,13 +188,15 @@ class CertificateDirectory:
     def _reload(self, stamp: tuple[object, ...]) -> bool:
         try:
             fresh = self._load()
+            external = _load_external(self.path)
         except CertificateError as error:
             # Keep the old stamp, so that files caught in the middle of an update are read again.
             if str(error) != self.problem:
                 log.error("new certificates are invalid; keeping the previous ones", problem=str(error))
             self.problem = str(error)
             return False
-        changed = fresh != self.current
+        changed = fresh != self.current or external != self.external
+        self.external = external
         self.current, self._stamp, self.problem = fresh, stamp, ""
         if changed:
             log.info("certificates reloaded", directory=str(self.path), expires=fresh.expires.isoformat())

@@ -8,7 +8,15 @@ from pathlib import Path
 
 import grpc
 
-from forebay.runtime.security.certificates import CHAIN, KEY, CertificateDirectory, Certificates
+from forebay.runtime.security.certificates import (
+    CHAIN,
+    EXTERNAL,
+    KEY,
+    CertificateDirectory,
+    Certificates,
+    covers,
+    dns_names,
+)
 from forebay.util.private_file import PrivateFile
 
 
@@ -25,18 +33,36 @@ def server_credentials(directory: CertificateDirectory, *, verify_clients: bool 
         if directory.current is served:
             return None
         served = directory.current
-        return server_configuration(served)
+        return server_configuration(served, directory.external)
 
     return grpc.dynamic_ssl_server_credentials(
-        server_configuration(served),
+        server_configuration(served, directory.external),
         renewed,  # type: ignore[arg-type]  # None means no change, which the stubs do not know
         require_client_authentication=verify_clients,
     )
 
 
-def server_configuration(certificates: Certificates) -> grpc.ServerCertificateConfiguration:
-    """Convert certificates to a gRPC server configuration."""
-    return grpc.ssl_server_certificate_configuration([(certificates.key, certificates.chain)], certificates.authorities)
+def server_configuration(certificates: Certificates, external: bytes = b"") -> grpc.ServerCertificateConfiguration:
+    """Convert certificates to a gRPC server configuration.
+
+    gRPC presents the first certificate that has the name for which a client asks, or else the very first.
+    """
+    pairs = [(certificates.key, certificates.chain)]
+    if external:
+        pairs.append((external, external))
+    return grpc.ssl_server_certificate_configuration(pairs, certificates.authorities)
+
+
+def select_by_name(context: ssl.SSLContext, chain: bytes, other: ssl.SSLContext, other_chain: bytes) -> None:
+    """Make a server choose between two certificates as gRPC does. Both contexts must verify clients alike."""
+    names = dns_names(chain)
+    other_names = dns_names(other_chain)
+
+    def select(connection: ssl.SSLSocket | ssl.SSLObject, host: str | None, _: ssl.SSLContext) -> None:
+        if host and covers(other_names, host) and not covers(names, host):
+            connection.context = other
+
+    context.sni_callback = select
 
 
 def channel_credentials(certificates: Certificates) -> grpc.ChannelCredentials:
@@ -96,13 +122,20 @@ class SocketTls:
         self._directory.refresh()
         current, directory = self._directory.current, self._directory.path
         if self._cached is None or self._cached[0] is not current:
-            context = ssl.SSLContext(self._protocol)
-            context.minimum_version, context.verify_mode = ssl.TLSVersion.TLSv1_2, ssl.CERT_REQUIRED
-            # A resumed session would skip the verification, and hide the certificate chain.
-            context.options |= ssl.OP_NO_TICKET
-            if self._protocol is ssl.PROTOCOL_TLS_SERVER:
-                context.num_tickets = 0
-            context.load_cert_chain(directory / CHAIN, directory / KEY, password="")
-            context.load_verify_locations(cadata=current.authorities.decode("ascii", "ignore"))
+            context = self._new_context(directory / CHAIN, directory / KEY, current.authorities)
+            if self._protocol is ssl.PROTOCOL_TLS_SERVER and (external := self._directory.external):
+                other = self._new_context(directory / EXTERNAL, None, current.authorities)
+                select_by_name(context, current.chain, other, external)
             self._cached = current, context
         return self._cached[1]
+
+    def _new_context(self, chain: Path, key: Path | None, authorities: bytes) -> ssl.SSLContext:
+        context = ssl.SSLContext(self._protocol)
+        context.minimum_version, context.verify_mode = ssl.TLSVersion.TLSv1_2, ssl.CERT_REQUIRED
+        # A resumed session would skip the verification, and hide the certificate chain.
+        context.options |= ssl.OP_NO_TICKET
+        if self._protocol is ssl.PROTOCOL_TLS_SERVER:
+            context.num_tickets = 0
+        context.load_cert_chain(chain, key, password="")
+        context.load_verify_locations(cadata=authorities.decode("ascii", "ignore"))
+        return context

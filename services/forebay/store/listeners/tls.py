@@ -11,7 +11,7 @@ from forebay.runtime.errors import CertificateError, FieldError
 from forebay.runtime.grpc.socket_context import certificate_chain
 from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, CertificateDirectory, expiry_of
 from forebay.runtime.security.peer_certificates import CertificateChecker, der_certificates
-from forebay.runtime.security.tls import listener_context, verify_clients
+from forebay.runtime.security.tls import listener_context, select_by_name, verify_clients
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -34,10 +34,10 @@ class ListenerTls:
         self._path = path
         self._directory: CertificateDirectory | None = None
 
-    def use_secret(self, document: ConfigDocument, namespace: str, name: str) -> None:
+    def use_secret(self, document: ConfigDocument, namespace: str, name: str, *, trust_clients: bool = True) -> None:
         """Load a Secret. Raises `FieldError`."""
         chain, key = (document.referenced(namespace, name, key, self._path).reveal() for key in (CHAIN, KEY))
-        stated = document.secrets[f"{namespace}/{name}"].get(AUTHORITIES)
+        stated = document.secrets[f"{namespace}/{name}"].get(AUTHORITIES) if trust_clients else None
         self._load(chain.encode(), key.encode(), stated.reveal().strip().encode() if stated else b"")
         self._directory = None
 
@@ -50,7 +50,7 @@ class ListenerTls:
         except CertificateError as error:
             raise FieldError(self._path, str(error)) from error
         current = self._directory.current
-        self._load(current.chain, current.key, current.authorities)
+        self._load(current.chain, current.key, current.authorities, self._directory.external)
 
     def refresh(self) -> None:
         """Load renewed files."""
@@ -58,26 +58,32 @@ class ListenerTls:
             with suppress(FieldError):
                 self.use_files(self._directory.path)
 
-    def _load(self, chain: bytes, key: bytes, authorities: bytes) -> None:
+    def _load(self, chain: bytes, key: bytes, authorities: bytes, external: bytes = b"") -> None:
         try:
             self.checker.trust(authorities or None)  # First, so that a CA is revoked even if the key is invalid.
             self.authorities = der_certificates(authorities) if authorities else frozenset()
-            self.context = listener_context(chain + b"\n" + key, authorities)
+            context = self._new_context(chain + b"\n" + key, authorities)
+            if external:
+                select_by_name(context, chain, self._new_context(external, authorities), external)
+            self.context = context
             with suppress(ValueError, IndexError):  # OpenSSL also accepts other PEM labels.
-                self.expires = expiry_of(chain)
-            if self.fleets or self.requires_certificate:
-                verify_clients(self.context, required=self.requires_certificate)
-            for authority in self.fleets:
-                self.context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # A fleet's CA need not be a root.
-                with suppress(ssl.SSLError):  # Only its own devices fail.
-                    self.context.load_verify_locations(cadata=authority)
+                self.expires = min(expiry_of(each) for each in (chain, external) if each)
         except (OSError, ValueError) as error:
             problem = f"expected PEM certificates in {CHAIN} and {AUTHORITIES}, and the unencrypted key in {KEY}"
             raise FieldError(self._path, problem) from error
         if self.requires_certificate and not (authorities or self.fleets):
-            raise FieldError(
-                self._path, f"requireClientCertificate refuses all clients: add {AUTHORITIES} to the Secret"
-            )
+            remedy = f"add {AUTHORITIES} to the Secret, and leave trustClients true"
+            raise FieldError(self._path, f"requireClientCertificate refuses all clients: {remedy}")
+
+    def _new_context(self, pem: bytes, authorities: bytes) -> ssl.SSLContext:
+        context = listener_context(pem, authorities)
+        if self.fleets or self.requires_certificate:
+            verify_clients(context, required=self.requires_certificate)
+        for authority in self.fleets:
+            context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # A fleet's CA need not be a root.
+            with suppress(ssl.SSLError):  # Only its own devices fail.
+                context.load_verify_locations(cadata=authority)
+        return context
 
 
 def trust_anchor(transport: asyncio.BaseTransport) -> bytes:
