@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.subscribers import Delivery
     from forebay.protocols.conduit.wire.properties import Durability
 
-OFFERED = Extra.QUERIES | Extra.LIVELINESS | Extra.HISTORY | Extra.SELECTIVE_ACKS | Extra.DISCARDS
+OFFERED = Extra.QUERIES | Extra.LIVELINESS | Extra.HISTORY | Extra.SELECTIVE_ACKS | Extra.DISCARDS | Extra.FRAGMENT_RUNS
 """The extensions that every embedded node offers."""
 PEER_ID_BYTES = 16
 REASSEMBLY_BYTES = 8 << 20

@@ -18,6 +18,7 @@ from forebay.protocols.conduit.wire.messages import (
     Data,
     DiscardAck,
     Fragment,
+    FragmentRun,
     Hello,
     KeepAlive,
     Message,
@@ -92,6 +93,13 @@ class DatagramReceiver:
                 count, replies = self._receive_run(last, _following(datagrams, position, source), source, now)
                 yield replies
                 position += count
+
+    def receive_part(self, source: Hashable, now: float) -> list[AddressedDatagram]:
+        """Note that more of an incomplete TCP frame has arrived. If it is slow, tell its sender that it is heard."""
+        peer = self._sessions.peers.by_address(source)
+        if peer is None or not peer.hear_part(now):
+            return []
+        return self._dispatch.addressed([AddressedMessage(Pong(0), source, peer.peer_id)], now)
 
     def _verify(
         self, authenticator: Authenticator, datagrams: Sequence[tuple[bytes, Hashable]], now: float
@@ -183,6 +191,8 @@ class DatagramReceiver:
                 sent += self._dispatch.outgoing(self._transmission.acknowledge(peer, message, now), now)
             elif isinstance(message, Synch):
                 sent += self._handle_synch(peer, message, now)
+            elif isinstance(message, FragmentRun):
+                sent += self._dispatch.answers(peer, self._reception.fragment_run(peer, message, now), now)
             else:
                 run = _run(cast("Sequence[NumberedMessage]", messages), position)
                 sent += self._dispatch.answers(peer, self._reception.numbered(peer, run, now), now)

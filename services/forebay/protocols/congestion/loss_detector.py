@@ -1,7 +1,8 @@
 """Loss detection and the retransmission timer for one sequence of datagrams (RFC 9002, section 6)."""
 
 from collections import OrderedDict
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable, Iterable, Mapping, Sequence
+from dataclasses import replace
 from math import inf
 from typing import Generic, TypeVar
 
@@ -119,6 +120,17 @@ class LossDetector(Generic[Key]):
             path.acknowledged(size, repeat, now)
         else:
             path.discarded(size)
+
+    def split(self, parts: Mapping[Key, Sequence[Key]]) -> None:
+        """Divide datagrams that were never repeated into equal parts, which are then retransmitted separately."""
+        before, self._flight = self._flight, OrderedDict()
+        for key, whole in before.items():
+            *leading, last = parts.get(key, [key])
+            size = whole.size // (len(leading) + 1)
+            for position, part in enumerate(leading, 1):
+                self._flight[part] = replace(whole, size=size, flight=whole.flight - whole.size + position * size)
+            whole.size -= size * len(leading)
+            self._flight[last] = whole
 
     def declare_lost(self, keys: Iterable[Key], now: float) -> None:
         """Process a negative acknowledgement, ignoring transmissions too recent for the peer to have missed."""

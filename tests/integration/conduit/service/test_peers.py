@@ -203,6 +203,7 @@ async def test_node_status_reports_identity_peers_and_declaration_counts(make_no
         "resumption",
         "selective_acks",
         "discards",
+        "fragment_runs",
     }
     assert node.resources == 2
 

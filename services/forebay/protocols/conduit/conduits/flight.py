@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from forebay.protocols.congestion import LossDetector
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Sequence
 
     from forebay.protocols.congestion import CongestionController
 
@@ -19,13 +19,16 @@ Span = tuple[int, int]
 class Flight:
     """Translates between samples, which peers acknowledge, and datagrams, which the loss detector tracks."""
 
-    __slots__ = ("_detector", "_firsts", "_stops")
+    __slots__ = ("_base", "_detector", "_firsts", "_runs", "_stops")
 
     def __init__(self, path: CongestionController) -> None:
         self._detector: LossDetector[int] = LossDetector(path)
         self._firsts: list[int] = []
         """First sequence number of each unacknowledged datagram, in order. It is the detector's key."""
         self._stops: list[int] = []
+        self._runs: dict[int, range] = {}
+        """The sequence numbers of each run that still counts as one datagram, by its key."""
+        self._base = 0
 
     @property
     def due(self) -> float:
@@ -39,8 +42,26 @@ class Flight:
             self._stops.append(stop)
         self._detector.sent(first, size, now)
 
-    def acknowledge(self, base: int, spans: Iterable[Span], now: float) -> bool:
+    def sent_run(self, first: int, stop: int, size: int, now: float) -> None:
+        """Record a new run of fragments. At a sign of loss or delay, each begins to count as a datagram of its own."""
+        self.sent(first, stop, size, now)
+        self._runs[first] = range(first, stop)
+
+    def _split_runs(self) -> None:
+        if not self._runs:
+            return
+        runs, self._runs = self._runs, {}
+        self._detector.split(runs)
+        inner = [number for numbers in runs.values() for number in numbers[1:]]
+        self._firsts = sorted(self._firsts + inner)
+        self._stops = sorted(self._stops + inner)
+        self.discard(self._base)
+
+    def acknowledge(self, base: int, spans: Sequence[Span], now: float) -> bool:
         """Remove the datagrams that end at or before `base` or lie within a span. Return whether there were any."""
+        if spans:
+            self._split_runs()
+        self._base = base
         arrived = self._remove(0, base)
         for first, stop in spans:
             arrived += self._remove(bisect_left(self._firsts, first) if first > base else 0, stop)
@@ -52,11 +73,13 @@ class Flight:
 
     def containing(self, numbers: Iterable[int]) -> list[int]:
         """Return the keys of the datagrams that contain any of these samples."""
+        self._split_runs()
         positions = ((bisect_right(self._firsts, number) - 1, number) for number in numbers)
         return list({self._firsts[at]: None for at, number in positions if at >= 0 and number < self._stops[at]})
 
     def before(self, number: int) -> list[int]:
         """Return the keys of the datagrams that end at or before `number`."""
+        self._split_runs()
         return self._firsts[: bisect_right(self._stops, number)]
 
     def missed(self, keys: Iterable[int], now: float) -> None:
@@ -65,6 +88,8 @@ class Flight:
 
     def next_lost(self, now: float) -> Span | None:
         """Return a datagram to retransmit now, or None."""
+        if self._runs and now >= self.due:
+            self._split_runs()
         first = self._detector.next_lost(now) if self._firsts else None
         return None if first is None else (first, self._stops[bisect_left(self._firsts, first)])
 
@@ -72,4 +97,6 @@ class Flight:
         end = bisect_right(self._stops, stop)
         keys = self._firsts[start:end]
         del self._firsts[start:end], self._stops[start:end]
+        for key in keys if self._runs else ():
+            self._runs.pop(key, None)
         return keys

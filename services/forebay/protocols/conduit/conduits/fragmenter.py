@@ -6,12 +6,13 @@ from bisect import bisect_right
 from itertools import accumulate
 from typing import TYPE_CHECKING, TypeVar
 
+from forebay.protocols.conduit.conduits.deferred_fragments import DeferredFragment, DeferredSeries
 from forebay.protocols.conduit.conduits.item_encoder import MESSAGE_ENCODER
 from forebay.protocols.conduit.errors import SampleTooLargeError
 from forebay.protocols.conduit.wire.encoder import encode
 from forebay.protocols.conduit.wire.extension_codec import fragment_marker
 from forebay.protocols.conduit.wire.fragments import split_payload
-from forebay.protocols.conduit.wire.messages import Data
+from forebay.protocols.conduit.wire.messages import MIN_RUN_CHUNK_BYTES, Data
 from forebay.protocols.conduit.wire.samples import encode_samples
 from forebay.protocols.conduit.wire.vle import vle_size
 
@@ -52,7 +53,7 @@ class Fragmenter:
         self._numbers = numbers
         self._own_limit = own_limit
         self._peer_limits: dict[int, int] = {}
-        self._series: _FragmentSeries | None = None
+        self._series: _FragmentSeries | DeferredSeries | None = None
 
     @property
     def unfinished(self) -> bool:
@@ -103,12 +104,16 @@ class Fragmenter:
             self._numbers.mask, 1 << 62
         )
 
-    def begin(self, message: Data | WriteData, first: int) -> None:
-        """Start fragmenting a sample, numbering from `first`."""
-        self._series = _FragmentSeries(message, self._chunk_size(message), first, self._numbers)
+    def begin(self, message: Data | WriteData, first: int, *, deferred: bool = False) -> None:
+        """Start fragmenting a sample, numbering from `first`. `deferred` fragments can be sent as a run."""
+        chunk_size, overhead = self._sizes(message)
+        if deferred and chunk_size >= MIN_RUN_CHUNK_BYTES:
+            self._series = DeferredSeries(message, chunk_size, overhead, first, self._numbers.mask)
+        else:
+            self._series = _FragmentSeries(message, chunk_size, first, self._numbers)
         self.end = first + self._series.count
 
-    def take(self, count: int, nbytes: int) -> list[bytes]:
+    def take(self, count: int, nbytes: int) -> Sequence[bytes | DeferredFragment]:
         """Return the next fragments, at most `count` of them and `nbytes` in total."""
         series = self._series
         if series is None:
@@ -131,14 +136,17 @@ class Fragmenter:
             raise SampleTooLargeError(len(message.payload), limit, "largest_sample")
 
     def _chunk_size(self, message: Data | WriteData) -> int:
-        """Return the payload size per fragment that fits for any sequence number."""
+        return self._sizes(message)[0]
+
+    def _sizes(self, message: Data | WriteData) -> tuple[int, int]:
+        """Return the payload size per fragment that fits for any sequence number, and the most that headers add."""
         out = bytearray()
         encode(out, message._replace(number=0, payload=b""))
         # `out` has one byte each for the number and the length; allow for their maximum sizes and for the marker.
         marker = 1 + 2 * self._numbers.nbytes
         overhead = marker + len(out) - 2 + self._numbers.nbytes + vle_size(self._limit)
         enough_numbers = (self._preferred - overhead) * self._numbers.mask >= len(message.payload)
-        return (self._preferred if enough_numbers else self._limit) - overhead
+        return (self._preferred if enough_numbers else self._limit) - overhead, overhead
 
     def _update_limit(self) -> None:
         self.largest = min(self._peer_limits.values(), default=self._own_limit)

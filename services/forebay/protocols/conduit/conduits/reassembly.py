@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from forebay.protocols.conduit.wire.fragments import IncompleteSample, Reassembler
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable
 
     from forebay.protocols.conduit.session.peer import Peer
     from forebay.protocols.conduit.settings import NodeSettings
@@ -93,10 +93,10 @@ class Reassembly:
             channel = self._channels.get((previous.conduit, True))
             return channel.reassembler.inner_left(previous) if channel else 0
 
-    def add_inner(self, conduit: int, chunks: Sequence[bytes]) -> None:
+    def add_inner(self, conduit: int, chunks: bytes | memoryview, count: int) -> None:
         """Add the payloads of reliable fragments that are neither the first nor the last of their sample."""
         with self._lock:
-            self._channels[conduit, True].reassembler.add_inner(chunks)
+            self._channels[conduit, True].reassembler.add_inner(chunks, count)
 
     def delivered(self, fragment: Fragment) -> None:
         """Release the sample that this fragment completed."""

@@ -30,6 +30,7 @@ from forebay.protocols.conduit.wire.messages import (
     Data,
     Declare,
     Fragment,
+    FragmentRun,
     Migrate,
     WriteData,
 )
@@ -111,9 +112,25 @@ class ReceiveManager:
         if not first.reliable:
             return []
         asked = messages[-1].s or any(message.s for message in messages)
-        answers = self._answer(peer, first.conduit, conduit, now, asked=asked or conduit.closed)
+        return self._answer_or_end(peer, first.conduit, conduit, now, asked=asked)
+
+    def fragment_run(self, peer: Peer, run: FragmentRun, now: float) -> list[Acknowledgement]:
+        """Like `numbered`, for the fragments of a run."""
+        conduit = self._conduit(peer, run.chunks.conduit)
+        if conduit is None or not conduit.busy.acquire(blocking=False):
+            return []
+        try:
+            self._receive_run(peer, conduit, run, now)
+        finally:
+            conduit.busy.release()
+        return self._answer_or_end(peer, run.chunks.conduit, conduit, now, asked=run.chunks.s)
+
+    def _answer_or_end(
+        self, peer: Peer, number: int, conduit: ReceiveConduit, now: float, *, asked: bool
+    ) -> list[Acknowledgement]:
+        answers = self._answer(peer, number, conduit, now, asked=asked or conduit.closed)
         if conduit.closed:
-            self._end(peer, first.conduit)
+            self._end(peer, number)
         return answers
 
     def continued(
@@ -304,10 +321,27 @@ class ReceiveManager:
         inner = islice(datagrams, reassembly.inner_left(previous))
         chunks, asked = read_fragment_run(inner, previous.base, previous.total, chunk, conduit.mask)
         if count := len(chunks):
-            conduit.arrive_in_order(count)
-            reassembly.add_inner(chunk.conduit, chunks)
-            conduit.accept(count, count)
+            self._add_inner(peer, conduit, previous, b"".join(chunks), count)
         return count, asked
+
+    def _receive_run(self, peer: Peer, conduit: ReceiveConduit, run: FragmentRun, now: float) -> None:
+        """Process the first and the last fragment as usual, and those between them together if they are in order."""
+        first, inner = run.fragment(0, conduit.mask), run.length - 2
+        self._deliver(peer, conduit, conduit.arrive([first]), now)
+        done = 1
+        if conduit.continues(first.number) and 0 < inner <= self.reassembly.of(peer).inner_left(first):
+            done += inner
+            chunks = memoryview(run.chunks.payload)[run.chunk_size : done * run.chunk_size]
+            self._add_inner(peer, conduit, first, chunks, inner)
+        rest = [run.fragment(index, conduit.mask) for index in range(done, run.length)]
+        self._deliver(peer, conduit, conduit.arrive(rest), now)
+
+    def _add_inner(
+        self, peer: Peer, conduit: ReceiveConduit, previous: Fragment, chunks: bytes | memoryview, count: int
+    ) -> None:
+        conduit.arrive_in_order(count)
+        self.reassembly.of(peer).add_inner(previous.conduit, chunks, count)
+        conduit.accept(count, count)
 
     def _keep_refused(self, peer: Peer, conduit: ReceiveConduit, refused: Sequence[NumberedMessage]) -> None:
         """Count a refusal, and buffer the messages if their sender will not repeat them."""

@@ -24,10 +24,11 @@ from forebay.protocols.conduit.conduits.settings import GROWN_WINDOW_SAMPLES, SA
 from forebay.protocols.conduit.conduits.transmit_window import TransmitWindow
 from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
 from forebay.protocols.conduit.wire.encoder import conduit_marker, encode_synch
+from forebay.protocols.conduit.wire.framing import MAX_FRAME
 from forebay.protocols.conduit.wire.messages import AckNack, DiscardAck, SelectiveAck, Synch
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable, Iterable, Iterator, Sequence
+    from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
     from threading import RLock
 
     from forebay.protocols.conduit.conduits.item_encoder import ItemEncoder
@@ -41,6 +42,8 @@ T = TypeVar("T")
 ENCODE_BATCH = 256
 MAX_EAGER_BYTES = 48 << 10
 """Bytes that eager writes may send before the next `take`. Larger bursts save little more."""
+MAX_RUN_BYTES = MAX_FRAME - 64
+"""Leaves room in a frame for the conduit marker and authentication."""
 MAX_LEAD = 1024
 """Samples in flight beyond which a nearby peer lags. A node of 0.7.0 passes on 4,096 for each socket read."""
 NEARBY_RTT = 0.010
@@ -63,6 +66,8 @@ class Link(NamedTuple):
     """Sequence number width, if it differs from the conduit's settings."""
     selective: bool = False
     """Whether the peer sends selective acknowledgements."""
+    takes_runs: Callable[[], bool] | None = None
+    """Returns whether the peer may be sent runs of fragments. That changes when the session moves."""
 
 
 class OutgoingDatagram(NamedTuple):
@@ -171,6 +176,7 @@ class TransmitConduit:
         self.datagram_size = DatagramSize(preferred)
         self._path = link.path
         self._lock = link.lock
+        self._takes_runs = link.takes_runs if self.window.grows else None
         self._marker = conduit_marker(conduit)
         self._flight = Flight(link.path)
         self._polls = AckPoller(settings, link.path)
@@ -292,7 +298,7 @@ class TransmitConduit:
             self.drain()
             return False
         with self._lock:
-            self.fragmenter.begin(message, self.window.next)
+            self.fragmenter.begin(message, self.window.next, deferred=self._sends_runs())
             if origin:
                 self.origins.add(origin, self.window.next, self.fragmenter.end, position, fragmented=True)
             self._is_series_eager = eager
@@ -304,7 +310,11 @@ class TransmitConduit:
         window, fragmenter = self.window, self.fragmenter
         with self._lock:
             while fragmenter.unfinished:
-                messages = fragmenter.take(min(window.free_samples, ENCODE_BATCH), window.free_bytes)
+                room = window.free_bytes
+                if self._sends_runs():
+                    # What can leave at once does not count as waiting.
+                    room += window.freed_by(max(0, self._path.allowance(now) - window.waiting))
+                messages = fragmenter.take(min(window.free_samples, ENCODE_BATCH), room)
                 if messages:
                     window.append(messages)
                     self._start_budget(now)
@@ -519,13 +529,21 @@ class TransmitConduit:
         send_at = self._path.send_at
         return -inf if send_at == inf and self.window.sent == self.window.base else send_at
 
+    def _sends_runs(self) -> bool:
+        if not (self._takes_runs and self._takes_runs()):
+            return False
+        return not (self.suspended or self._paused or self._path.is_slow)
+
     def _transmit(self, now: float) -> list[OutgoingDatagram]:
         window, found = self.window, []
         marker = len(self._marker)
         is_ready, send_at = self._ready(), self._send_at()
         while is_ready and now >= send_at:
             first, stop = window.sent, window.fitting(self.datagram_size.limit - marker)
-            if first < self.fragmenter.end < stop:
+            run = window.deferred(first) if first < self.fragmenter.end and self._sends_runs() else None
+            if run is not None:
+                stop = min(run.numbers.stop, window.fitting(min(self._path.allowance(now), MAX_RUN_BYTES)))
+            elif first < self.fragmenter.end < stop:
                 # A peer without fragment support may join behind the last fragment.
                 stop = self.fragmenter.end
             if first == window.base:
@@ -534,12 +552,16 @@ class TransmitConduit:
             size = window.waiting
             window.mark_sent(stop)
             size += marker - window.waiting
-            self._flight.sent(first, stop, size, now)
+            record = self._flight.sent if run is None else self._flight.sent_run
+            record(first, stop, size, now)
             is_ready, send_at = self._ready(), self._path.send_at
             # Until a lone datagram is acknowledged, the next sample has to wait.
             is_lone = not is_ready and first == window.base and self.settings.latency_budget > 0
             ask = self._polls.sent(size, now, last=not is_ready, urgent=is_lone or send_at == inf)
-            found += self._datagram(first, stop, ask=ask)
+            if run is None:
+                found += self._datagram(first, stop, ask=ask)
+            else:
+                found.append(OutgoingDatagram(self.peer, self._marker + run.encode(first, stop, ask=ask)))
         if found:
             self._flush_at = (
                 now + self.settings.latency_budget if window.next > max(window.sent, self._flushed) else inf

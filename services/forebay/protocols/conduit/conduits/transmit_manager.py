@@ -137,7 +137,7 @@ class TransmitManager:
                 if peer.selective or peer.client or number == self.unicast_number
                 else CongestionController(settings.mtu)
             )
-            link = Link(path, self._lock, peer.index, peer.bits(number), peer.selective)
+            link = Link(path, self._lock, peer.index, peer.bits(number), peer.selective, peer.takes_runs)
             return self._new_writer(number, _limited_by(unicast, settings), link, first)
 
         if peer.client:

@@ -5,7 +5,9 @@ from __future__ import annotations
 from bisect import bisect_right
 from itertools import accumulate
 from math import inf
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
+
+from forebay.protocols.conduit.conduits.deferred_fragments import DeferredFragment
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -19,6 +21,7 @@ class TransmitWindow:
     """
 
     __slots__ = (
+        "_deferred_end",
         "_limit",
         "_messages",
         "_nbytes",
@@ -58,7 +61,9 @@ class TransmitWindow:
         # If a growing window had to empty, the link would be idle until the writer refills it.
         self._resume_at = nbytes - int(nbytes * (max(drain_to, 0.5) if self.grows else drain_to))
         """Free bytes at which draining ends."""
-        self._messages: list[bytes] = []
+        self._messages: list[bytes | DeferredFragment] = []
+        self._deferred_end = first
+        """No message from this sequence number on is deferred."""
         self._offsets = [0]
         """Start of each message in the stream of all messages, and the end of the last."""
 
@@ -87,7 +92,7 @@ class TransmitWindow:
         """Return how many more than `free_bytes` may be added, if up to `nbytes` are sent meanwhile."""
         return 0 if self.drains() else min(nbytes, self._limit - self.used - self._free())
 
-    def append(self, samples: Sequence[bytes], nbytes: float = inf) -> int:
+    def append(self, samples: Sequence[bytes | DeferredFragment], nbytes: float = inf) -> int:
         """Add the leading samples that fit into `nbytes`, and return their number."""
         offsets = self._offsets
         start, before = offsets.pop(), len(offsets)
@@ -98,6 +103,8 @@ class TransmitWindow:
         self.used += offsets[-1] - start
         self.waiting += offsets[-1] - start
         self.next += count
+        if count and type(samples[0]) is DeferredFragment:
+            self._deferred_end = self.next
         return count
 
     def fitting(self, nbytes: int, first: int | None = None) -> int:
@@ -121,7 +128,18 @@ class TransmitWindow:
 
     def samples(self, first: int, stop: int) -> list[bytes]:
         """Return the encoded samples from `first` up to but excluding `stop`, both within the window."""
-        return self._messages[first - self.base : stop - self.base]
+        found = self._messages[first - self.base : stop - self.base]
+        if first >= self._deferred_end:
+            return cast("list[bytes]", found)
+        return [
+            each.encode(number, number + 1) if isinstance(each, DeferredFragment) else each
+            for number, each in enumerate(found, first)
+        ]
+
+    def deferred(self, number: int) -> DeferredFragment | None:
+        """Return the message with this sequence number, if it is a deferred fragment."""
+        message = self._messages[number - self.base]
+        return message if isinstance(message, DeferredFragment) else None
 
     def _free(self) -> int:
         free = self._limit - self.used

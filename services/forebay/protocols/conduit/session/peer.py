@@ -9,14 +9,20 @@ from math import inf
 from threading import Lock
 from typing import TYPE_CHECKING
 
+from forebay.protocols.conduit.session.settings import KEEPALIVES_PER_LEASE
 from forebay.protocols.conduit.slots import Slots
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, NO_EXTRAS, Extra
+from forebay.protocols.conduit.wire.locators import Locator
 from forebay.protocols.congestion import CongestionController
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterator
 
     from forebay.protocols.conduit.wire.extras import Extras
+
+PROGRESS_SECONDS = 1.0
+MAX_FRAME_SECONDS = 120.0
+"""Time for which an incomplete frame can renew a lease. It is limited, because only a whole one can be verified."""
 
 
 class PeerState(Enum):
@@ -84,6 +90,7 @@ class Peer:
         "path_check",
         "peer_id",
         "previous",
+        "progressed",
         "reason",
         "remote_session",
         "replaced",
@@ -164,6 +171,8 @@ class Peer:
         """The lease that the peer advertised, in seconds."""
         self.heard = 0.0
         """Time of the last datagram from the peer."""
+        self.progressed = 0.0
+        """Time at which part of an incomplete TCP frame last renewed the lease."""
         self.answered = 0.0
         """Time of the last acknowledgement or PONG, which shows that the peer hears this node."""
         self.unresponsive = False
@@ -191,7 +200,7 @@ class Peer:
     @property
     def lease_ends(self) -> float:
         """Time at which the session expires unless another datagram arrives."""
-        return -inf if self.interruption else self.heard + self.lease + self.round_trip
+        return -inf if self.interruption else max(self.heard, self.progressed) + self.lease + self.round_trip
 
     @property
     def round_trip(self) -> float:
@@ -221,6 +230,14 @@ class Peer:
             if self.suspended:
                 self._changed(self)
 
+    def hear_part(self, now: float) -> bool:
+        """Renew the lease if a large frame is arriving slowly, and return whether it was time for that."""
+        is_due = now - max(self.heard, self.progressed) >= min(PROGRESS_SECONDS, self.lease / KEEPALIVES_PER_LEASE)
+        if not (is_due and self.connected and self.takes_runs()) or now - self.heard > MAX_FRAME_SECONDS:
+            return False
+        self.progressed = now
+        return True
+
     def record_answer(self, now: float) -> None:
         """Record an acknowledgement or a PONG."""
         self.answered = now
@@ -241,6 +258,10 @@ class Peer:
             self.long_conduit = extras.conduits
             if self.selective and not self.in_group:
                 self.number_bits = LONG_NUMBER_BITS
+
+    def takes_runs(self) -> bool:
+        """Return whether the peer may now be sent runs of fragments, which fit only into the frames of TCP."""
+        return isinstance(self.address, Locator) and Extra.FRAGMENT_RUNS in self.extras.offered
 
     def bits(self, conduit: int) -> int:
         """Return the sequence number width of a conduit, or 0 for the node's."""

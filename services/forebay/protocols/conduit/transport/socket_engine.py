@@ -173,6 +173,10 @@ class SocketEngine:
             self._send(core.outgoing())
             self._set_timer(due)
 
+    def received_part(self, address: Locator) -> None:
+        """Keep the session of a TCP connection alive while a large frame arrives."""
+        self._send(self.core.datagram_receiver.receive_part(address, time.monotonic()))
+
     def has_session(self, address: Locator) -> bool:
         """Return whether a TCP connection carries a session that is not suspended."""
         peer = self.core.sessions.at(address)

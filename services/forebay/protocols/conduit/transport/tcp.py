@@ -34,6 +34,9 @@ class StreamOwner(Protocol):
     def received(self, datagrams: list[tuple[bytes, Hashable]]) -> None:
         """Handle received datagrams, each with its source address."""
 
+    def received_part(self, address: Locator) -> None:
+        """Handle received bytes that complete no datagram."""
+
     def stream_ended(self, address: Locator, reason: str) -> None:
         """Handle a closed connection."""
 
@@ -64,6 +67,8 @@ class _Stream(asyncio.Protocol):
         if datagrams:
             self.heard_at = time.monotonic()
             self._streams.owner.received([(datagram, self._address) for datagram in datagrams])
+        else:
+            self._streams.owner.received_part(self._address)
         if self._frames.problem and self._transport:
             self._transport.close()
 

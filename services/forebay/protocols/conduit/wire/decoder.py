@@ -54,6 +54,7 @@ from forebay.protocols.conduit.wire.messages import (
     MAX_DISCARDED_RANGES,
     MAX_NACK_BITS,
     MAX_PEER_ID,
+    MIN_RUN_CHUNK_BYTES,
     Accept,
     AckNack,
     Close,
@@ -61,6 +62,7 @@ from forebay.protocols.conduit.wire.messages import (
     Declare,
     DiscardAck,
     Fragment,
+    FragmentRun,
     Hello,
     KeepAlive,
     Malformed,
@@ -188,17 +190,26 @@ def _read_declare(reader: Reader, head: int, conduit: int) -> Declare:
     return Declare(conduit, bool(head & S), bool(head & C), number, declarations)
 
 
-def _read_fragment(reader: Reader, head: int, conduit: int) -> Fragment:
+def _read_fragment(reader: Reader, head: int, conduit: int) -> Fragment | FragmentRun:
     """Read a FRAGMENT marker and the message that follows it."""
     base = reader.number()
     if not head & N:
         raise UnreadableError("the fragment has no fragment count")
     count = reader.vle("the fragment count", reader.numbers)
+    if not head & M:
+        return Fragment(base, count, _read_chunk(reader, conduit))
+    run = FragmentRun(base, count, reader.vle("the fragment size"), _read_chunk(reader, conduit))
+    if run.chunk_size < MIN_RUN_CHUNK_BYTES or run.length < 2 or not run.chunks.reliable:
+        raise UnreadableError(f"a run needs two or more reliable fragments of at least {MIN_RUN_CHUNK_BYTES} bytes")
+    return run
+
+
+def _read_chunk(reader: Reader, conduit: int) -> Data | WriteData:
     head = reader.octet("the message after the fragment marker")
     if head & ID_MASK == SDATA:
-        return Fragment(base, count, _read_data(reader, head, conduit))
+        return _read_data(reader, head, conduit)
     if head & ID_MASK == WDATA:
-        return Fragment(base, count, _read_write_data(reader, head, conduit))
+        return _read_write_data(reader, head, conduit)
     raise UnreadableError(f"a message with ID {head & ID_MASK} cannot be fragmented")
 
 

@@ -26,6 +26,7 @@ from forebay.protocols.conduit.wire.header import (
     CONDUIT,
     DECLARE,
     DISCARD,
+    FRAGMENT,
     HELLO,
     KEEPALIVE,
     OPEN,
@@ -38,6 +39,7 @@ from forebay.protocols.conduit.wire.header import (
     A,
     C,
     M,
+    N,
     P,
     R,
     S,
@@ -54,6 +56,7 @@ from forebay.protocols.conduit.wire.messages import (
     Declare,
     DiscardAck,
     Fragment,
+    FragmentRun,
     Hello,
     KeepAlive,
     Migrate,
@@ -197,6 +200,13 @@ def encode_fragment(out: bytearray, message: Fragment) -> None:
     encode(out, message.chunk)
 
 
+def encode_fragment_run(out: bytearray, message: FragmentRun) -> None:
+    """Append several fragments of a sample, preceded by one marker."""
+    out.append(FRAGMENT | N | M)
+    out += vle(message.base) + vle(message.total) + vle(message.chunk_size)
+    encode(out, message.chunks)
+
+
 def _with_properties(message_id: int, properties: Properties) -> int:
     return message_id | P if properties else message_id
 
@@ -250,4 +260,5 @@ _ENCODERS: dict[type, Callable[[bytearray, Any], None]] = {
     ConduitClose: encode_conduit_close,
     Migrate: encode_migrate,
     Fragment: encode_fragment,
+    FragmentRun: encode_fragment_run,
 }

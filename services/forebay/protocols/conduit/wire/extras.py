@@ -26,6 +26,7 @@ from forebay.protocols.conduit.wire.messages import (
     ForgetSelection,
     ForgetToken,
     Fragment,
+    FragmentRun,
     Migrate,
     Pull,
     Query,
@@ -77,6 +78,8 @@ class Extra(IntFlag):
     """Sessions that outlast an outage and follow an address change."""
     DISCARDS = 128
     """Acknowledgements that list the samples which no subscriber took."""
+    FRAGMENT_RUNS = 256
+    """Large TCP frames with many fragments under one header."""
 
 
 _KNOWN = Extra(sum(Extra))
@@ -166,6 +169,7 @@ _EXTENSION_MESSAGES: dict[type, Extra] = {
     ConduitClose: Extra.QUERIES,
     Migrate: Extra.QUERIES,
     Fragment: Extra.FRAGMENTS,
+    FragmentRun: Extra.FRAGMENT_RUNS,
     SelectiveAck: Extra.SELECTIVE_ACKS,
     DiscardAck: Extra.DISCARDS,
 }

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable
 
     from forebay.protocols.conduit.wire.messages import Data, Fragment, WriteData
 
@@ -84,10 +84,10 @@ class Reassembler:
         is_full = len(previous.chunk.payload) == len(first.chunk.payload)
         return max(0, first.total - 1 - self._received) if is_latest and is_full else 0
 
-    def add_inner(self, chunks: Sequence[bytes]) -> None:
-        """Add the payloads of the next fragments: at most `inner_left`, each of the size of the first."""
-        self._payload += b"".join(chunks)
-        self._received += len(chunks)
+    def add_inner(self, chunks: bytes | memoryview, count: int) -> None:
+        """Add the payloads of the next `count` fragments: at most `inner_left`, each of the size of the first."""
+        self._payload += chunks
+        self._received += count
 
     def interrupted(self) -> None:
         """Abandon the partial sample, because another message arrived on the channel or the channel closed."""

@@ -42,7 +42,7 @@ class FrameBuffer:
 
     def __init__(self, limit: int = MAX_FRAME) -> None:
         self._limit = limit
-        self._octets = bytearray()
+        self._octets = b""
         self._passed = 0
         """Stream offset of the first buffered byte."""
         self.problem: Malformed | None = None
@@ -52,12 +52,12 @@ class FrameBuffer:
         """Add received bytes and return the datagrams that are now complete. Input after an error is ignored."""
         if self.problem is not None:
             return []
-        self._octets += octets
-        found, at = self._whole()
-        del self._octets[:at]
+        data = self._octets + octets
+        found, at = self._whole(data)
+        self._octets = data[at:]
         self._passed += at
         if self.problem is not None:
-            self._octets.clear()
+            self._octets = b""
         return found
 
     def end(self) -> Malformed | None:
@@ -68,9 +68,9 @@ class FrameBuffer:
             )
         return self.problem
 
-    def _whole(self) -> tuple[list[bytes], int]:
+    def _whole(self, data: bytes) -> tuple[list[bytes], int]:
         found: list[bytes] = []
-        data, at = bytes(self._octets), 0
+        at = 0
         while (length := self._length(data, at)) is not None:
             prefix_size, size = length
             prefix, step = data[at : at + prefix_size], prefix_size + size

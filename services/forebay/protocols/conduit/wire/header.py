@@ -11,7 +11,7 @@ ID_MASK: Final = 0x1F
 S: Final = 0x20
 """Numbered messages and SYNCH: acknowledge immediately."""
 M: Final = 0x20
-"""ACKNACK: a mask follows."""
+"""ACKNACK: a mask follows. FRAGMENT: the message holds many fragments."""
 P: Final = 0x20
 """Session messages and declarations: properties follow."""
 I: Final = 0x20  # noqa: E741 (the protocol's name)

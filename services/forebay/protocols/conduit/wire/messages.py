@@ -476,6 +476,34 @@ class Migrate(NamedTuple):
         return False
 
 
+MIN_RUN_CHUNK_BYTES = 64
+"""Limits the number of fragments that a datagram can make its receiver handle."""
+
+
+class FragmentRun(NamedTuple):
+    """Consecutive reliable fragments of one sample, under one header. Each still has its own sequence number."""
+
+    base: int
+    total: int
+    """These two are as in `Fragment`."""
+    chunk_size: int
+    """Payload size of each fragment. The last may be smaller."""
+    chunks: Data | WriteData
+    """The sample's message, with the number of the run's first fragment, and the payloads of all."""
+
+    @property
+    def length(self) -> int:
+        """The number of fragments in the run."""
+        return -(-len(self.chunks.payload) // self.chunk_size)
+
+    def fragment(self, index: int, mask: int) -> Fragment:
+        """Return one fragment of the run. Sequence numbers wrap at `mask`."""
+        start = index * self.chunk_size
+        payload = self.chunks.payload[start : start + self.chunk_size]
+        chunk = self.chunks._replace(number=(self.chunks.number + index) & mask, payload=payload)
+        return Fragment(self.base, self.total, chunk)
+
+
 class Fragment(NamedTuple):
     """Part of a sample that is too large for one datagram. Each fragment has its own sequence number."""
 
@@ -514,7 +542,7 @@ SessionMessage: TypeAlias = Scout | Hello | Open | Accept | Close | KeepAlive | 
 NumberedMessage: TypeAlias = Data | WriteData | Declare | ExtensionMessage
 """Messages with a sequence number. Each has `conduit`, `reliable`, `s` and `number`."""
 Acknowledgement: TypeAlias = AckNack | SelectiveAck | DiscardAck
-Message: TypeAlias = SessionMessage | Synch | Acknowledgement | NumberedMessage
+Message: TypeAlias = SessionMessage | Synch | Acknowledgement | NumberedMessage | FragmentRun
 
 
 class Malformed(NamedTuple):

@@ -18,6 +18,7 @@ from forebay.protocols.conduit.wire.messages import (
     ForgetSubscriber,
     ForgetToken,
     Fragment,
+    FragmentRun,
     Hello,
     KeepAlive,
     Message,
@@ -141,6 +142,10 @@ EXTENSIONS: dict[str, tuple[str, Message]] = {
     "move of all": ("b31401000506", Migrate(2, 1, 0, None, 5, 6)),
     "move of one resource": ("b3340100020506", Migrate(2, 1, 0, 1, 5, 6)),
     "selective acknowledgement": ("3b05090202010302", SelectiveAck(0, 5, True, 9, ((2, 3), (6, 8)))),
+    "a run of fragments": (
+        "7203024047030241" + "78" * 65,
+        FragmentRun(3, 2, 64, Data(0, True, False, 3, 1, None, b"x" * 65)),
+    ),
     "discards": ("1c02000203010f09", DiscardAck(AckNack(0, 9), ((-6, -5), (-2, 0)))),
     "discards before a SACK": ("1c0100011b050000", DiscardAck(SelectiveAck(0, 5), ((-1, 0),))),
     "fragment": ("5203024704020178", Fragment(3, 2, Data(0, True, False, 4, 1, None, b"x"))),

@@ -78,7 +78,7 @@ def test_missing_property_means_no_extensions():
 
 
 def test_unknown_extension_flags_and_fields_are_ignored():
-    assert read_extras(((EXTRAS, b"\xfb\x01\xff\x01\x1c\x0a\x07\x07"),)) == Extras(Extra(sum(Extra)), 28, 10, 7)
+    assert read_extras(((EXTRAS, b"\xfb\x01\xff\x7f\x1c\x0a\x07\x07"),)) == Extras(Extra(sum(Extra)), 28, 10, 7)
 
 
 def test_only_extensions_offered_by_both_peers_are_negotiated():
