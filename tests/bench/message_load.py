@@ -1,8 +1,8 @@
 """Load generators for a router or NATS, one process per role.
 
-    python -m bench.message_load {ours,calls,rival} {receive,stall,send,ask} ADDRESS MESSAGES BYTES
+    python -m bench.message_load {ours,calls,group,pool,rival} {receive,stall,send,ask} ADDRESS MESSAGES BYTES
 
-`calls` uses generated gRPC stubs instead of the Router's client. Each program writes one line of JSON when it is ready,
+`calls`, `group` and `pool` use generated gRPC stubs. Each program writes one line of JSON when it is ready,
 and one when it is done, in which `cpu` is the CPU time of the measured part.
 """
 
@@ -11,6 +11,7 @@ import os
 import sys
 import time
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Any
 
 import uvloop
@@ -183,14 +184,14 @@ async def calls_receive(address: str, messages: int, size: int) -> None:
 
     async with insecure_channel(address) as channel:
         stream = RouterServiceStub(channel).Subscribe()
-        await stream.write(pb.SubscribeRequest(start=pb.Subscription(name="receiver")))
+        await stream.write(pb.SubscribeRequest(start=pb.Subscription(name="receiver", groups=["receivers"])))
         await stream.read()
         await asyncio.gather(report_arrival(done), acknowledge())
         await stream.done_writing()
         await stream.read()
 
 
-async def calls_send(address: str, messages: int, size: int) -> None:
+async def calls_send(address: str, messages: int, size: int, distribution: str | None = None) -> None:
     from forebay.pb.router.v1 import router_pb2 as pb
     from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
     from support.common.direct import insecure_channel
@@ -198,12 +199,18 @@ async def calls_send(address: str, messages: int, size: int) -> None:
     body = bytes(size)
     async with insecure_channel(address) as channel:
         router = RouterServiceStub(channel)
+        recipient = "receivers" if distribution else "receiver"
         await channel.channel_ready()
         began, cpu = time.monotonic(), time.process_time()
         for first in range(0, messages, BATCH):
             batch = [pb.Message(name="m", body=body) for _ in range(min(BATCH, messages - first))]
-            await router.Send(pb.SendRequest(recipient="receiver", messages=batch))
+            await router.Send(pb.SendRequest(recipient=recipient, messages=batch, distribution=distribution))
         report(at=began, cpu=time.process_time() - cpu)
+
+
+group_receive = pool_receive = calls_receive
+group_send = partial(calls_send, distribution="DISTRIBUTION_ALL_MEMBERS")
+pool_send = partial(calls_send, distribution="DISTRIBUTION_ONE_MEMBER")
 
 
 async def calls_ask(address: str, messages: int, size: int) -> None:

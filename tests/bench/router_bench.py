@@ -13,6 +13,7 @@ three processes for each message or request.
 The rows `router` and `request` use the default Unix socket. `grpc` and `grpc-request` use the same client over gRPC
 (`Attach`), and `tcp-request` over the TCP listener. `calls` and `calls-request` use generated stubs: `Send` with 256
 messages in a call, `Request`, and `Subscribe` with its default prefetch. `calls` sends a tenth as many messages.
+`calls-group` and `calls-pool` send them to all members of a group, and to one member. The group has one.
 """
 
 import argparse
@@ -40,8 +41,9 @@ TURNS = 10
 FLOOD = 100_000
 """Number of 1 KB messages sent to the stalled receiver."""
 
+STUB_SIDES = ("calls", "group", "pool")
 CALLS_SHARE = 0.1
-"""Part of the messages that the row `calls` sends, which keeps it as short as the others."""
+"""Part of the messages that they send, which keeps their rows as short as the others."""
 
 
 class Server(NamedTuple):
@@ -67,7 +69,7 @@ Serve = Callable[[], AbstractAsyncContextManager[Server]]
 def program(
     side: str, role: str, address: str, messages: int, nbytes: int = MESSAGE_BYTES
 ) -> AbstractAsyncContextManager[Program]:
-    client = side if side in ("rival", "calls") else "ours"
+    client = side if side in ("rival", *STUB_SIDES) else "ours"
     return programs.program("bench.message_load", client, role, address, messages, nbytes)
 
 
@@ -123,11 +125,11 @@ SIDES: dict[str, Serve] = {
     "ours": ours,
     "tcp": partial(ours, "tcp"),
     "grpc": partial(ours, "grpc"),
-    "calls": ours,
+    **dict.fromkeys(STUB_SIDES, ours),
     "rival": rival,
 }
 REQUEST_ROWS = {"request": "ours", "tcp-request": "tcp", "grpc-request": "grpc", "calls-request": "calls"}
-RATE_ROWS = {"router": "ours", "grpc": "grpc", "calls": "calls"}
+RATE_ROWS = {"router": "ours", "grpc": "grpc", "calls": "calls", "calls-group": "group", "calls-pool": "pool"}
 
 
 def nats_server() -> str:
@@ -153,7 +155,7 @@ async def rate(side: str, server: Server, messages: int, costs: list[float]) -> 
 async def rates(row: str, side: str, messages: int, rounds: int) -> None:
     """Print the rates from one process to another, of one side and of the rival."""
     costs: dict[str, list[float]] = {side: [], "rival": []}
-    counts = {side: round(messages * CALLS_SHARE) if side == "calls" else messages, "rival": messages}
+    counts = {side: round(messages * CALLS_SHARE) if side in STUB_SIDES else messages, "rival": messages}
     async with AsyncExitStack() as stack:
         servers = {each: await stack.enter_async_context(SIDES[each]()) for each in costs}
         turns = {each: partial(rate, each, servers[each], counts[each], costs[each]) for each in costs}

@@ -119,7 +119,7 @@ class Message:
 
 def read_fields(fields: Mapping[str, Any]) -> dict[str, FieldValue]:
     """Convert fields from their protobuf form."""
-    return {name: _read_value(value) for name, value in fields.items()}
+    return {name: _read_value(value) for name, value in fields.items()} if fields else {}
 
 
 def _read_value(value: Any) -> FieldValue:
@@ -140,7 +140,10 @@ def check_fields(fields: Fields) -> dict[str, FieldValue]:
 
 def check_size(name: str, body: bytes, fields: Fields | None, correlation: int = 0) -> int:
     """Return the encoded size of a message. Raises `MessageTooLargeError` if routers cannot carry it."""
-    size = len(encode(name, body, fields or {}, correlation))
+    if fields or correlation or not (name and body):
+        size = len(encode(name, body, fields or {}, correlation))
+    else:
+        size = len(plain_prefix(name, len(body))) + len(body)
     if size > MAX_MESSAGE_BYTES:
         raise MessageTooLargeError(size, MAX_MESSAGE_BYTES)
     return size
@@ -195,6 +198,13 @@ def to_protobuf(name: str, body: bytes, fields: Fields, correlation: int = 0) ->
     for key, value in fields.items():
         _put_value(message.fields[key], value)
     return message
+
+
+def content_of(message: Message) -> pb.Message:
+    """Return the protobuf form of a message without its correlation number: if possible, the one that it arrived in."""
+    if isinstance(message._fields, pb.Message) and not message.correlation:
+        return message._fields
+    return to_protobuf(message.name, message.body, message.fields)
 
 
 def encode(name: str, body: bytes, fields: Fields, correlation: int = 0) -> bytes:

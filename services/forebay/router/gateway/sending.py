@@ -1,14 +1,16 @@
 """Validates `Send` and `Request` calls, and carries them out with a thread."""
 
 import asyncio
+from functools import partial
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.protocols.router.address import check_address
-from forebay.protocols.router.endpoint.errors import DroppedError, NoReplyError, OutcomeUnknownError
-from forebay.protocols.router.endpoint.thread import Thread
+from forebay.protocols.router.address import check_address, qualified, split
+from forebay.protocols.router.endpoint.errors import DroppedError, NoReplyError, OutcomeUnknownError, delivery_error
+from forebay.protocols.router.endpoint.thread import Thread, TrackedSend
 from forebay.protocols.router.errors import MessageTooLargeError
+from forebay.protocols.router.events import Failure, undelivered
 from forebay.protocols.router.flags import MULTICAST, URGENT
-from forebay.protocols.router.message import MAX_MESSAGE_BYTES, read_fields, to_protobuf
+from forebay.protocols.router.message import MAX_MESSAGE_BYTES, Marker, content_of, read_fields
 from forebay.protocols.router.skal import DEFAULT_TTL
 from forebay.router.gateway.errors import checking, undelivered_error
 from forebay.runtime.errors import DeadlineExceededError, invalid_field
@@ -32,8 +34,11 @@ def check_send(request: pb.SendRequest) -> None:
         )
     if not 0 < len(request.messages) <= MAX_MESSAGES:
         raise invalid_field("messages", f"has {len(request.messages)} items: send 1 to {MAX_MESSAGES} per call")
+    is_large = request.ByteSize() + _FRAMING_BYTES > MAX_MESSAGE_BYTES
     for index, message in enumerate(request.messages):
-        check_message(f"messages[{index}]", message)
+        # Measuring a message encodes it, so plain ones in a small call skip the full check.
+        if is_large or message.fields or message.correlation or len(message.name) > MAX_MESSAGE_NAME_LENGTH:
+            check_message(f"messages[{index}]", message)
 
 
 def check_request(request: pb.RequestRequest) -> None:
@@ -66,34 +71,57 @@ def check_message(field: str, message: pb.Message) -> None:
             raise invalid_field(f"{field}.fields", f"has no value for {name[:MAX_MESSAGE_NAME_LENGTH]!r}: set one")
 
 
+class _Outcomes:
+    """Collects the outcomes of a call's messages, which is much cheaper than a future for each."""
+
+    def __init__(self, messages: int) -> None:
+        self.failures: dict[int, Failure] = {}
+        """By the index of the message."""
+        self.complete = asyncio.Event()
+        self._awaited = messages
+
+    def settle(self, index: int, failure: Failure | None) -> None:
+        if failure:
+            self.failures[index] = failure
+        self._awaited -= 1
+        if not self._awaited:
+            self.complete.set()
+
+
 async def send(thread: Thread, request: pb.SendRequest) -> pb.SendResponse:
     """Send the messages, and wait for their receipts. Raises `ServiceError` if any has none."""
-    flags = (URGENT if request.urgent else 0) | (
-        MULTICAST if request.distribution == pb.DISTRIBUTION_ALL_MEMBERS else 0
-    )
-    receipts: list[asyncio.Future[None]] = []
-    try:
-        for message in request.messages:
-            if thread.gate.paused:
-                await thread.drain()
-            receipt = thread.send_confirmed(
-                request.recipient,
-                message.name,
-                message.body,
-                read_fields(message.fields),
-                flags=flags,
-                ttl=request.ttl or DEFAULT_TTL,
-                balanced=request.distribution == pb.DISTRIBUTION_ONE_MEMBER,
-                handled=request.wait_until_handled,
-            )
-            receipts.append(receipt)
-        outcomes = await asyncio.gather(*receipts, return_exceptions=True)
-    finally:
-        for receipt in receipts:
-            receipt.cancel()  # keeps asyncio from logging errors that a caller who has left will not read
-    if errors := {index: outcome for index, outcome in enumerate(outcomes) if outcome is not None}:
-        raise undelivered_error(errors, len(outcomes))
+    outcomes = _Outcomes(len(request.messages))
+    markers: list[Marker] = []
+    post = None
+    for index, message in enumerate(request.messages):
+        if thread.gate.paused:
+            await thread.drain()
+            post = None
+        post = post or _batch_sender(thread, request)
+        marker = post(message.name, message.body, read_fields(message.fields), partial(outcomes.settle, index))
+        markers.append(marker)
+    await outcomes.complete.wait()
+    if outcomes.failures:
+        address = qualified(request.recipient, split(thread.address)[1])
+        errors = {
+            index: delivery_error(undelivered(failure, markers[index], address))
+            for index, failure in sorted(outcomes.failures.items())
+        }
+        raise undelivered_error(errors, len(markers))
     return pb.SendResponse()
+
+
+def _batch_sender(thread: Thread, request: pb.SendRequest) -> TrackedSend:
+    flags = URGENT if request.urgent else 0
+    if request.distribution == pb.DISTRIBUTION_ALL_MEMBERS:
+        flags |= MULTICAST
+    return thread.batch_sender(
+        request.recipient,
+        flags,
+        request.ttl or DEFAULT_TTL,
+        balanced=request.distribution == pb.DISTRIBUTION_ONE_MEMBER,
+        handled=request.wait_until_handled,
+    )
 
 
 async def request_reply(thread: Thread, request: pb.RequestRequest) -> pb.RequestResponse:
@@ -115,4 +143,4 @@ async def request_reply(thread: Thread, request: pb.RequestRequest) -> pb.Reques
         raise undelivered_error({0: error}, 1) from error
     except NoReplyError as error:
         raise DeadlineExceededError(str(error), reason="DEADLINE_EXCEEDED") from error
-    return pb.RequestResponse(message=to_protobuf(reply.name, reply.body, reply.fields), sender=reply.sender)
+    return pb.RequestResponse(message=content_of(reply), sender=reply.sender)

@@ -20,8 +20,9 @@ from forebay.protocols.router.endpoint.settings import DEFAULT_PREFETCH
 from forebay.protocols.router.endpoint.thread import Thread
 from forebay.protocols.router.events import Failure
 from forebay.protocols.router.flags import MULTICAST, REQUEST, SENT_ONCE
-from forebay.protocols.router.message import ENVELOPE_BYTES, Message, read_fields, to_protobuf
+from forebay.protocols.router.message import ENVELOPE_BYTES, Header, Message, content_of, read_fields
 from forebay.protocols.router.skal import DROP_DISCONNECTED, DROP_SHUTDOWN, DROP_TOO_LARGE, OUTCOME_UNKNOWN
+from forebay.router.gateway.deliveries import build_response
 from forebay.router.gateway.errors import checking
 from forebay.router.gateway.sending import check_message
 from forebay.runtime.errors import UnavailableError, invalid_field
@@ -61,7 +62,8 @@ class Subscriber:
         self._unacknowledged: dict[int, tuple[Message, int]] = {}
         """Messages and their sizes, by delivery ID."""
         self._unacknowledged_bytes = 0
-        self._unwritten: list[pb.Delivery] = []
+        self._unwritten: list[tuple[Header, bytes]] = []
+        """The headers and contents of the latest deliveries."""
         self._unwritten_bytes = 0
         self._wakeup = asyncio.Event()
         self._capacity = asyncio.Event()
@@ -78,8 +80,8 @@ class Subscriber:
         """Queue a delivery, and hold back the next message until the caller has capacity for it."""
         if self.is_moving and self._skips(thread, message):
             return
-        content = to_protobuf(message.name, message.body, message.fields)
-        size = content.ByteSize()
+        content = content_of(message).SerializeToString()
+        size = len(content)
         if size > self._max_bytes:
             extra = f"{thread.address} accepts {self._max_bytes} bytes, not {size}: raise its max_response_bytes"
             if not thread.settlements.settle(message, Failure(DROP_TOO_LARGE, extra)):
@@ -89,19 +91,15 @@ class Subscriber:
         self._unacknowledged[self._last_id] = message, size
         self._unacknowledged_bytes += size
         self._unwritten_bytes += size
-        self._unwritten.append(
-            pb.Delivery(
-                id=self._last_id,
-                sender=message.sender,
-                recipient=message.recipient,
-                message=content,
-                wants_reply=bool(message.head.flags & REQUEST),
-            )
-        )
+        self._unwritten.append((message.head, content))
         self._wakeup.set()
         while self._full() and not thread.ending:
             self._capacity.clear()
             await self._capacity.wait()
+
+    def _unwritten_ids(self) -> range:
+        end = self._last_id + 1
+        return range(end - len(self._unwritten), end)
 
     def _full(self) -> bool:
         return (
@@ -163,9 +161,10 @@ class Subscriber:
                 if self._stopping_senders is not None and not thread.draining:
                     self._start_moving(thread)
                 if self._unwritten:
-                    deliveries, self._unwritten, self._unwritten_bytes = self._unwritten, [], 0
+                    response = build_response(self._unwritten_ids().start, self._unwritten)
+                    self._unwritten, self._unwritten_bytes = [], 0
                     self._capacity.set()
-                    for part in split(pb.SubscribeResponse(deliveries=deliveries)):
+                    for part in split(response):
                         await write(part)
                 elif not thread.draining:
                     await self._wakeup.wait()
@@ -192,8 +191,8 @@ class Subscriber:
         """Stop the thread, and report the messages that the caller has not acknowledged."""
         thread.stop()
         self._capacity.set()
-        for delivery in self._unwritten:
-            if unacknowledged := self._unacknowledged.get(delivery.id):
+        for delivery_id in self._unwritten_ids():
+            if unacknowledged := self._unacknowledged.get(delivery_id):
                 thread.settlements.settle(unacknowledged[0], _ENDED)
         if not self.is_moving:
             return  # The thread's end reports the rest.
@@ -221,14 +220,14 @@ class Subscriber:
 
     async def _acknowledge(self, thread: Thread, acks: Iterable[pb.Ack]) -> None:
         for index, ack in enumerate(acks):
-            if ack.id not in self._unacknowledged:
+            if (delivery := self._unacknowledged.pop(ack.id, None)) is None:
                 raise invalid_field(f"acks[{index}].id", f"is {ack.id}: acknowledge each delivery of this stream once")
-            message, size = self._unacknowledged.pop(ack.id)
+            message, size = delivery
             self._unacknowledged_bytes -= size
             if ack.rejection:
                 thread.reject(message, ack.rejection)
                 continue
-            if ack.HasField("reply") and message.head.flags & REQUEST:
+            if message.head.flags & REQUEST and ack.HasField("reply"):
                 check_message(f"acks[{index}].reply", ack.reply)
                 if thread.gate.paused:
                     await thread.drain()

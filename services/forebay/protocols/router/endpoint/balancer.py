@@ -17,6 +17,7 @@ from collections import OrderedDict
 from collections.abc import Container
 from dataclasses import dataclass
 from functools import partial
+from operator import attrgetter
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from forebay.pb.router.v1 import router_pb2 as pb
@@ -50,6 +51,7 @@ MAX_DECLINES = 8
 """Members that may decline one message. The next has to take it."""
 MAX_DECLINABLE_BYTES = 64 * 1024
 """A larger message is not worth transmitting twice."""
+_IS_ACTIVE = attrgetter("active")
 _TRY_ANOTHER = (DROP_NO_RECIPIENT, DROP_SHUTDOWN, DROP_NO_NETWORK)
 """Notices that show that a member is gone and has not handled the message."""
 
@@ -96,6 +98,10 @@ class _Member:
     """False for a member of an earlier release."""
     allowance: int = 1
     """Grows with each handled message, so that a new or stuck member cannot hoard work."""
+
+    def rank(self) -> tuple[float, float]:
+        """Return a key that is lowest for the member that gets the next message."""
+        return (self.unhandled + self.others) / self.prefetch, self.turn
 
     def report(self, load: int, now: float) -> None:
         """Record the member's number of unhandled messages from all senders."""
@@ -269,7 +275,7 @@ class Balancer:
         self._members.clear()
 
     def _has_members(self) -> bool:
-        return any(member.active for member in self._members.values())
+        return any(map(_IS_ACTIVE, self._members.values()))
 
     def _dispatch(self) -> None:
         """Give waiting messages to members that have capacity."""
@@ -306,10 +312,11 @@ class Balancer:
         self._probed, self._probing = self._now, True
 
     def _least_busy(self) -> _Member | None:
-        free = filter(self._has_capacity, self._members.values())
-        member = min(free, key=lambda each: ((each.unhandled + each.others) / each.prefetch, each.turn), default=None)
-        if member:
-            member.turn = self._turns = self._turns + 1
+        free = [member for member in self._members.values() if self._has_capacity(member)]
+        if not free:
+            return None
+        member = min(free, key=_Member.rank) if len(free) > 1 else free[0]
+        member.turn = self._turns = self._turns + 1
         return member
 
     def _has_capacity(self, member: _Member) -> bool:

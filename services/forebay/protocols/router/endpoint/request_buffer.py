@@ -1,7 +1,6 @@
 """Collects a process's outgoing messages, receipts, signals and registrations into batched `AttachRequest`s."""
 
 from collections import Counter, deque
-from operator import attrgetter
 from typing import TYPE_CHECKING, TypeVar
 
 from forebay.pb.router.v1 import router_pb2 as pb
@@ -31,7 +30,6 @@ RECEIPT_BATCH_SECONDS = 0.005
 
 A receipt costs every hop as much as a message, and request/reply traffic does not wait for receipts.
 """
-_RECEIPT_KEY = attrgetter("incarnation", "outcome", "sender", "recipient", "flags", "notice", "extra")
 
 
 class RequestBuffer:
@@ -61,6 +59,9 @@ class RequestBuffer:
         self._memberships: list[pb.Membership] = []
         self._signals: list[pb.Signal] = []
         self._receipts: list[pb.Receipt] = []
+        self._settled: pb.Receipt | None = None
+        """The latest receipt of `settled`, which the next message may extend if it has `_settled_key`."""
+        self._settled_key: object = None
         self._runs: dict[int, pb.Receipt] = {}
         """The latest RECEIVED receipt per incarnation, which consecutive parcels extend."""
         self._received = 0
@@ -175,25 +176,33 @@ class RequestBuffer:
         `load` is the number of messages that a member of a group has yet to handle.
         """
         head = message.head
+        outcome = pb.OUTCOME_SHUTDOWN if failure else pb.OUTCOME_HANDLED
+        if failure:
+            # A later RECEIVED must not join an earlier one, and so overtake this receipt.
+            self._runs.pop(head.incarnation, None)
+            if failure.notice != OUTCOME_UNKNOWN:  # the sender counts those
+                self.count(failure.notice, 1)
+        key = head.incarnation, head.sender, head.recipient, head.flags, failure
+        last = self._receipts[-1] if self._receipts else None
+        if last and last is self._settled and key == self._settled_key and last.first + last.count == message.sequence:
+            last.count += 1
+            last.load = load
+            return
         receipt = pb.Receipt(
             sender=head.sender,
             recipient=head.recipient,
             incarnation=head.incarnation,
             first=message.sequence,
             count=1,
-            outcome=pb.OUTCOME_SHUTDOWN if failure else pb.OUTCOME_HANDLED,
+            outcome=outcome,
             flags=head.flags,
             load=load,
             ttl=CONTROL_TTL,
         )
         if failure:
             receipt.notice, receipt.extra = failure
-            # A later RECEIVED must not join an earlier one, and so overtake this receipt.
-            self._runs.pop(head.incarnation, None)
-            if failure.notice != OUTCOME_UNKNOWN:  # the sender counts those
-                self.count(failure.notice, 1)
-        if not (self._receipts and _extend(self._receipts[-1], receipt)):
-            self.receipt(receipt)
+        self._settled, self._settled_key = receipt, key
+        self.receipt(receipt)
 
     def flush_receipts(self) -> None:
         """Send any pending receipts with the next request."""
@@ -303,12 +312,3 @@ def _take_some(items: list[T]) -> list[T]:
     taken = items[:MAX_ITEMS]
     del items[:MAX_ITEMS]
     return taken
-
-
-def _extend(run: pb.Receipt, receipt: pb.Receipt) -> bool:
-    """Add a receipt for one message to the preceding receipt, if they differ only in their range."""
-    if run.first + run.count != receipt.first or _RECEIPT_KEY(run) != _RECEIPT_KEY(receipt):
-        return False
-    run.count += 1
-    run.load = receipt.load
-    return True

@@ -1,7 +1,7 @@
 """`Thread`: a named endpoint with a message queue, and the tables that track its recipients and outboxes."""
 
 import asyncio
-from collections.abc import Collection, Container
+from collections.abc import Callable, Collection, Container
 from datetime import timedelta
 from functools import partial
 from typing import Protocol
@@ -62,6 +62,8 @@ _new_tuple = tuple.__new__
 """Builds a `Marker` in half the time that its constructor takes."""
 
 
+TrackedSend = Callable[[str, bytes, Fields | None, Settle], Marker]
+"""Takes a message's name, body and fields, and the callback for its outcome."""
 OwnedOutbox = tuple[Outbox, "Thread"]
 
 
@@ -240,31 +242,64 @@ class Thread:
         flags = int(flags) & ~NOTIFY_DROP
         if balanced:
             balancer = self._recipients.balancer(recipient, name)
-            self._balance(balancer, body, fields, flags, ttl, 0, outcome)
+            marker = Marker(self.address, balancer.incarnation, balancer.next)
+            self._balance(
+                balancer, body, fields, flags, ttl, 0, partial(_complete, outcome, marker, balancer.recipient)
+            )
             note_wait(balancer, outcome)
             return outcome
-        multicast = bool(flags & MULTICAST)
-        if flags & SENT_ONCE and not multicast:
-            raise ValueError("a confirmed message must be retransmitted if it is lost: remove Flag.DROP_OK")
-        to = self._recipients.group(recipient) if multicast else self._recipients.find(recipient)
-        flags |= CONFIRM if handled or multicast else 0
+        to = self._confirming_recipient(recipient, flags)
         marker = Marker(self.address, *self._recipients.next_message_id(to))
-        settle = partial(_complete, outcome, marker, to.address)
-        if handled and not multicast:
+        if handled and not flags & MULTICAST:
             note_wait(to, outcome)
-        if to.target is None:
-            self._post(to, name, body, fields, flags if flags & CONFIRM else flags | PROMPT_RECEIPT, ttl, 0)
-            self._recipients.outbox(to).confirmations.add(marker.sequence, settle, handled=handled and not multicast)
-        else:
-            try:
-                body = bytes(body)
-            except TypeError:
-                raise not_bytes("body", body) from None
-            head = to.head._replace(ttl=ttl, flags=flags)
-            message = Message(head, marker.sequence, name, body, fields and check_fields(fields))
-            to.sequence += 1
-            to.target.push_confirmed(message, self, settle)
+        self._send_tracked(to, flags, ttl, handled, name, body, fields, partial(_complete, outcome, marker, to.address))
         return outcome
+
+    def batch_sender(self, recipient: str, flags: int, ttl: int, *, balanced: bool, handled: bool) -> TrackedSend:
+        """Return a function like `send_confirmed`, with a callback for a future. Internal: valid until an await."""
+        if balanced:
+            return partial(self._balance_tracked, recipient, flags, ttl)
+        return partial(self._send_tracked, self._confirming_recipient(recipient, flags), flags, ttl, handled)
+
+    def _confirming_recipient(self, address: str, flags: int) -> "Recipient":
+        if flags & MULTICAST:
+            return self._recipients.group(address)
+        if flags & SENT_ONCE:
+            raise ValueError("a confirmed message must be retransmitted if it is lost: remove Flag.DROP_OK")
+        return self._recipients.find(address)
+
+    def _send_tracked(
+        self,
+        to: "Recipient",
+        flags: int,
+        ttl: int,
+        handled: bool,
+        name: str,
+        body: bytes,
+        fields: Fields | None,
+        settle: Settle,
+    ) -> Marker:
+        multicast = flags & MULTICAST
+        flags |= CONFIRM if handled or multicast else 0
+        if to.target is None:
+            marker = self._post(to, name, body, fields, flags if flags & CONFIRM else flags | PROMPT_RECEIPT, ttl, 0)
+            outbox = to.outbox or self._recipients.outbox(to)
+            outbox.confirmations.add(marker.sequence, settle, handled=handled and not multicast)
+            return marker
+        try:
+            body = bytes(body)
+        except TypeError:
+            raise not_bytes("body", body) from None
+        head = to.head._replace(ttl=ttl, flags=flags)
+        message = Message(head, to.sequence + 1, name, body, fields and check_fields(fields))
+        to.sequence += 1
+        to.target.push_confirmed(message, self, settle)
+        return message.marker
+
+    def _balance_tracked(
+        self, group: str, flags: int, ttl: int, name: str, body: bytes, fields: Fields | None, settle: Settle
+    ) -> Marker:
+        return self._balance(self._recipients.balancer(group, name), body, fields, flags, ttl, 0, settle)
 
     def multicast(
         self,
@@ -476,28 +511,26 @@ class Thread:
         flags: int,
         ttl: int,
         correlation: int,
-        outcome: asyncio.Future[None] | None = None,
+        settle: Settle | None = None,
         deadline: float = 0.0,
     ) -> Marker:
-        """Send to one member of a group. A failure goes to `outcome`, or is reported according to the flags."""
+        """Send to one member of a group. Without `settle`, a failure is reported according to the flags."""
         try:
             body = bytes(body)
         except TypeError:
             raise not_bytes("body", body) from None
         self._check_overflow(balancer)
-        marker, group = Marker(self.address, balancer.incarnation, balancer.next), balancer.recipient
-
-        def settle(failure: Failure | None) -> None:
-            if outcome is not None:
-                _complete(outcome, marker, group, failure)
-            elif failure:
-                self.dropped(undelivered(failure, marker, group), flags)
-
+        marker = _new_tuple(Marker, (self.address, balancer.incarnation, balancer.next))
+        settle = settle or partial(self._report_job, marker, balancer.recipient, flags)
         balancer.put(body, fields and check_fields(fields), ttl, int(flags), correlation, settle, deadline)
         if balancer.full:
             self.gate.sent(balancer, len(body))
             self.gate.pause(balancer)
         return marker
+
+    def _report_job(self, marker: Marker, group: str, flags: int, failure: Failure | None) -> None:
+        if failure:
+            self.dropped(undelivered(failure, marker, group), flags)
 
     def _check_overflow(self, window: SendWindow) -> None:
         limit = self._process.settings.max_bytes
