@@ -77,7 +77,8 @@ def ports(tour: ClusterNamespace, labels: str = "", name: str = "") -> set[str]:
         f"{port['protocol'].lower()}/{pod['status']['podIP']}/{port['containerPort']}"
         for pod in tour.cluster.items("pods", NAMESPACE, labels)
         if pod["status"]["phase"] == "Running"
-        for port in pod["spec"]["containers"][0].get("ports", ())
+        for container in pod["spec"]["containers"]
+        for port in container.get("ports", ())
         if name in ("", port["name"])
     }
 
@@ -113,6 +114,11 @@ def test_every_service_has_access_rules_and_answers_the_operator(tour: ClusterNa
     services = tour.cluster.items("stores,routers,conduitnodes,announcers,outfeeds,shovels", NAMESPACE)
     assert {bool(each["spec"].get("access")) for each in services} == {True}
     tour.until_ready()
+
+
+def test_spill_has_only_its_tls_port(tour: ClusterNamespace):
+    assert [each["port"] for each in tour.get("service", "backlogs-valkey")["spec"]["ports"]] == [6380]
+    assert ports(tour, "app.kubernetes.io/name=valkey") == ports(tour, name="tls") != set()
 
 
 def test_helm_test_passes(release: Release, tour: ClusterNamespace):

@@ -47,14 +47,16 @@ def new_signer(namespace: str, now: datetime) -> Signer:
     return Signer(certificate, key)
 
 
-def new_leaf(signer: Signer, names: Sequence[str], now: datetime) -> tuple[bytes, bytes]:
-    """Return a PEM certificate and key for DNS names, for server and client use.
+def new_leaf(signer: Signer, names: Sequence[str], now: datetime, *, server_only: bool = False) -> tuple[bytes, bytes]:
+    """Return a PEM certificate and key for DNS names, for server use and, unless `server_only`, client use.
 
     The certificate never outlives its signer.
     """
     key = generate_private_key(SECP256R1())
     end = min(now + LEAF_LIFETIME, signer.certificate.not_valid_after_utc)
-    usages = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
+    usages = [ExtendedKeyUsageOID.SERVER_AUTH]
+    if not server_only:
+        usages.append(ExtendedKeyUsageOID.CLIENT_AUTH)
     certificate = (
         _builder(_subject("Forebay"), signer.certificate.subject, key, now, end)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)

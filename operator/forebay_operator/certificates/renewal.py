@@ -22,7 +22,13 @@ def certificates_in(data: Mapping[str, bytes]) -> Certificates | None:
 
 
 def renewed(
-    current: Certificates | None, authority: Authority, names: Sequence[str], now: datetime, trusted: bytes = b""
+    current: Certificates | None,
+    authority: Authority,
+    names: Sequence[str],
+    now: datetime,
+    trusted: bytes = b"",
+    *,
+    server_only: bool = False,
 ) -> Certificates:
     """Return the certificates to use now; the same object if nothing has to change.
 
@@ -30,7 +36,7 @@ def renewed(
     """
     bundle = trusted or authority.bundle
     if current is None or needs_renewal(current.chain, authority, names, now):
-        return authority.issue(names, now)._replace(authorities=bundle)
+        return authority.issue(names, now, server_only=server_only)._replace(authorities=bundle)
     return current if current.authorities == bundle else current._replace(authorities=bundle)
 
 

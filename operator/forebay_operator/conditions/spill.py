@@ -12,6 +12,7 @@ from forebay.util.spill_usage import (
     FILLING_PERCENT,
     FILLING_REASON,
     REWRITE_REASON,
+    UNAVAILABLE_REASON,
     SpillUsage,
     combined_usage,
     describe_filling,
@@ -133,6 +134,13 @@ def _not_running(spill: Body, workload: Workload) -> ResourceIssue | None:
         return None
     rolling = ResourceIssue("Rolling", "the Valkey pod is being replaced") if workload.is_rolling else None
     return workload.not_ready or rolling
+
+
+def spill_outage(spill: Body, views: Sequence["PodView"]) -> str:
+    """Return why a service cannot use the Spill at present, or an empty string."""
+    degradations = (each for view in reachable_pods(views) for each in view.degradations)
+    own = (each for each in degradations if each.name == spill["metadata"]["name"])
+    return next((each.message for each in own if each.reason == UNAVAILABLE_REASON), "")
 
 
 def _unusable(spill: Body, views: Sequence["PodView"]) -> ResourceIssue | None:

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from datetime import datetime
 
 from forebay.api.pods import private_ca
 from forebay_operator.body import Body, name_of
@@ -23,6 +24,12 @@ def diagnose_pod(pod: Body) -> ResourceIssue | None:
 def is_ready(pod: Body) -> bool:
     """Return whether a Pod is ready and not terminating."""
     return "deletionTimestamp" not in pod["metadata"] and _condition(pod, "Ready").get("status") == "True"
+
+
+def is_ready_since(pod: Body, time: datetime) -> bool:
+    """Return whether a Pod has been ready since that time or longer."""
+    since = _condition(pod, "Ready").get("lastTransitionTime")
+    return is_ready(pod) and (not since or datetime.fromisoformat(since) <= time)
 
 
 def is_being_created(pod: Body) -> bool:

@@ -5,9 +5,11 @@ from dataclasses import dataclass, field
 from secrets import token_urlsafe
 
 from forebay.api.v1alpha1 import Spill
+from forebay.runtime.security.certificates import Certificates
 from forebay_operator.body import Body, is_terminating, name_of, referenced_name
+from forebay_operator.certificates import certificates_in, renewed
 from forebay_operator.conditions import ResourceIssue, Workload, is_paused, paused_status, spill_status, with_warnings
-from forebay_operator.conditions.spill import largest_backlogs
+from forebay_operator.conditions.spill import largest_backlogs, spill_outage
 from forebay_operator.configuration import secret_texts
 from forebay_operator.errors import ForbiddenError, MissingError
 from forebay_operator.kube import Kind
@@ -16,10 +18,12 @@ from forebay_operator.pods import PodView
 from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.checks import REPORTED_ERRORS, check_allowed, parse_resource, to_issue, to_outcome
 from forebay_operator.reconcile.context import ReconcileContext
+from forebay_operator.reconcile.secret_store import secret_bytes
 from forebay_operator.reconcile.spill_purger import DETACHED_AT, SpillPurger
+from forebay_operator.reconcile.spill_transport import transport_step
 from forebay_operator.reconcile.workloads import ensure_all, read_workload
 from forebay_operator.resources import SpillNames, digest, valkey_objects, valkey_secret
-from forebay_operator.valkey_secret import PASSWORD
+from forebay_operator.valkey_secret import PASSWORD, Transport
 from forebay_operator.workers import Outcome
 
 USERS = (OUTFEED, ANNOUNCER, ROUTER, CONDUIT_NODE)
@@ -37,6 +41,8 @@ class ObservedSpill:
     workload: Workload = field(default_factory=Workload)
     issue: ResourceIssue | None = None
     warnings: Sequence[ResourceIssue] = ()
+    switch: ResourceIssue | None = None
+    """What a change of `managed.tls` waits for."""
 
 
 class SpillReconciler:
@@ -88,7 +94,7 @@ class SpillReconciler:
         check_allowed(observed.spill, self._context.settings)
         spill = parse_resource(observed.spill, Spill)
         if spill.spec.managed:
-            observed.warnings = await self._run_valkey(spill, depth)
+            await self._run_valkey(spill, observed, depth)
             name = SpillNames.of(spill).valkey
             observed.workload = await read_workload(self._context, spill, "valkey", name)
         found = [each for kind in USERS for each in await self._users(kind, key, observed)]
@@ -110,12 +116,24 @@ class SpillReconciler:
                 raise
             return []
 
-    async def _run_valkey(self, spill: Spill, depth: Depth) -> list[ResourceIssue]:
-        context, name = self._context, SpillNames.of(spill).valkey
-        found = await context.secrets.find(spill.metadata.namespace, name)
+    async def _run_valkey(self, spill: Spill, observed: ObservedSpill, depth: Depth) -> None:
+        context, names = self._context, SpillNames.of(spill)
+        found = await context.secrets.find(names.namespace, names.valkey)
         password = secret_texts(found or {}).get(PASSWORD) or token_urlsafe(32)
-        await context.secrets.put(valkey_secret(spill, password), found)
-        return await ensure_all(context, valkey_objects(spill, digest(password), context.settings), depth)
+        views = [view for each in self._views(names.namespace, names.name).values() for view in each]
+        step = await transport_step(context, spill, found, spill_outage(observed.spill, views))
+        if step.awaited:
+            observed.switch = ResourceIssue("SwitchingTls", f"spec.managed.tls has changed; waiting for {step.awaited}")
+        certificates = await self._certificates(names, found, depth) if Transport.TLS in step.served else None
+        await context.secrets.put(valkey_secret(spill, password, step.advertised, certificates), found)
+        objects = valkey_objects(spill, digest(password), context.settings, step.served)
+        observed.warnings = await ensure_all(context, objects, depth)
+
+    async def _certificates(self, names: SpillNames, secret: Body | None, depth: Depth) -> Certificates:
+        """Return the server's certificate. It is of no use to a client, which services without rules would admit."""
+        authority = await self._context.authorities.of(names.namespace, depth)
+        current = certificates_in(secret_bytes(secret or {}))
+        return renewed(current, authority, (names.host, "localhost"), self._context.now(), server_only=True)
 
     async def _check_url(self, spill: Spill, depth: Depth) -> None:
         """Raise `MissingError` if the Secret key that `spec.urlFrom` names is missing."""
@@ -132,6 +150,8 @@ class SpillReconciler:
         """Update the status from the latest pod views."""
         observed = self.states.get(key)
         if observed is not None:
+            if observed.switch:  # No watch reports the progress of the services to their Spill.
+                self._context.put(key)
             await self._write_status(key, observed)
         return Outcome.FAULT if observed and observed.issue else Outcome.OK
 
@@ -139,7 +159,8 @@ class SpillReconciler:
         by_service, now = self._views(key.namespace, key.name), self._context.now()
         views = [view for each in by_service.values() for view in each]
         largest = largest_backlogs({(user.kind, user.name): pods for user, pods in by_service.items()})
-        status = spill_status(observed.spill, observed.services, observed.workload, views, now, observed.issue, largest)
+        issue = observed.issue or (None if observed.workload.pod_issue else observed.switch)
+        status = spill_status(observed.spill, observed.services, observed.workload, views, now, issue, largest)
         status["largestBacklogs"] = largest
         await self._context.statuses.write(
             observed.spill, with_warnings(observed.spill, status, observed.warnings, now)

@@ -6,12 +6,14 @@ Resource names have at most 40 characters, so that a StatefulSet's name fits in 
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Self
+from urllib.parse import quote
 
 from forebay.api.v1alpha1 import Resource
 from forebay_operator.resources.checksums import digest
-from forebay_operator.valkey_secret import valkey_name
+from forebay_operator.valkey_secret import Transport, valkey_name
 
 VALKEY_PORT = 6379
+VALKEY_TLS_PORT = 6380
 CONFIG_PART_SECRETS = 32
 
 
@@ -100,9 +102,14 @@ class SpillNames(Names):
         return valkey_name(self.name)
 
     @property
-    def address(self) -> str:
-        """Host and port of that Valkey."""
-        return f"{self.valkey}.{self.namespace}.svc:{VALKEY_PORT}"
+    def host(self) -> str:
+        """The DNS name of that Valkey."""
+        return f"{self.valkey}.{self.namespace}.svc"
+
+    def url(self, transport: Transport, password: str = "") -> str:
+        """Return the URL of that Valkey, without options."""
+        port = VALKEY_TLS_PORT if transport is Transport.TLS else VALKEY_PORT
+        return f"{transport}://:{quote(password, safe='')}@{self.host}:{port}/0"
 
     def purge(self, uid: str) -> str:
         """Return the name of the Job that purges a service's keys. It is unique per Spill and service."""

@@ -6,11 +6,11 @@ from urllib.parse import quote
 
 from forebay.api.v1alpha1 import Resource, Spill
 from forebay.runtime.config.parts import INDEX
-from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, EXTERNAL, KEY
+from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, EXTERNAL, KEY, Certificates
 from forebay_operator.body import Body
 from forebay_operator.resources.names import ServiceNames, SpillNames
 from forebay_operator.resources.ownership import owned
-from forebay_operator.valkey_secret import PASSWORD, URL, VALKEY_CONF
+from forebay_operator.valkey_secret import PASSWORD, URL, VALKEY_CONF, Transport
 
 REVISION, DOCUMENT = "revision", "document"
 """Keys of the Secret with a service's configuration."""
@@ -63,14 +63,22 @@ def recorded_clients(secret: Body) -> set[str]:
     return set(filter(None, secret["metadata"].get("annotations", {}).get(CLIENTS, "").split(",")))
 
 
-def valkey_secret(spill: Spill, password: str) -> Body:
+def valkey_secret(
+    spill: Spill, password: str, transport: Transport = Transport.PLAIN, certificates: Certificates | None = None
+) -> Body:
     """Build a managed Valkey's Secret, with the password in a client URL and in the server's configuration."""
     names = SpillNames.of(spill)
+    url = names.url(transport, password)
+    if certificates and transport is Transport.TLS:
+        # With the CAs in it, the URL is all that a service, a job or a command needs, also one of an earlier release.
+        url += f"?ssl_ca_data={quote(certificates.authorities)}"
     data = {
-        URL: f"redis://:{quote(password, safe='')}@{names.address}/0".encode(),
+        URL: url.encode(),
         PASSWORD: password.encode(),
         VALKEY_CONF: f"requirepass {quoted(password)}\n".encode(),
     }
+    if certificates:
+        data |= {CHAIN: certificates.chain, KEY: certificates.key, AUTHORITIES: certificates.authorities}
     return secret(spill, "valkey", names.valkey, "Opaque", data)
 
 

@@ -1,28 +1,44 @@
 """Builds the Valkey of a managed Spill: a single server that persists to its volume."""
 
+from collections.abc import Collection
+from dataclasses import replace
+
 from forebay.api.pods.builder import build_pod
 from forebay.api.pods.container import ContainerSpec, Port, Volume, secret_volume
 from forebay.api.v1alpha1 import ManagedSpill, Spill
 from forebay.api.v1alpha1.workload import PodOptions
 from forebay.runtime.aof_repair import STRICT_LOADING, with_repair
+from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY
 from forebay.util.sizes import MEBIBYTE
 from forebay_operator.body import Body
 from forebay_operator.resources.body import with_memory
-from forebay_operator.resources.names import VALKEY_PORT, SpillNames
-from forebay_operator.resources.network import MANAGED_PODS, ingress_rule, network_policy, service, service_port
-from forebay_operator.resources.pod_spec import pod_base
+from forebay_operator.resources.names import VALKEY_PORT, VALKEY_TLS_PORT, SpillNames
+from forebay_operator.resources.network import (
+    MANAGED_PODS,
+    PASS_THROUGH,
+    ingress_rule,
+    network_policy,
+    service,
+    service_port,
+)
+from forebay_operator.resources.pod_spec import pod_base, with_cpu_limit
 from forebay_operator.resources.probes import tcp_probes
 from forebay_operator.resources.workload import VOLUME, stateful_set
 from forebay_operator.settings import Settings
-from forebay_operator.valkey_secret import VALKEY_CONF
+from forebay_operator.valkey_secret import VALKEY_CONF, Transport
 
 ROLE = "valkey"
 CONFIG, DATA = "/etc/forebay/valkey", "/data"
+TLS = "/etc/forebay/tls"
+PORT_NAMES = {Transport.PLAIN: "valkey", Transport.TLS: "tls"}
+PROXY_RESOURCES = {"requests": {"cpu": "10m", "memory": "64Mi"}, "limits": {"memory": "256Mi"}}
 GRACE_SECONDS = 60
 """Time for the server to flush its data and exit."""
 
 
-def valkey_objects(spill: Spill, password_hash: str, settings: Settings) -> list[Body]:
+def valkey_objects(
+    spill: Spill, password_hash: str, settings: Settings, transports: Collection[Transport] = (Transport.PLAIN,)
+) -> list[Body]:
     """Return all objects of a managed Valkey except its Secret, in the order to apply them.
 
     `password_hash` is the password's `digest`: the server reads the password only at startup, so a new one must restart
@@ -31,18 +47,32 @@ def valkey_objects(spill: Spill, password_hash: str, settings: Settings) -> list
     if spill.spec.managed is None:
         raise ValueError(f"Spill {spill.metadata.name} is not managed")
     name = SpillNames.of(spill).valkey
+    ports = []
+    if Transport.PLAIN in transports:
+        ports.append(service_port(PORT_NAMES[Transport.PLAIN], VALKEY_PORT, "redis"))
+    if Transport.TLS in transports:
+        ports.append(service_port(PORT_NAMES[Transport.TLS], VALKEY_TLS_PORT, PASS_THROUGH))
     return [
-        service(spill, ROLE, name, [service_port("valkey", VALKEY_PORT, "redis")]),
-        network_policy(spill, ROLE, name, [ingress_rule(VALKEY_PORT, MANAGED_PODS)]),
-        valkey_set(spill, spill.spec.managed, password_hash, settings),
+        service(spill, ROLE, name, ports),
+        network_policy(spill, ROLE, name, [ingress_rule(each["port"], MANAGED_PODS) for each in ports]),
+        valkey_set(spill, spill.spec.managed, password_hash, settings, transports),
     ]
 
 
-def valkey_set(spill: Spill, managed: ManagedSpill, password_hash: str, settings: Settings) -> Body:
+def valkey_set(
+    spill: Spill, managed: ManagedSpill, password_hash: str, settings: Settings, transports: Collection[Transport]
+) -> Body:
     """Build the Valkey's StatefulSet."""
     name = SpillNames.of(spill).valkey
     server, options = process(spill, managed, settings), managed.pod or PodOptions()
-    template = build_pod(pod_base(spill, ROLE, settings, settings.valkey, password=password_hash), options, server)
+    if Transport.PLAIN not in transports:
+        # The kubelet cannot probe loopback.
+        server = replace(server, command=(*server.command, "--bind", "127.0.0.1"), ports={}, probes={})
+    proxies = [tls_proxy(spill, settings)] if Transport.TLS in transports else []
+    base = pod_base(spill, ROLE, settings, settings.valkey, password=password_hash)
+    if proxies:
+        base = replace(base, annotations={**base.annotations, "kubectl.kubernetes.io/default-container": ROLE})
+    template = build_pod(base, options, server, beside=proxies)
     template["spec"] |= {"terminationGracePeriodSeconds": GRACE_SECONDS}
     return stateful_set(
         spill,
@@ -67,9 +97,30 @@ def process(spill: Spill, managed: ManagedSpill, settings: Settings) -> Containe
             Volume(VOLUME, DATA),
         ),
         resources=resources(managed, settings.valkey.resources),
-        ports={"valkey": Port(VALKEY_PORT)},
-        probes=tcp_probes("valkey"),
+        ports={PORT_NAMES[Transport.PLAIN]: Port(VALKEY_PORT)},
+        probes=tcp_probes(PORT_NAMES[Transport.PLAIN]),
     )
+
+
+def tls_proxy(spill: Spill, settings: Settings) -> ContainerSpec:
+    """Describe the container that terminates TLS. It has Forebay's image, whatever the server's is."""
+    name = PORT_NAMES[Transport.TLS]
+    files = {key: key for key in (CHAIN, KEY, AUTHORITIES)}
+    return ContainerSpec(
+        name=name,
+        image=settings.image.name,
+        command=("forebay", "spill", "tls-proxy", TLS, str(VALKEY_TLS_PORT), str(VALKEY_PORT)),
+        volumes=(secret_volume(name, TLS, SpillNames.of(spill).valkey, files),),
+        resources=with_cpu_limit(PROXY_RESOURCES, settings),
+        ports={name: Port(VALKEY_TLS_PORT)},
+        probes=tcp_probes(name),
+    )
+
+
+def serves(pod: Body, transport: Transport) -> bool:
+    """Return whether a Valkey pod has the port of a transport."""
+    ports = (port["name"] for container in pod["spec"]["containers"] for port in container.get("ports", ()))
+    return PORT_NAMES[transport] in ports
 
 
 def command(spill: Spill, managed: ManagedSpill) -> tuple[str, ...]:

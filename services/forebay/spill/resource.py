@@ -39,7 +39,9 @@ def resolve_url(spill: Spill, read: ReadSecret, managed: ManagedUrl | None) -> s
         if managed is None:
             raise FieldError("spec.managed", "this process cannot run a managed server: specify url or urlFrom instead")
         if spec.tls:
-            raise FieldError("spec.tls", "a managed server does not use TLS: remove it, or specify url or urlFrom")
+            raise FieldError(
+                "spec.tls", "is not for a managed server: set managed.tls instead, or specify url or urlFrom"
+            )
         return with_options(managed(spill), _options(spec, read))
     source = "spec.urlFrom.secretRef" if spec.url_from else "spec.url"
     url = with_options(read(spec.url_from.secret_ref, source) if spec.url_from else spec.url or "", "")

@@ -13,9 +13,7 @@ from forebay.runtime.service import Degradation, SpillBacklog
 from forebay.runtime.tasks import Supervisor
 from forebay.spill.binding import SpillBinding
 from forebay.spill.service_metrics import spill_metrics
-from forebay.util.spill_usage import FILLING_REASON, SpillUsage
-
-UNAVAILABLE_REASON = "SpillUnavailable"
+from forebay.util.spill_usage import FILLING_REASON, UNAVAILABLE_REASON, SpillUsage
 
 R = TypeVar("R", bound=Announcer | ConduitNode | Outfeed | Router)
 

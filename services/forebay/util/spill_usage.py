@@ -7,6 +7,7 @@ from forebay.util.sizes import MEBIBYTE
 
 FILLING_PERCENT = 75
 WORTHWHILE_SHARE = 1 / 10
+UNAVAILABLE_REASON = "SpillUnavailable"
 FILLING_REASON = "SpillFilling"
 VOLUME_FACTOR = 3
 """An append-only file grows to twice the data before it is rewritten, and the rewrite needs a third copy."""

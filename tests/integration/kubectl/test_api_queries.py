@@ -159,6 +159,16 @@ async def test_access_check_admits_a_client_only_while_a_service_lists_it(read, 
         assert read("access", "st/main", "-n", namespace.name, "--check", principal, "Consume").status == status
 
 
+async def test_exported_client_is_shown_with_its_copy_and_refused_by_other_services(read, namespace):
+    await namespace.resource("Store", "main", spec={})
+    await namespace.resource("Router", "chat", spec={"clients": ["bot"], "clientNamespaces": {"bot": "shop"}})
+    options = "-n", namespace.name
+    bot, _ = read("clients", "rt/chat", *options, "-o", "json").json()
+    assert (bot["namespace"], bot["copy"]) == ("shop", f"chat-router-client-bot.{namespace.name}")
+    assert "shop" in read("clients", "rt/chat", *options).out.split()
+    assert read("access", "st/main", *options, "--check", f"bot.{namespace.name}.client.forebay", "Consume").status == 1
+
+
 async def test_clients_command_with_all_and_the_access_check_agree_on_roles(read, namespace):
     access = [{"principal": "@clients", "methods": ["role/sender"]}]
     await namespace.resource("Store", "main", spec={"clients": ["till"], "access": access})

@@ -33,6 +33,7 @@ from support.announcer.dispatcher_harness import announce
 from support.common.environment import examples
 from support.peers.valkey import Valkey
 from support.spill.contents import SERVICE, UID, Contents, entries, fill, streams, token
+from support.spill.managed_tls import managed_tls
 from support.spill.oracle import Expected, expected
 from support.spill.strategies import EPOCH, contents
 
@@ -246,3 +247,12 @@ def test_job_covers_open_and_resend_streams_and_reports_what_it_skips(spark, val
     figures = run(spark, valkey, "--max-age", "1s").values
     assert figures["dropped"] == {"limit-age": 573}
     assert figures["skipped"] == {"being-sent": 1000, "dead-letter": 1}
+
+
+async def test_job_needs_only_the_url_of_a_managed_spill_with_tls(spark, client, valkey, tmp_path) -> None:
+    fill(client, "peer", SPREAD)
+    async with managed_tls(valkey.port, tmp_path / "tls") as url:
+        (tmp_path / "url").write_text(url)
+        arguments = ["compact-spill", "--uid", UID, "--url-file", str(tmp_path / "url")]
+        await asyncio.to_thread(compact_spill.run, build_parser(["compact-spill"]).parse_args(arguments), spark)
+    assert data(client, "peer") == {kind: part.entries for kind, part in expected_by_kind(SPREAD).items()}

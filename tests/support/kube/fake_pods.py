@@ -26,6 +26,7 @@ class FakeService:
     """The `SubscriptionStatus` messages that a ConduitNode reports."""
     shovel: object = None
     """The `GetShovelResponse` that a Shovel reports."""
+    degradations: tuple = ()
     version: str = "0.1.0"
     parts: ReceivedParts | None = field(default_factory=ReceivedParts)
     """None for a release that accepts no parts."""
@@ -39,6 +40,7 @@ class FakeService:
         revision = self.document.revision
         details = {"members": self.members, "queues": self.queues, "shovel": self.shovel}
         details["subscriptions"] = self.subscriptions
+        details["degradations"] = self.degradations
         details["parts"] = self.parts and frozenset(self.parts.by_name)
         return PodView(self.name, True, True, revision=revision, version=self.version, results=results, **details)
 

@@ -33,7 +33,8 @@ class PodRunner:
         self.pod = pod
         self.namespace, self.name = pod["metadata"]["namespace"], pod["metadata"]["name"]
         self.pod_directory = volumes.directory / "pods" / self.namespace / f"{self.name}-{pod['metadata']['uid'][:8]}"
-        self.container: Body = pod["spec"]["containers"][0]
+        self.containers: list[Body] = pod["spec"]["containers"]
+        self.container = self.containers[0]
         self.address = network.address()
         self.restarts = 0
         self.box: Sandbox | None = None
@@ -81,7 +82,14 @@ class PodRunner:
         while True:
             mounts = await self._mounts()
             self.box = await sandbox.start(
-                self.network, self.address, self.pod_directory, self.hosts, mounts, self._command(), self._environment()
+                self.network,
+                self.address,
+                self.pod_directory,
+                self.hosts,
+                mounts,
+                self._command(),
+                self._environment(),
+                [each["command"] for each in self.containers[1:]],
             )
             self.started = now()
             await self._report("Running")
@@ -113,7 +121,9 @@ class PodRunner:
         return ended.result()
 
     async def _probe(self, box: Sandbox) -> bool:
-        probe = self.container.get("readinessProbe")
+        return all([await self._passes(box, each.get("readinessProbe")) for each in self.containers])
+
+    async def _passes(self, box: Sandbox, probe: Body | None) -> bool:
         if not probe:
             return True
         if action := probe.get("httpGet"):
@@ -139,7 +149,8 @@ class PodRunner:
         return True
 
     def _port(self, port: int | str) -> int:
-        ports = {each.get("name"): int(each["containerPort"]) for each in self.container.get("ports", [])}
+        declared = (each for container in self.containers for each in container.get("ports", []))
+        ports = {each.get("name"): int(each["containerPort"]) for each in declared}
         return port if isinstance(port, int) else ports[port]
 
     def _command(self) -> list[str]:

@@ -9,7 +9,7 @@ import subprocess
 import sys
 import sysconfig
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -112,14 +112,18 @@ async def start(
     mounts: list[Mount],
     command: list[str],
     env: Mapping[str, str],
+    sidecars: Sequence[list[str]] = (),
 ) -> Sandbox:
-    """Start a container; what it prints is appended to `directory`/log. Its host name is HOSTNAME of `env`."""
+    """Start a container; what it prints is appended to `directory`/log. Its host name is HOSTNAME of `env`.
+
+    The commands in `sidecars` stand in for further containers. They share its files, and end with it.
+    """
     root = directory / "root"
     root.mkdir(parents=True, exist_ok=True)
     seen = [Mount(Path(path), path) for path in HOST_PATHS if path.startswith(("/tmp/", "/var/", "/data/", "/etc/"))]
     lines = "".join(f"{mount.source} {mount.target}\n" for mount in (*mounts, *seen))
     setup = ["sh", "-c", SCRIPT, "pod", str(root), f"{address}/{network.network.prefixlen}", str(hosts)]
-    main = partial(_run_container, setup, lines, root, command, environment(env))
+    main = partial(_run_container, setup, lines, root, command, environment(env), sidecars)
     box = Sandbox(Forked(main, directory / "log"))
     try:
         await namespaced(box.pid)
@@ -130,7 +134,9 @@ async def start(
     return box
 
 
-def _run_container(setup: list[str], mounts: str, root: Path, command: list[str], env: Mapping[str, str]) -> None:
+def _run_container(
+    setup: list[str], mounts: str, root: Path, command: list[str], env: Mapping[str, str], sidecars: Sequence[list[str]]
+) -> None:
     """Enter new namespaces, wait for the network, and become the command."""
     os.setsid()
     if LIBC.unshare(CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWNET) != 0:
@@ -140,6 +146,9 @@ def _run_container(setup: list[str], mounts: str, root: Path, command: list[str]
     subprocess.run(setup, input=mounts, text=True, env=env, check=True)
     os.chroot(root)
     os.chdir("/")
+    for sidecar in sidecars:
+        if os.fork() == 0:
+            _execute(sidecar, env)
     if command[0] in ENTRY_POINTS:
         run_entry_point(command, env)
     else:

@@ -29,16 +29,16 @@ class Volumes:
         """The content of each Secret of each projected volume."""
 
     async def prepare(self, pod: Body, pod_directory: Path) -> list[Mount]:
-        """Return the mounts of a pod's container, waiting for missing Secrets as the kubelet does."""
+        """Return the mounts of a pod's containers, waiting for missing Secrets as the kubelet does."""
         namespace = pod["metadata"]["namespace"]
         sources = {}
         for volume in pod["spec"].get("volumes", []):
             sources[volume["name"]] = await self._source(namespace, volume, pod_directory / "volumes" / volume["name"])
-        mounts = pod["spec"]["containers"][0].get("volumeMounts", [])
+        mounts = [each for container in pod["spec"]["containers"] for each in container.get("volumeMounts", [])]
         found = [Mount(sources[each["name"]] / each.get("subPath", ""), each["mountPath"]) for each in mounts]
         for each in found:
             each.source.mkdir(parents=True, exist_ok=True)
-        return sorted(found, key=lambda each: each.target)
+        return sorted(set(found), key=lambda each: each.target)
 
     def release(self, pod_directory: Path) -> None:
         """Forget a pod's own volumes."""

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:98e7c02cf14394836a807f189af86cf0ffe26ff986eecbe39b56a7e0cb2dfbe0
+    forebay.dev/checksum: sha256:63954c2d6979971fd1818d7a4c4cc501c8de5ca9c1d3cbe52040e11f3482ce06
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1315,6 +1315,10 @@ spec:
                     - rule: '!has(self.nodeSelector) || self.nodeSelector.all(key, key.matches(''^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$''))'
                       message: must have label keys, e.g. example.com/pool
                       fieldPath: .nodeSelector
+                  tls:
+                    description: Whether services and jobs connect with TLS in Kubernetes, where the operator issues the certificate.
+                      A change restarts the server and its services, in an order that keeps the backlogs.
+                    type: boolean
                 x-kubernetes-validations:
                 - rule: '!self.?pod.?resources.?requests.?memory.hasValue() && !self.?pod.?resources.?limits.?memory.hasValue()'
                   message: cannot set memory; use spec.managed.memory
@@ -2626,7 +2630,7 @@ spec:
               message: must be everysec when persistence is optional; change one of them
               fieldPath: .durability
             - rule: '!has(self.tls) || has(self.urlFrom) || (has(self.url) && self.url.startsWith(''rediss''))'
-              message: needs a URL whose scheme starts with rediss
+              message: needs a URL whose scheme starts with rediss; for a managed server, set managed.tls instead
               fieldPath: .tls
             - rule: has(self.managed) == has(oldSelf.managed)
               message: cannot be added or removed because the backlogs would remain on the old server; revert it or create

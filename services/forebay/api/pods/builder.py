@@ -42,13 +42,20 @@ class PodBase:
     """Private CAs to trust besides `spec.pod.caFrom`."""
 
 
-def build_pod(base: PodBase, options: PodOptions, main: ContainerSpec, before: Sequence[ContainerSpec] = ()) -> Body:
-    """Build the `metadata` and `spec` of a pod. `before` are its init containers."""
+def build_pod(
+    base: PodBase,
+    options: PodOptions,
+    main: ContainerSpec,
+    before: Sequence[ContainerSpec] = (),
+    beside: Sequence[ContainerSpec] = (),
+) -> Body:
+    """Build the `metadata` and `spec` of a pod. `before` are its init containers, and `beside` run with `main`."""
     identity = options.security_context or base.identity or DEFAULT_IDENTITY
-    specs = [_with_temporary_directory(each) for each in (*before, main)]
+    specs = [_with_temporary_directory(each) for each in (*before, main, *beside)]
     if authorities := [*filter(None, [options.ca_from]), *base.authorities]:
         specs = [merging_container(main, authorities), *(trusting(each, options) for each in specs)]
-    *init_containers, container = (_container(each, options, base.pull_policy) for each in specs)
+    containers = [_container(each, options, base.pull_policy) for each in specs]
+    main_position = len(containers) - len(beside) - 1
     volumes = {volume.name: volume for each in reversed(specs) for volume in each.volumes if volume.source}
     labels, annotations = _azure_identity(specs)
     return {
@@ -57,8 +64,8 @@ def build_pod(base: PodBase, options: PodOptions, main: ContainerSpec, before: S
             **non_empty(annotations={**annotations, **(options.annotations or {}), **base.annotations}),
         },
         "spec": {
-            **non_empty(initContainers=init_containers),
-            "containers": [container],
+            **non_empty(initContainers=containers[:main_position]),
+            "containers": containers[main_position:],
             "volumes": [_volume(each, identity) for each in volumes.values()],
             "securityContext": _pod_security(identity, (port.number for port in main.ports.values())),
             # By default, pods need neither an API token nor environment variables for every Service.

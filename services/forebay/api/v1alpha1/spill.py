@@ -4,11 +4,11 @@ from datetime import timedelta
 from enum import StrEnum
 from typing import Annotated, ClassVar, Literal
 
-from forebay.api.model import Model
+from forebay.api.model import NO_CRD_DEFAULT, Model
 from forebay.api.rules import ClusterRule, DeterminedBy, ExactlyOne, FixedPresence, Rule, Transition
 from forebay.api.v1alpha1.metadata import BLANKS, WORD, Resource, SecretReference, ServiceMetadata
 from forebay.api.v1alpha1.workload import PodOptions, VolumeOptions, memory_set_by
-from forebay.api.values import Duration, Size, Text
+from forebay.api.values import Duration, Flag, Size, Text
 from forebay.util.sizes import GIBIBYTE, MEBIBYTE
 
 HOST = rf"[^{BLANKS}@,/?#]+"
@@ -93,6 +93,11 @@ class ManagedSpill(VolumeOptions):
     """Container image of the server in Kubernetes. Defaults to Forebay's image."""
     pod: PodOptions | None = None
     """Metadata, placement and identity of the server's pod in Kubernetes. A change restarts the pod."""
+    tls: Annotated[Flag, NO_CRD_DEFAULT] = False
+    """Whether services and jobs connect with TLS in Kubernetes, where the operator issues the certificate.
+
+    A change restarts the server and its services, in an order that keeps the backlogs.
+    """
 
 
 class SpillSpec(Model):
@@ -106,7 +111,7 @@ class SpillSpec(Model):
         ClusterRule(
             "!has(self.tls) || has(self.urlFrom) || (has(self.url) && self.url.startsWith('rediss'))",
             "tls",
-            "needs a URL whose scheme starts with rediss",
+            "needs a URL whose scheme starts with rediss; for a managed server, set managed.tls instead",
         ),
         FixedPresence("managed", "the backlogs would remain on the old server"),
     )

@@ -47,3 +47,18 @@ def purge(
 
     configure_logs("warning")
     run_loop(purge_service(service, uid, read_url(url, url_file, url_options), wait, output))
+
+
+@group.command(hidden=True, epilog="Example: `forebay spill tls-proxy /etc/forebay/tls 6380 6379`")
+def tls_proxy(
+    directory: Annotated[Path, typer.Argument(metavar="DIR", help="Directory with tls.crt, tls.key and ca.crt.")],
+    port: Annotated[int, typer.Argument(metavar="PORT", help="Port on which to accept TLS.")],
+    server_port: Annotated[int, typer.Argument(metavar="SERVER_PORT", help="Port of the server on 127.0.0.1.")],
+) -> None:
+    """Terminate TLS in the pod of a managed Spill."""
+    from forebay.cli.async_runner import run_loop
+    from forebay.cli.spill.tls_proxy import serve_tls
+    from forebay.runtime import configure_logs
+
+    configure_logs("info")
+    run_loop(serve_tls(directory, port, server_port))

@@ -59,3 +59,11 @@ def test_service_with_rules_shows_only_the_admitted_callers():
 
 def test_service_without_rules_is_open_to_the_authorities_of_its_own_certificate():
     assert ("*", "any certificate of the CAs in spec.tls", "every method") in rows(tls={"secretRef": {"name": "own"}})
+
+
+def test_exported_clients_show_their_namespace_and_only_at_their_own_services():
+    shop = store(spec={"clients": ["till"], "clientNamespaces": {"till": "red"}})
+    swarm = announcer(spec={"clients": ["viewer"], "clientNamespaces": {"viewer": "blue"}})
+    sources = {each.name: each.source for each in callers(as_model(Store, shop), [shop, swarm])}
+    assert sources["till"] == "spec.clients, in red"
+    assert "viewer" not in sources

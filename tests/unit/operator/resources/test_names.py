@@ -1,6 +1,7 @@
 import pytest
 
 from forebay_operator.resources import ServiceNames, SpillNames, claim
+from forebay_operator.valkey_secret import Transport
 from support.kube.operator_objects import announcer, conduitnode, managed_spill, outfeed, router
 
 LONGEST_NAME = "n" * 40
@@ -26,7 +27,7 @@ def test_announcer_client_service_name_has_the_announce_suffix():
 def test_a_valkey_is_named_after_its_spill():
     names = SpillNames.of(managed_spill("main"))
     assert names.valkey == "main-valkey"
-    assert names.address == "main-valkey.news.svc:6379"
+    assert names.url(Transport.PLAIN) == "redis://:@main-valkey.news.svc:6379/0"
 
 
 def test_claim_name_follows_the_statefulset_convention():

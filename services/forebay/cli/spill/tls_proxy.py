@@ -1,0 +1,18 @@
+"""Runs the TLS container of a managed Spill."""
+
+import asyncio
+import signal
+from pathlib import Path
+
+from forebay.runtime.network.tls_proxy import TlsProxy
+from forebay.runtime.security.certificates import CertificateDirectory
+
+
+async def serve_tls(directory: Path, port: int, server_port: int) -> None:
+    """Serve until SIGTERM, which the server gets at the same time."""
+    stopped = asyncio.Event()
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopped.set)
+    proxy = TlsProxy(CertificateDirectory(directory), server_port)
+    listener = await proxy.listen(None, port)
+    await stopped.wait()
+    listener.close()

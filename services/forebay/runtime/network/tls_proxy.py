@@ -1,0 +1,74 @@
+"""Terminates TLS in front of a server on loopback.
+
+A managed Spill needs this because the Valkey in Forebay's image is built without TLS. It also lets any other image take
+a renewed certificate without a restart.
+"""
+
+import asyncio
+import socket
+import ssl
+
+import structlog
+
+from forebay.runtime.security.certificates import CertificateDirectory
+from forebay.runtime.security.tls import listener_context
+
+CHUNK_BYTES = 256 << 10
+HANDSHAKE_SECONDS = 10.0
+
+log = structlog.stdlib.get_logger(__name__)
+
+
+class TlsProxy:
+    """Gives each client its own connection to the server, and closes both together. The server checks passwords."""
+
+    def __init__(self, certificates: CertificateDirectory, server_port: int) -> None:
+        self._certificates = certificates
+        self._server_port = server_port
+        self._context = self._new_context()
+        self._is_server_down = False
+
+    async def listen(self, host: str | None, port: int) -> asyncio.Server:
+        """Start accepting clients. A `host` of None means all addresses."""
+        context = self._new_context()
+        context.sni_callback = self._use_newest_certificate
+        return await asyncio.start_server(
+            self._serve, host, port, limit=CHUNK_BYTES, ssl=context, ssl_handshake_timeout=HANDSHAKE_SECONDS
+        )
+
+    def _new_context(self) -> ssl.SSLContext:
+        current = self._certificates.current
+        return listener_context(current.chain + b"\n" + current.key)
+
+    def _use_newest_certificate(self, connection: ssl.SSLSocket | ssl.SSLObject, *_: object) -> None:
+        if self._certificates.refresh():
+            self._context = self._new_context()
+        connection.context = self._context
+
+    async def _serve(self, from_client: asyncio.StreamReader, to_client: asyncio.StreamWriter) -> None:
+        if to_client.is_closing():
+            return
+        # The server's own keepalive ends here, and a lost node closes no socket.
+        to_client.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        try:
+            from_server, to_server = await asyncio.open_connection("127.0.0.1", self._server_port, limit=CHUNK_BYTES)
+        except OSError as error:
+            if not self._is_server_down:
+                log.warning("the server is unreachable", port=self._server_port, problem=str(error))
+            self._is_server_down = True
+            to_client.close()
+            return
+        self._is_server_down = False
+        await asyncio.gather(_copy(from_client, to_server), _copy(from_server, to_client))
+
+
+async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    """Forward one direction. Closing the writer also ends the other direction, which reads from the same socket."""
+    try:
+        while (data := await reader.read(CHUNK_BYTES)) and not writer.is_closing():
+            writer.write(data)
+            await writer.drain()
+    except OSError as error:
+        log.debug("a connection broke", problem=str(error))
+    finally:
+        writer.close()

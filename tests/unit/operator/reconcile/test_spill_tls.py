@@ -1,0 +1,97 @@
+"""The steps by which a managed Spill changes its transport, with a fake API server and fake pods."""
+
+import pytest
+from cryptography import x509
+from cryptography.x509.oid import ExtendedKeyUsageOID
+
+from forebay.runtime import Degradation
+from forebay.spill.redis.address import parse_url
+from forebay_operator.configuration import secret_texts
+from forebay_operator.kube.kinds import OUTFEED, POD, SECRET, SERVICE, SPILL, STATEFUL_SET
+from support.kube.operator_harness import outfeed, spill
+from unit.operator.reconcile.test_listed_clients import applied
+
+PLAIN, TLS = 6379, 6380
+DAY = 86_400
+
+
+def address(harness):
+    """Return the address that the Outfeed has been sent."""
+    return parse_url(harness.service().document.secrets["news/main-valkey"]["url"].reveal())
+
+
+def ports(harness):
+    """Return the port that the Outfeed is to use, and the open ones."""
+    served = {each["port"] for each in harness.kube.get(SERVICE, "main-valkey")["spec"]["ports"]}
+    return address(harness).endpoints[0].port, served
+
+
+async def replace_pod(harness, name):
+    harness.delete(POD, name)
+    await harness.settle()
+    await harness.verify()
+
+
+@pytest.fixture
+async def switching(harness):
+    await applied(harness, spill(managed={}), outfeed())
+    await applied(harness, spill(managed={"tls": True}))
+    return harness
+
+
+@pytest.mark.parametrize(("old", "new"), [(PLAIN, TLS), pytest.param(TLS, PLAIN, marks=pytest.mark.slow)])
+async def test_old_port_stays_open_until_the_last_pod_has_left_it(harness, old, new):
+    await applied(harness, spill(managed={"tls": old == TLS}), outfeed())
+    assert ports(harness) == (old, {old})
+    await applied(harness, spill(managed={"tls": new == TLS}))
+    assert ports(harness) == (old, {old, new})
+    harness.restart()
+    await replace_pod(harness, "main-valkey-0")
+    assert ports(harness) == (new, {old, new})
+    assert harness.ready(SPILL, "main") == ("False", "SwitchingTls")
+    await replace_pod(harness, "hub-outfeed-0")
+    assert ports(harness) == (new, {new})
+
+
+async def test_service_that_cannot_reach_the_server_is_not_restarted(switching):
+    switching.service().degradations = (Degradation("SpillUnavailable", "loading", "Spill", "main"),)
+    await switching.verify()
+    await replace_pod(switching, "main-valkey-0")
+    assert ports(switching)[0] == PLAIN
+    switching.service().degradations = ()
+    await switching.verify()
+    await switching.verify()
+    assert ports(switching)[0] == TLS
+
+
+@pytest.mark.slow
+async def test_paused_service_keeps_the_old_port_open_until_it_is_resumed(switching):
+    switching.annotate(OUTFEED, "hub", **{"forebay.dev/paused": "true"})
+    await replace_pod(switching, "main-valkey-0")
+    await replace_pod(switching, "hub-outfeed-0")
+    assert ports(switching) == (PLAIN, {PLAIN, TLS})
+    switching.annotate(OUTFEED, "hub", **{"forebay.dev/paused": None})
+    await switching.settle()
+    await replace_pod(switching, "hub-outfeed-0")
+    assert ports(switching) == (TLS, {TLS})
+
+
+@pytest.mark.slow
+async def test_service_trusts_each_certificate_in_advance_and_nothing_restarts(harness):
+    def workloads():
+        return [harness.kube.get(STATEFUL_SET, name)["spec"] for name in ("main-valkey", "hub-outfeed")]
+
+    await applied(harness, spill(managed={"tls": True}), outfeed())
+    before, issuers = workloads(), set()
+    for days in (61, 2400, 2, 61, 61):
+        trusted = x509.load_pem_x509_certificates(address(harness).options.ssl_ca_data.encode())
+        harness.clock.advance(days * DAY)
+        await harness.verify()
+        chain = secret_texts(harness.kube.get(SECRET, "main-valkey"))["tls.crt"]
+        certificate = x509.load_pem_x509_certificate(chain.encode())
+        assert certificate.not_valid_after_utc > harness.now()
+        assert certificate.issuer in [each.subject for each in trusted]
+        issuers.add(certificate.issuer)
+    assert (len(issuers), workloads()) == (2, before)
+    usages = certificate.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
+    assert list(usages) == [ExtendedKeyUsageOID.SERVER_AUTH]
