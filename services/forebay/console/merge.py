@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
+from forebay.client.service_state import DEGRADED, READY
 from forebay.console.kind import Kind
 from forebay.console.model import Item, Snapshot, severity
 from forebay.console.source import Problem, Ref, Resource
@@ -58,10 +59,16 @@ def _assess(item: Item) -> None:
         # The operator's warnings repeat, with a delay, what the service reports.
         if not live or (problem.health is Health.FAILED and not any(each.message in problem.message for each in live)):
             item.problems.append(problem)
+    if item.has_reported_state:
+        # A service cannot report what only the operator sees, such as a pod that does not start.
+        if any(each.health is Health.FAILED for each in item.problems[len(live) :]):
+            item.health = Health.FAILED
+            item.state = DEGRADED if item.state == READY else item.state
+        return
     worst = min((each.health for each in item.problems), key=severity, default=item.health)
     if severity(worst) < severity(item.health):
         if item.health is not Health.UNKNOWN or item.state == "unknown":
-            item.state = "failing" if worst is Health.FAILED else "degraded"
+            item.state = "failing" if worst is Health.FAILED else DEGRADED
         item.health = worst
 
 

@@ -41,6 +41,8 @@ class Item:
     spill_backlogs: Sequence[SpillBacklog] = ()
     """A service's largest backlogs in its Spill."""
     spill_usage: SpillUsage | None = None
+    has_reported_state: bool = False
+    """Whether it is a service whose `state` comes from its own status, as in `forebay status`."""
 
     def __post_init__(self) -> None:
         self.label = self.label or self.ref.name

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from forebay.console.formats import format_number
 from forebay.console.kind import Kind
+from forebay.console.metrics import Metric
 from forebay.console.model import Edge, Item, Snapshot, severity, urgency
 from forebay.console.source import Ref
 from forebay.console.urls import item_url
@@ -120,9 +121,14 @@ def _rest_node(items: Sequence[Item], kind: Kind, owner: Ref) -> Node:
 
 def _summary(items: Sequence[Item], kind: Kind) -> str:
     totals = ((each, _total(items, each.key)) for each in kind.metrics if each.key in kind.summary)
-    return " · ".join(
-        f"{format_number(total, each.unit)} {each.label.lower()}" for each, total in totals if total is not None
-    )
+    return " · ".join(_quantity(total, each) for each, total in totals if total is not None)
+
+
+def _quantity(total: float, metric: Metric) -> str:
+    words = metric.label.lower()
+    if total == 1 and not metric.unit:
+        words = words.removesuffix("s")
+    return f"{format_number(total, metric.unit)} {words}"
 
 
 def _total(items: Iterable[Item], key: str) -> float | None:

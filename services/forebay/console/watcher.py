@@ -8,6 +8,7 @@ from contextlib import asynccontextmanager, suppress
 import structlog
 
 from forebay.client.config import ConfigClient
+from forebay.client.service_state import READY, UNKNOWN, UNREACHABLE, state_of
 from forebay.console.kind import Kind
 from forebay.console.metrics import History
 from forebay.console.model import Item
@@ -121,22 +122,30 @@ class Watcher:
         observe = self._kinds[self._service.kind].observe
         assert observe is not None  # noqa: S101 - only services are watched
         reported: list[Problem] = []
+        status = None
         async with self._polling, asyncio.timeout(POLL_TIMEOUT):
             try:
                 if status := await session.attempt(session.client(ConfigClient).status()):
                     reported = status_problems(self._service, status)
                 items = await observe(session)
+            except ForebayError as error:
+                if not status or state_of(status) == READY:
+                    raise
+                items = self._unobserved()
+                items[0].report(Health.FAILED, "Unavailable", str(error), self._source.diagnose(self._service))
             finally:
                 # If the other calls fail, the status may say why.
                 self.problems, failures = reported, session.take_problems()
         own, *children = items
         own.problems += failures
         if status:
+            adopt_state(own, status)
             own.spill_backlogs = [SpillBacklog(each.name, each.memory_bytes) for each in status.spill_backlogs]
             own.spill_usage = reported_spill_usage(status)
-        if own.data is None:
+        if own.data is None and (not status or own.state == READY):
             denied = any(each.reason == DENIED for each in failures)
-            own.health, own.state = Health.UNKNOWN, "access denied" if denied else "unknown"
+            own.health, own.state = Health.UNKNOWN, "access denied" if denied else UNKNOWN
+            own.has_reported_state = False
         for child in children:
             child.owner = self._service
         self._record(items)
@@ -149,16 +158,30 @@ class Watcher:
         self.items = items
         self.attempted.set()
 
-    def _fail(self, message: str, remedy: str = "") -> None:
-        # The items stay listed with their history, but without their outdated numbers.
-        self.items = [
-            Item(each.ref, Health.UNKNOWN, "unknown", owner=each.owner, label=each.label, history=each.history)
+    def _unobserved(self) -> list[Item]:
+        """Return the known items with their history, but without their outdated numbers."""
+        return [
+            Item(each.ref, Health.UNKNOWN, UNKNOWN, owner=each.owner, label=each.label, history=each.history)
             for each in self.items
         ]
+
+    def _fail(self, message: str, remedy: str = "") -> None:
+        self.items = self._unobserved()
         own = self.items[0]
-        own.health, own.state = Health.FAILED, "unreachable"
+        own.health, own.state = Health.FAILED, UNREACHABLE
         own.report(Health.FAILED, "Unreachable", message, remedy or self._source.diagnose(self._service))
         self.attempted.set()
+
+
+def adopt_state(service: Item, status: config_pb2.GetStatusResponse) -> None:
+    """Give a service's item the state that `forebay status` would print, and the color that goes with it."""
+    service.state = state_of(status)
+    service.has_reported_state = True
+    if service.state != READY:
+        is_outage = not status.ready or any(each.reason in OUTAGES for each in status.degradations)
+        service.health = Health.FAILED if is_outage else Health.WARNING
+    elif service.health is not Health.IDLE:
+        service.health = Health.OK
 
 
 def status_problems(service: Ref, status: config_pb2.GetStatusResponse) -> list[Problem]:

@@ -144,3 +144,8 @@ def test_spill_shows_the_fill_that_its_services_report():
     resources = [Resource(SPILL, {}), Resource(HUB, {"spillRef": {"name": "main"}})]
     snapshot = build_snapshot(KINDS, resources, [running(HUB, spill_usage=SpillUsage(200, 91))], [])
     assert snapshot.items[SPILL].readings["fill"] == 45
+
+
+def test_topology_counts_one_thing_in_the_singular():
+    tracker = running(Ref("Announcer", "n", "main"), readings={"swarms": 1, "peers": 2})
+    assert "1 swarm · 2 peers" in repr(diagrams(build_snapshot(KINDS, [], [tracker], []), KINDS))

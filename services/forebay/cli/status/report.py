@@ -11,12 +11,12 @@ from forebay.cli.errors import START_SERVICES, IncompleteError, UnreachableError
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo_line
 from forebay.client import ConfigClient, ServiceError, UnavailableError
+from forebay.client.service_state import READY, UNKNOWN, UNREACHABLE, state_of
 from forebay.client.urls import without_login
 from forebay.hosting.local_services import read_record
 from forebay.pb.config.v1 import config_pb2 as pb
 
 TIMEOUT = 10.0
-READY, DEGRADED, NOT_READY, UNKNOWN, UNREACHABLE = "ready", "degraded", "not ready", "unknown", "unreachable"
 DEFAULT_ADDRESSES = {
     "FOREBAY_STORE": options.DEFAULT_STORE,
     "FOREBAY_OUTFEED": options.DEFAULT_ADDRESS,
@@ -102,7 +102,7 @@ def summarize(name: str, address: str, status: pb.GetStatusResponse) -> ServiceS
         for result in status.resources
         for violation in result.violations
     ]
-    state = NOT_READY if not status.ready else DEGRADED if problems else READY
+    state = state_of(status)
     warnings = [describe(each) for each in status.warnings]
     warnings += [f"{each.kind} {each.name}: {text}" for each in status.resources for text in each.warnings]
     return ServiceStatus(name or _own_name(status), address, state, status.version, problems, warnings)

@@ -39,6 +39,7 @@ def facts(item: Item) -> dict[str, Cell]:
     """Return a shovel's totals."""
     status: pb.GetShovelResponse = item.data
     return {
+        "Activity": enum_label(pb.ShovelState, status.state),
         "Total delivered": status.delivered,
         "Total duplicates": status.duplicates,
         "Total dead-lettered": status.dead_lettered,
