@@ -56,6 +56,8 @@ def _expand(detail: ErrorDetails, model: type[Model]) -> Iterator[Violation]:
     if detail["type"] == "rules":
         for field, problem in detail["ctx"]["problems"]:
             yield Violation((*path, *field.split(".")), problem)
+    elif detail["type"] == "missing" and path == ("spec",):
+        yield Violation(path, "is required; add it, or write `spec: {}` to start from the defaults")
     elif detail["type"] == "extra_forbidden":
         known = [field.alias or name for name, field in _model_at(model, path[:-1]).model_fields.items()]
         yield Violation(path, f"is an unknown field; {suggestion(str(path[-1]), known)}")

@@ -261,3 +261,10 @@ async def test_ctrl_c_ends_a_command_whose_output_nobody_reads(shared_store, bro
         assert process.stdout.read(1)
         interrupt(process)
     assert len(bodies(broker, "jobs")) == 1
+
+
+async def test_publish_that_never_connects_says_that_nothing_was_sent(forebay):
+    address = f"127.0.0.1:{free_port()}"
+    result = await forebay("store", "publish", "jobs", "--body", "a", "--address", address, "--retry-timeout", "0")
+    assert result.status
+    assert "No message was sent." in result.err

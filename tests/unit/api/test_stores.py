@@ -144,7 +144,7 @@ def test_storequeue_rejects_invalid_field_values(path, value, problem):
     ("path", "value", "problem"),
     [
         ("metadata.name", "a.b", "metadata.name: 'a.b' is invalid; expected lower-case letters, digits and '-'"),
-        ("spec", None, "spec: is required; add it"),
+        ("spec", None, "spec: is required; add it, or write `spec: {}` to start from the defaults"),
         (
             "spec.listeners.grpc.port",
             9672,

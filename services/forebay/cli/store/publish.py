@@ -199,6 +199,8 @@ async def _send_all(publisher: Publisher, template: MessageTemplate, batches: As
 
 
 def _describe_progress(publisher: Publisher, sent: int, first: int) -> str:
+    if not publisher.has_connected:
+        return "No message was sent."
     counts = publisher.counts
     text = f"{Count(counts.confirmed + counts.duplicate, 'message was', 'messages were')} confirmed."
     if unknown := sent - sum(outcome_counts(counts).values()):

@@ -96,6 +96,8 @@ class Publisher:
         self.tally = self.counts  # its former name
         self.blocked = ""
         """The reason why the store currently blocks publishing; empty if it does not."""
+        self.has_connected = False
+        """Whether a store has ever answered. Until then, no message has been sent."""
         self._route = route
         self._settings = settings or PublishSettings()
         self._window = PublishWindow(self._settings, 1 if first is None else as_integer("first", first, 0, MAX_UINT64))
@@ -566,6 +568,7 @@ class Publisher:
             self._retrying.heard()
         if self._connected_at is None:
             self._connected_at = self._clock.monotonic()
+            self.has_connected = True
             self._retrying.note_answer()
         self._note_block(response)
         for confirm in response.confirms:
