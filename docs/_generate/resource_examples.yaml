@@ -85,6 +85,7 @@ kind: Router
 metadata: {name: east}
 spec:
   domain: east
+  listeners: {tcp: {port: 7730}}
   spillRef: {name: backlogs}
 ---
 apiVersion: forebay.dev/v1alpha1

@@ -7,6 +7,8 @@ metadata:
 spec:
   domain: east
   peers: ["east-1-router:7721"]
+  listeners:
+    tcp: {port: 7730}    # Python processes on other machines use it, and need less CPU time than over gRPC
   spillRef:
     name: overflow
 ---
@@ -19,6 +21,7 @@ spec:
   peers: ["east-0-router:7720"]
   listeners:
     grpc: {port: 7721}
+    tcp: {port: 7731}
     health: {port: 9721}
 ---
 apiVersion: forebay.dev/v1alpha1
@@ -29,6 +32,7 @@ spec:
   domain: west
   listeners:
     grpc: {port: 7722}
+    tcp: {port: 7732}
     health: {port: 9722}
 ---
 # Stores the broadcasts that slow threads at east-0 cannot take yet, in order; see slow_viewer.py.

@@ -5,6 +5,8 @@ metadata:
   name: office
 spec:
   memory: 256MiB
+  listeners:
+    tcp: {port: 7730}
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: Shovel

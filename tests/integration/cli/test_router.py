@@ -16,7 +16,7 @@ from support.common.ports import free_port
 pytestmark = pytest.mark.slow
 
 DIRECTORY = CHECKOUT / "examples" / "router"
-PORTS = (7720, 7721, 7722, 9720, 9721, 9722)
+PORTS = (7720, 7721, 7722, 7730, 7731, 7732, 9720, 9721, 9722)
 
 
 class Example:
@@ -28,7 +28,7 @@ class Example:
         self.ports = {port: free_port() for port in PORTS}
         for path in DIRECTORY.glob("*.yaml"):
             text = path.read_text().replace(
-                "  spillRef:", "  listeners: {grpc: {port: 7720}, health: {port: 9720}}\n  spillRef:"
+                "  spillRef:", "    grpc: {port: 7720}\n    health: {port: 9720}\n  spillRef:"
             )
             text = re.sub("|".join(map(str, PORTS)), lambda found: str(self.ports[int(found[0])]), text)
             (self.files / path.name).write_text(text)
