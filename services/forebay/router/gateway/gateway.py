@@ -29,7 +29,7 @@ DEFAULT_NAME = "rpc"
 IDLE_SECONDS = 60.0
 """Time after which an unused sending thread ends."""
 ANNOUNCE_SECONDS = 1.0
-"""Time for the peers to learn that a subscriber's name is free, before it is told to subscribe again."""
+"""Longest wait for the other routers to release a subscriber's name, which it needs to subscribe there."""
 _STOPPING = Failure(DROP_NO_NETWORK, "the router is shutting down: call again")
 
 Principals = tuple[str, ...]

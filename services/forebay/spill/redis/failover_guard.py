@@ -35,7 +35,7 @@ PATIENCE_SECONDS = 3.0
 A quick WAIT takes back only a little of it, because even a slow replica does not delay a script that changes nothing.
 """
 TIMED_SURVEYS = 50
-"""The fastest of so many surveys counts as the Sentinels' round trip, because a busy service prolongs the others."""
+"""Number of recent surveys whose minimum duration is the Sentinels' round trip. A busy service inflates the mean."""
 RETRY_SECONDS = 5.0
 """Time after which a slow replica is awaited again, and a denied WAIT is tried again."""
 REPORT_SECONDS = 0.04

@@ -1,4 +1,4 @@
-"""Asks all Sentinels of a URL about their master, without letting a silent one delay the answer again and again."""
+"""Asks all Sentinels of a URL about their master. It stops waiting for a Sentinel that does not answer."""
 
 import asyncio
 import math
