@@ -61,11 +61,11 @@ from forebay.store.amqp_codec.properties import Properties, for_delivery
 from forebay.store.grpc.migrated_messages import prepare_migrated
 from forebay.store.listeners.origins import trust_of
 from forebay.store.management.server import parse_body, parse_credentials
-from forebay.store.mqtt.errors import MqttError
-from forebay.store.mqtt.fields import read_varint
-from forebay.store.mqtt.messages import ClientKey, Publication, stored_message
-from forebay.store.mqtt.packets import Codec as MqttCodec
-from forebay.store.mqtt.topics import Filter as MqttFilter
+from forebay.store.mqtt.wire.errors import MqttError
+from forebay.store.mqtt.wire.fields import read_varint
+from forebay.store.mqtt.wire.messages import ClientKey, Publication, stored_message
+from forebay.store.mqtt.wire.packets import Codec as MqttCodec
+from forebay.store.mqtt.wire.topics import Filter as MqttFilter
 from support.spark.protobuf_orders import ORDER, descriptor_set, encoded, order_type
 from support.store.amqp_reference import check_deliveries, check_translation
 

@@ -22,10 +22,10 @@ from forebay.store.listeners.connections import Connections
 from forebay.store.management.api import management_api
 from forebay.store.management.node import Node
 from forebay.store.mqtt import administration
-from forebay.store.mqtt.connection import MqttConnection
+from forebay.store.mqtt.backlogs.offline_backlogs import OfflineBacklogs
+from forebay.store.mqtt.connections.connection import MqttConnection
 from forebay.store.mqtt.gateway import Gateway
 from forebay.store.mqtt.loading.loader import StateLoader
-from forebay.store.mqtt.offline_backlogs import OfflineBacklogs
 from forebay.store.mqtt.server import MqttServer
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.service_metrics import service_metrics

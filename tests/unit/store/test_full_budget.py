@@ -17,8 +17,8 @@ from forebay.store.budgets.memory_shares import LEVEL_BYTES, QUEUE_BYTES, STREAM
 from forebay.store.budgets.quotas import Tenants
 from forebay.store.listeners.client import CHANNEL_BYTES, CONSUMER_BYTES
 from forebay.store.listeners.connections import PLAIN_BYTES, TLS_BYTES
-from forebay.store.mqtt.fields import string, with_length
-from forebay.store.mqtt.packets import CONNACK, CONNECT
+from forebay.store.mqtt.wire.fields import string, with_length
+from forebay.store.mqtt.wire.packets import CONNACK, CONNECT
 from forebay.store.queueing.accounting import memory_usage
 from support.store.hub import CONFIRMED, RecordingConsumer
 from support.store.socketless import EVERYTHING, PASSWORD, SocketlessStore

@@ -11,7 +11,7 @@ from forebay.store.budgets.fractions import BUDGET_SHARE, HIGH_WHEN_FULL
 from forebay.store.budgets.memory_budget import MemoryQuota, Owner
 from forebay.store.budgets.quotas import Quotas
 from forebay.store.listeners.connections import Connections
-from forebay.store.mqtt.backlog_space import BacklogSpace
+from forebay.store.mqtt.backlogs.backlog_space import BacklogSpace
 from forebay.store.mqtt.quotas import MqttQuotas
 from support.common.fake_clock import FakeClock
 from support.store.budget import budget_of

@@ -7,7 +7,7 @@ import pytest
 from pika.spec import Basic, Confirm
 
 from forebay.runtime.memory import COPIES
-from forebay.store.mqtt.packets import PUBACK
+from forebay.store.mqtt.wire.packets import PUBACK
 from support.peers.mqtt_client import encode
 from support.store.amqp_peer import AmqpPeer, publish_frames
 from support.store.broker import BrokerHarness

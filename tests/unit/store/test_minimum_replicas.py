@@ -5,7 +5,7 @@ import asyncio
 import pytest
 from pika.spec import Basic, Confirm, Tx
 
-from forebay.store.mqtt.packets import PUBACK, PUBREC
+from forebay.store.mqtt.wire.packets import PUBACK, PUBREC
 from forebay.store.replication.minimum_replicas import MinimumReplicas
 from support.common.fake_clock import settle
 from support.store.amqp_peer import AmqpPeer

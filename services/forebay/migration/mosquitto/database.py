@@ -5,8 +5,8 @@ from dataclasses import dataclass, field, replace
 from struct import Struct
 from typing import Literal, NamedTuple
 
-from forebay.store.mqtt.errors import MqttError
-from forebay.store.mqtt.fields import P, Reader, read_varint
+from forebay.store.mqtt.wire.errors import MqttError
+from forebay.store.mqtt.wire.fields import P, Reader, read_varint
 
 MAGIC = b"\x00\xb5\x00mosquitto db"
 VERSION = 6

@@ -8,9 +8,9 @@ from forebay.api.v1alpha1 import BacklogOverflow, MqttSettings
 from forebay.migration.mosquitto.configuration import Listener, Settings
 from forebay.migration.mosquitto.files import Notes, Setting
 from forebay.store.access.authenticator import FREE_GUESSES, GUESS_SECONDS
-from forebay.store.mqtt.fields import MAX_PROPERTIES_BYTES
-from forebay.store.mqtt.packets import MAX_CLIENT_ID_BYTES, MAX_CONTROL_BYTES
-from forebay.store.mqtt.topics import MAX_BYTES, MAX_LEVELS
+from forebay.store.mqtt.wire.fields import MAX_PROPERTIES_BYTES
+from forebay.store.mqtt.wire.packets import MAX_CLIENT_ID_BYTES, MAX_CONTROL_BYTES
+from forebay.store.mqtt.wire.topics import MAX_BYTES, MAX_LEVELS
 from forebay.util.plurals import Count
 from forebay.util.qualified_names import DEFAULT_HOST
 

@@ -14,17 +14,17 @@ from forebay.store.access.principal import Principal
 from forebay.store.broker.arguments import invalid
 from forebay.store.broker.listing import Listing
 from forebay.store.broker.session import Session
+from forebay.store.mqtt.backlogs.feeds import missed_by
+from forebay.store.mqtt.backlogs.trimmer import SESSIONS_PER_TURN
 from forebay.store.mqtt.context import Drop
-from forebay.store.mqtt.errors import MqttError, Reason
-from forebay.store.mqtt.feeds import missed_by
 from forebay.store.mqtt.loading.loader import StateLoader
-from forebay.store.mqtt.packets import MAX_CLIENT_ID_BYTES
-from forebay.store.mqtt.retained import RetainedTopic
-from forebay.store.mqtt.retained_deletion import delete_topics
+from forebay.store.mqtt.retained.retained import RetainedTopic
+from forebay.store.mqtt.retained.retained_deletion import delete_topics
 from forebay.store.mqtt.server import MqttServer
-from forebay.store.mqtt.session import ClientSession
-from forebay.store.mqtt.topics import Filter, swap_separators
-from forebay.store.mqtt.trimmer import SESSIONS_PER_TURN
+from forebay.store.mqtt.sessions.session import ClientSession
+from forebay.store.mqtt.wire.errors import MqttError, Reason
+from forebay.store.mqtt.wire.packets import MAX_CLIENT_ID_BYTES
+from forebay.store.mqtt.wire.topics import Filter, swap_separators
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
 from forebay.util.qualified_names import qualify
 

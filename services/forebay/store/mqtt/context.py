@@ -13,9 +13,9 @@ from forebay.store.broker.table import Table
 from forebay.store.budgets.memory_budget import MemoryBudget
 from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.budgets.quotas import Quotas
-from forebay.store.mqtt.errors import MqttError, Reason
-from forebay.store.mqtt.messages import ClientKey
 from forebay.store.mqtt.quotas import MqttQuotas
+from forebay.store.mqtt.wire.errors import MqttError, Reason
+from forebay.store.mqtt.wire.messages import ClientKey
 from forebay.util.qualified_names import split
 
 Drop = Literal[

@@ -18,7 +18,7 @@ from typing import NamedTuple
 from forebay.store.budgets.fractions import MARGIN_SHARE, MQTT_SHARE, OVERDRAFT_SHARE
 from forebay.store.budgets.memory_budget import MemoryBudget, MemoryQuota
 from forebay.store.budgets.quotas import Quota, Quotas, Reserves
-from forebay.store.mqtt.messages import ClientKey
+from forebay.store.mqtt.wire.messages import ClientKey
 
 # The measured memory of each, with its records but without its names.
 SESSION_BYTES = 1850

@@ -34,8 +34,8 @@ from typing import Any, NamedTuple
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.access.scope import Scope
 from forebay.store.broker.record_kind import NAME, NUMBER, TEXT, Codec, RecordKind, dump_json, json_fields
-from forebay.store.mqtt.messages import ClientKey
-from forebay.store.mqtt.packets import Options, shared_options
+from forebay.store.mqtt.wire.messages import ClientKey
+from forebay.store.mqtt.wire.packets import Options, shared_options
 
 
 # Sessions

@@ -15,26 +15,26 @@ from forebay.store.broker.broker import CLOSE_SECONDS, Broker
 from forebay.store.broker.internal_queue import RunningQueue
 from forebay.store.broker.mqtt_log import MQTT_LOG
 from forebay.store.broker.session import Session
-from forebay.store.mqtt.acknowledger import Acknowledger
-from forebay.store.mqtt.backlog_space import BacklogSpace
+from forebay.store.mqtt.backlogs.backlog_space import BacklogSpace
+from forebay.store.mqtt.backlogs.dispatcher import Dispatcher
+from forebay.store.mqtt.backlogs.feeds import Feeds
+from forebay.store.mqtt.backlogs.log_admission import LogAdmission
+from forebay.store.mqtt.backlogs.trimmer import SESSIONS_PER_TURN
+from forebay.store.mqtt.connections.acknowledger import Acknowledger
+from forebay.store.mqtt.connections.default_hosts import default_host
+from forebay.store.mqtt.connections.presence import Presence, check_not_reserved
+from forebay.store.mqtt.connections.refused import RefusedMessages
+from forebay.store.mqtt.connections.routes import Routes
 from forebay.store.mqtt.context import Context
-from forebay.store.mqtt.default_hosts import default_host
-from forebay.store.mqtt.dispatcher import Dispatcher
-from forebay.store.mqtt.errors import MqttError, Reason
-from forebay.store.mqtt.feeds import Feeds
-from forebay.store.mqtt.log_admission import LogAdmission
-from forebay.store.mqtt.messages import ClientKey, sender_of
-from forebay.store.mqtt.presence import Presence, check_not_reserved
-from forebay.store.mqtt.receipts import Receipts
-from forebay.store.mqtt.refused import RefusedMessages
-from forebay.store.mqtt.routes import Routes
-from forebay.store.mqtt.session import ClientSession
-from forebay.store.mqtt.sessions import Sessions
-from forebay.store.mqtt.shared_groups import SharedGroups
-from forebay.store.mqtt.subscriptions import Subscriptions
-from forebay.store.mqtt.topics import swap_separators
-from forebay.store.mqtt.trimmer import SESSIONS_PER_TURN
-from forebay.store.mqtt.wills import Wills
+from forebay.store.mqtt.sessions.receipts import Receipts
+from forebay.store.mqtt.sessions.session import ClientSession
+from forebay.store.mqtt.sessions.sessions import Sessions
+from forebay.store.mqtt.sessions.shared_groups import SharedGroups
+from forebay.store.mqtt.sessions.subscriptions import Subscriptions
+from forebay.store.mqtt.sessions.wills import Wills
+from forebay.store.mqtt.wire.errors import MqttError, Reason
+from forebay.store.mqtt.wire.messages import ClientKey, sender_of
+from forebay.store.mqtt.wire.topics import swap_separators
 from forebay.store.queueing.publishing.topology import Subscribers
 
 SAVE_SECONDS, SAVES_PER_SWEEP = 0.5, 120

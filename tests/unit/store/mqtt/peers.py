@@ -1,9 +1,9 @@
 """MQTT clients on fake transports."""
 
-from forebay.store.mqtt import packets
-from forebay.store.mqtt.connection import MqttConnection
-from forebay.store.mqtt.fields import P, string, with_length
-from forebay.store.mqtt.packets import PUBACK, PUBLISH
+from forebay.store.mqtt.connections.connection import MqttConnection
+from forebay.store.mqtt.wire import packets
+from forebay.store.mqtt.wire.fields import P, string, with_length
+from forebay.store.mqtt.wire.packets import PUBACK, PUBLISH
 from support.store.broker import FakeClient, FakeTransport
 
 FIRST = b"\0\1"

@@ -7,8 +7,8 @@ import pytest
 from paho.mqtt.client import topic_matches_sub
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.mqtt.fields import string
-from forebay.store.mqtt.packets import DISCONNECT, PUBLISH, UNSUBACK, UNSUBSCRIBE
+from forebay.store.mqtt.wire.fields import string
+from forebay.store.mqtt.wire.packets import DISCONNECT, PUBLISH, UNSUBACK, UNSUBSCRIBE
 from support.store.hub import RecordingPublisher, message
 from unit.store.mqtt.peers import FIRST, QOS_1, TOPIC, configure, connect, subscriber
 
@@ -253,7 +253,7 @@ async def test_messages_in_flight_beyond_the_burst_return_to_their_group(core):
 
 
 async def test_member_that_keeps_reconnecting_cannot_lift_the_limit_of_its_group(core, monkeypatch):
-    monkeypatch.setattr("forebay.store.mqtt.delivering.MAX_WINDOW", 2)
+    monkeypatch.setattr("forebay.store.mqtt.connections.delivering.MAX_WINDOW", 2)
     configure(core, max_session_messages=1)
     for _ in range(4):
         member = await connect(core, "device")

@@ -9,10 +9,10 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError
 from forebay.store.access.principal import UNRESTRICTED
 from forebay.store.mqtt.administration import MqttAdministration
-from forebay.store.mqtt.fields import string, with_length
-from forebay.store.mqtt.offline_backlogs import OfflineBacklogs
-from forebay.store.mqtt.packets import DISCONNECT, PUBACK, RETAIN
-from forebay.store.mqtt.trimmer import Trimmer
+from forebay.store.mqtt.backlogs.offline_backlogs import OfflineBacklogs
+from forebay.store.mqtt.backlogs.trimmer import Trimmer
+from forebay.store.mqtt.wire.fields import string, with_length
+from forebay.store.mqtt.wire.packets import DISCONNECT, PUBACK, RETAIN
 from support.common.fake_clock import settle
 from support.store.broker import FakeUser
 from unit.store.mqtt.peers import FIRST, QOS_1, TOPIC, configure, connect, subscriber

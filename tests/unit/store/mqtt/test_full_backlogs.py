@@ -8,9 +8,9 @@ import pytest
 
 from forebay.api.v1alpha1 import BacklogOverflow
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.mqtt.errors import MqttError, Reason
-from forebay.store.mqtt.offline_backlogs import OfflineBacklogs
-from forebay.store.mqtt.packets import DISCONNECT, PUBACK, PUBREL, RETAIN
+from forebay.store.mqtt.backlogs.offline_backlogs import OfflineBacklogs
+from forebay.store.mqtt.wire.errors import MqttError, Reason
+from forebay.store.mqtt.wire.packets import DISCONNECT, PUBACK, PUBREL, RETAIN
 from support.store.broker import FakeUser
 from unit.store.mqtt.peers import FIRST, QOS_1, configure, connect, subscriber
 

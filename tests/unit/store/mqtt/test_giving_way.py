@@ -3,8 +3,8 @@
 import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.mqtt.fields import string, with_length
-from forebay.store.mqtt.packets import CONNACK, CONNECT
+from forebay.store.mqtt.wire.fields import string, with_length
+from forebay.store.mqtt.wire.packets import CONNACK, CONNECT
 from support.store.socketless import EVERYTHING, PASSWORD, SocketlessStore
 
 pytestmark = pytest.mark.slow

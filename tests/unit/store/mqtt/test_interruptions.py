@@ -8,8 +8,8 @@ import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import UnavailableError
-from forebay.store.mqtt.fields import string
-from forebay.store.mqtt.packets import (
+from forebay.store.mqtt.wire.fields import string
+from forebay.store.mqtt.wire.packets import (
     DISCONNECT,
     RETAIN,
 )
@@ -91,7 +91,7 @@ async def test_client_cannot_publish_presence(core):
 
 
 async def test_will_of_a_sleeping_device_waits_for_its_keep_alive_after_a_restart(core, monkeypatch):
-    monkeypatch.setattr("forebay.store.mqtt.wills.DEFAULT_GRACE_SECONDS", 0.01)
+    monkeypatch.setattr("forebay.store.mqtt.sessions.wills.DEFAULT_GRACE_SECONDS", 0.01)
     await connect(core, "asleep", will=b"asleep", keep_alive=255)
     await connect(core, "gone", will=b"gone")
     await core.restart(clean=False)

@@ -7,13 +7,13 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.access.authenticator import Authenticator
 from forebay.store.access.principal import UNRESTRICTED
 from forebay.store.broker.session import Session
-from forebay.store.mqtt import feed_records
-from forebay.store.mqtt.fields import string
+from forebay.store.mqtt.backlogs import feed_records
 from forebay.store.mqtt.loading.ledger import Ledger
 from forebay.store.mqtt.loading.loader import StateLoader
 from forebay.store.mqtt.loading.logins import Logins
-from forebay.store.mqtt.messages import ClientKey
-from forebay.store.mqtt.packets import DISCONNECT, DUP
+from forebay.store.mqtt.wire.fields import string
+from forebay.store.mqtt.wire.messages import ClientKey
+from forebay.store.mqtt.wire.packets import DISCONNECT, DUP
 from unit.store.mqtt.peers import QOS_1, configure, connect, subscriber
 from unit.store.mqtt.test_full_backlogs import bodies, leave_memory
 

@@ -6,8 +6,8 @@ import tracemalloc
 
 import pytest
 
-from forebay.store.mqtt.fields import string
-from forebay.store.mqtt.packets import DISCONNECT, RETAIN
+from forebay.store.mqtt.wire.fields import string
+from forebay.store.mqtt.wire.packets import DISCONNECT, RETAIN
 from unit.store.mqtt.peers import FIRST, QOS_1, connect
 
 COUNT = 300

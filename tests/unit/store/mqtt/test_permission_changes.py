@@ -6,9 +6,9 @@ from forebay.api.v1alpha1.storeuser import StoreUserSpec
 from forebay.runtime.errors import UnauthenticatedError
 from forebay.store.access.user import LoginSettings, User
 from forebay.store.mqtt import server
-from forebay.store.mqtt.feed import FEED_BYTES
-from forebay.store.mqtt.packets import DISCONNECT, RETAIN
+from forebay.store.mqtt.backlogs.feed import FEED_BYTES
 from forebay.store.mqtt.server import MqttServer
+from forebay.store.mqtt.wire.packets import DISCONNECT, RETAIN
 from unit.store.mqtt.peers import QOS_1, configure, connect, subscriber
 
 

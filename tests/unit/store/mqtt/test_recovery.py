@@ -6,10 +6,10 @@ import pytest
 
 from forebay.store.backing.positions import get_levels
 from forebay.store.backing.protocol import get_damage
-from forebay.store.mqtt import feed_records, message_log, recovery
-from forebay.store.mqtt.fields import string
-from forebay.store.mqtt.messages import Publication
-from forebay.store.mqtt.packets import DISCONNECT, RETAIN, SUBACK, SUBSCRIBE
+from forebay.store.mqtt.backlogs import feed_records, message_log, recovery
+from forebay.store.mqtt.wire.fields import string
+from forebay.store.mqtt.wire.messages import Publication
+from forebay.store.mqtt.wire.packets import DISCONNECT, RETAIN, SUBACK, SUBSCRIBE
 from support.store.hub import restart_quickly
 from unit.store.mqtt.peers import FIRST, QOS_1, configure, connect, limited_subscriber, subscriber
 from unit.store.mqtt.test_permission_changes import review, user, users  # noqa: F401 - a fixture

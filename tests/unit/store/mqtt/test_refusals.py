@@ -3,9 +3,9 @@
 import pytest
 
 from forebay.runtime.errors import PermissionDeniedError
-from forebay.store.mqtt import refused
-from forebay.store.mqtt.fields import string, with_length
-from forebay.store.mqtt.packets import DUP, PUBACK, PUBLISH, PUBREC, RETAIN
+from forebay.store.mqtt.connections import refused
+from forebay.store.mqtt.wire.fields import string, with_length
+from forebay.store.mqtt.wire.packets import DUP, PUBACK, PUBLISH, PUBREC, RETAIN
 from forebay.store.queueing.publishing.topology import Binding
 from support.store.broker import FakeUser
 from unit.store.mqtt.peers import FIRST, QOS_1, QOS_2, TOPIC, configure, connect, subscriber

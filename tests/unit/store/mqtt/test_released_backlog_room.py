@@ -8,7 +8,7 @@ import pytest
 
 from forebay.store.budgets.memory_budget import MemoryQuota
 from forebay.store.budgets.quotas import Quotas, Reserves
-from forebay.store.mqtt.backlog_space import BacklogSpace
+from forebay.store.mqtt.backlogs.backlog_space import BacklogSpace
 from forebay.store.mqtt.quotas import MqttQuotas
 from support.store.budget import budget_of
 

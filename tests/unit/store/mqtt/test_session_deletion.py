@@ -8,7 +8,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import InvalidArgumentError
 from forebay.store.access.principal import UNRESTRICTED
 from forebay.store.mqtt.administration import MqttAdministration
-from forebay.store.mqtt.packets import DISCONNECT
+from forebay.store.mqtt.wire.packets import DISCONNECT
 from support.store.broker import FakeUser
 from unit.store.mqtt.peers import subscriber
 

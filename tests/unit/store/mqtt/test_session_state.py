@@ -5,9 +5,9 @@ import asyncio
 import pytest
 
 from forebay.api.v1alpha1 import MqttSettings
-from forebay.store.mqtt import packets
-from forebay.store.mqtt.packets import DUP, PUBACK, PUBCOMP, PUBREC, PUBREL, RETAIN
-from forebay.store.mqtt.receipts import Receipts
+from forebay.store.mqtt.sessions.receipts import Receipts
+from forebay.store.mqtt.wire import packets
+from forebay.store.mqtt.wire.packets import DUP, PUBACK, PUBCOMP, PUBREC, PUBREL, RETAIN
 from support.store.hub import restart_quickly
 from unit.store.mqtt.peers import FIRST, QOS_1, QOS_2, TOPIC, connect, limited_subscriber, subscriber
 

@@ -4,8 +4,8 @@ from datetime import timedelta
 
 import pytest
 
-from forebay.store.mqtt.fields import string
-from forebay.store.mqtt.packets import DISCONNECT, UNSUBACK, UNSUBSCRIBE
+from forebay.store.mqtt.wire.fields import string
+from forebay.store.mqtt.wire.packets import DISCONNECT, UNSUBACK, UNSUBSCRIBE
 from support.common.fake_clock import settle
 from unit.store.mqtt.peers import FIRST, configure, connect, limited_subscriber, subscriber
 

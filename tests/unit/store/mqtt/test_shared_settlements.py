@@ -2,9 +2,9 @@
 
 import pytest
 
-from forebay.store.mqtt import delivering
-from forebay.store.mqtt.fields import string
-from forebay.store.mqtt.packets import DISCONNECT, PUBACK, PUBREC, UNSUBACK, UNSUBSCRIBE
+from forebay.store.mqtt.connections import delivering
+from forebay.store.mqtt.wire.fields import string
+from forebay.store.mqtt.wire.packets import DISCONNECT, PUBACK, PUBREC, UNSUBACK, UNSUBSCRIBE
 from support.common.fake_clock import settle
 from unit.store.mqtt.peers import FIRST, connect, limited_subscriber, subscriber
 

@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.mqtt import retained_lists
-from forebay.store.mqtt.fields import string
-from forebay.store.mqtt.packets import DISCONNECT, PUBLISH, RETAIN
-from forebay.store.mqtt.retained import RetainedMessages
+from forebay.store.mqtt.retained import retained_lists
+from forebay.store.mqtt.retained.retained import RetainedMessages
+from forebay.store.mqtt.wire.fields import string
+from forebay.store.mqtt.wire.packets import DISCONNECT, PUBLISH, RETAIN
 from unit.store.mqtt.peers import FIRST, QOS_1, configure, connect, subscriber
 
 VALUES = [b"%d" % number for number in range(10)]

@@ -5,8 +5,8 @@ from base64 import b64encode
 
 from pika import frame, spec
 
-from forebay.store.mqtt import packets
-from forebay.store.mqtt.fields import string
+from forebay.store.mqtt.wire import packets
+from forebay.store.mqtt.wire.fields import string
 from support.store.amqp_peer import AmqpPeer
 from support.store.socketless import PASSWORD
 from unit.store.mqtt.peers import Peer

@@ -7,8 +7,8 @@ from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.security.secret import Secret
 from forebay.store.access.authenticator import Authenticator
 from forebay.store.access.principal import Permission
-from forebay.store.mqtt import packets
-from forebay.store.mqtt.fields import string
+from forebay.store.mqtt.wire import packets
+from forebay.store.mqtt.wire.fields import string
 from support.common.fake_clock import FakeClock
 from support.common.manifests import NAMESPACE, manifest
 from unit.store.permissions.clients import Amqp, Mqtt, RefusedError

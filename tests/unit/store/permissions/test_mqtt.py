@@ -3,8 +3,8 @@
 import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.mqtt import packets
-from forebay.store.mqtt.fields import string
+from forebay.store.mqtt.wire import packets
+from forebay.store.mqtt.wire.fields import string
 from support.common.eventually import eventually
 from unit.store.mqtt.peers import FIRST, QOS_1, QOS_2
 from unit.store.permissions import table

@@ -3,10 +3,10 @@
 from collections import Counter
 
 from forebay.store.broker.internal_queue import MAX_SHELVED_BYTES
-from forebay.store.mqtt.feed import FEED_BYTES, MESSAGE_BYTES
-from forebay.store.mqtt.message_log import PIN_BYTES
+from forebay.store.mqtt.backlogs.feed import FEED_BYTES, MESSAGE_BYTES
+from forebay.store.mqtt.backlogs.message_log import PIN_BYTES
 from forebay.store.mqtt.server import MqttServer
-from forebay.store.mqtt.session import ClientSession
+from forebay.store.mqtt.sessions.session import ClientSession
 
 STAMP_BYTES = 32
 """An upper bound on what the log adds to a message."""

@@ -9,12 +9,12 @@ from forebay.store.access.authenticator import Authenticator
 from forebay.store.broker.arguments import invalid
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
+from forebay.store.mqtt.backlogs.outbox import MAX_PACKET_ID
 from forebay.store.mqtt.loading.backlog_room import Gaps
 from forebay.store.mqtt.loading.ledger import Ledger
 from forebay.store.mqtt.loading.logins import Logins
 from forebay.store.mqtt.loading.message_loader import MessageLoader
 from forebay.store.mqtt.loading.session_loader import SessionLoader
-from forebay.store.mqtt.outbox import MAX_PACKET_ID
 from forebay.store.mqtt.server import MqttServer
 
 MAX_ENTRIES = 1000

@@ -3,12 +3,12 @@
 from contextlib import suppress
 
 from forebay.store.access.authenticator import Authenticator
+from forebay.store.mqtt.connections.default_hosts import default_host
 from forebay.store.mqtt.context import Context
-from forebay.store.mqtt.default_hosts import default_host
-from forebay.store.mqtt.errors import MqttError, Reason
-from forebay.store.mqtt.fields import is_valid_text
-from forebay.store.mqtt.messages import ClientKey
-from forebay.store.mqtt.packets import MAX_CLIENT_ID_BYTES
+from forebay.store.mqtt.wire.errors import MqttError, Reason
+from forebay.store.mqtt.wire.fields import is_valid_text
+from forebay.store.mqtt.wire.messages import ClientKey
+from forebay.store.mqtt.wire.packets import MAX_CLIENT_ID_BYTES
 
 
 class Logins:

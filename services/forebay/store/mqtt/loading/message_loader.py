@@ -12,17 +12,17 @@ from forebay.runtime.errors import ServiceError
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.mqtt_log import MQTT_LOG
 from forebay.store.broker.shared_publisher import OnConfirm, Origin
-from forebay.store.mqtt.errors import MqttError, Reason
-from forebay.store.mqtt.fields import P, Reader, with_length
 from forebay.store.mqtt.loading.backlog_room import BacklogRoom, Gaps
 from forebay.store.mqtt.loading.ledger import Ledger, digest
 from forebay.store.mqtt.loading.logins import Logins
 from forebay.store.mqtt.loading.outcomes import Outcomes
-from forebay.store.mqtt.messages import ClientKey, stored_message
-from forebay.store.mqtt.packets import FORWARDED, Publish
-from forebay.store.mqtt.receipts import checksum_of
 from forebay.store.mqtt.server import MqttServer
-from forebay.store.mqtt.session import ClientSession
+from forebay.store.mqtt.sessions.receipts import checksum_of
+from forebay.store.mqtt.sessions.session import ClientSession
+from forebay.store.mqtt.wire.errors import MqttError, Reason
+from forebay.store.mqtt.wire.fields import P, Reader, with_length
+from forebay.store.mqtt.wire.messages import ClientKey, stored_message
+from forebay.store.mqtt.wire.packets import FORWARDED, Publish
 
 _BEYOND_THE_LOG = 1 << 63
 _REFUSED_BEFORE = "there was no room before the Store was interrupted: try again"

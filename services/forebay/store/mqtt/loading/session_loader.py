@@ -4,18 +4,18 @@ from collections.abc import Iterator, Sequence
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError
+from forebay.store.mqtt.connections.handshake import limit_expiry
 from forebay.store.mqtt.context import Context
-from forebay.store.mqtt.errors import MqttError, Reason
-from forebay.store.mqtt.fields import is_valid_text
-from forebay.store.mqtt.handshake import limit_expiry
 from forebay.store.mqtt.loading.ledger import Ledger, digest
 from forebay.store.mqtt.loading.logins import Logins
 from forebay.store.mqtt.loading.outcomes import Outcomes
-from forebay.store.mqtt.messages import ClientKey
-from forebay.store.mqtt.packets import Options
-from forebay.store.mqtt.session import ClientSession, TopicSubscription
-from forebay.store.mqtt.sessions import Sessions
-from forebay.store.mqtt.topics import Filter
+from forebay.store.mqtt.sessions.session import ClientSession, TopicSubscription
+from forebay.store.mqtt.sessions.sessions import Sessions
+from forebay.store.mqtt.wire.errors import MqttError, Reason
+from forebay.store.mqtt.wire.fields import is_valid_text
+from forebay.store.mqtt.wire.messages import ClientKey
+from forebay.store.mqtt.wire.packets import Options
+from forebay.store.mqtt.wire.topics import Filter
 
 
 class SessionLoader:

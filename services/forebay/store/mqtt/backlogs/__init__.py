@@ -1,0 +1,1 @@
+"""The messages that wait for MQTT sessions: their log, indexes and limits."""

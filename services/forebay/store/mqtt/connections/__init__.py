@@ -1,0 +1,1 @@
+"""An MQTT connection, from its handshake to publishing, subscribing and delivering."""

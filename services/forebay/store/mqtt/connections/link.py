@@ -1,0 +1,71 @@
+"""What the parts of one MQTT connection share: its transport, version and identity."""
+
+from collections.abc import Callable
+from itertools import groupby
+from typing import TYPE_CHECKING
+
+from forebay.store.listeners.client import Client
+from forebay.store.listeners.output import CHUNK_BYTES, Output
+from forebay.store.mqtt.wire.errors import MqttError, Reason
+from forebay.store.mqtt.wire.packets import Codec
+
+if TYPE_CHECKING:
+    import asyncio
+
+    from forebay.store.broker.session import Session
+    from forebay.store.mqtt.sessions.session import ClientSession
+
+MAX_UNREAD_REPLIES = 100_000
+
+
+class Link:
+    """`fail` ends the connection at once, and `finish` after the pending acknowledgements.
+
+    `access` and `session` are set at the login.
+    """
+
+    __slots__ = (
+        "access",
+        "client",
+        "closed",
+        "codec",
+        "fail",
+        "finish",
+        "output",
+        "session",
+        "transport",
+        "unread_replies",
+    )
+
+    def __init__(self, client: Client, fail: Callable[[MqttError], None], finish: Callable[[MqttError], None]) -> None:
+        self.client = client
+        self.fail = fail
+        self.finish = finish
+        self.codec = Codec()
+        self.transport: asyncio.Transport
+        self.access: Session
+        self.session: ClientSession
+        self.output: Output
+        self.closed = False
+        self.unread_replies = 0
+
+    def write_messages(self, parts: list[bytes]) -> None:
+        """Send headers and payloads to a client that has caught up."""
+        self.unread_replies = 0
+        if parts and max(map(len, parts)) <= CHUNK_BYTES:
+            self.output.write(b"".join(parts))
+            return
+        for large, group in groupby(parts, lambda part: len(part) > CHUNK_BYTES):
+            if large:
+                for payload in group:
+                    self.output.write_payload(payload)
+            else:
+                self.output.write(b"".join(group))
+
+    def reply(self, data: bytes) -> None:
+        """Send packets that no window limits."""
+        self.output.write(data)
+        if not self.output.writable:
+            self.unread_replies += 1 + len(data) // 64
+            if self.unread_replies > MAX_UNREAD_REPLIES:
+                self.fail(MqttError(Reason.QUOTA_EXCEEDED, "the client sends but does not read", "NOT_READING"))

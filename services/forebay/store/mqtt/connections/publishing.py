@@ -1,0 +1,411 @@
+"""The publishing side of a connection: checks and routes messages, and acknowledges them in order once stored."""
+
+import asyncio
+from collections import deque
+from collections.abc import Callable, Coroutine
+from functools import partial
+from typing import Any
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import PermissionDeniedError
+from forebay.runtime.grpc.proto_wire import field_header, varint
+from forebay.store.broker.shared_publisher import OnConfirm, SharedPublisher
+from forebay.store.budgets.intake import Intake
+from forebay.store.mqtt.backlogs.dispatcher import Dispatcher
+from forebay.store.mqtt.connections.acknowledger import Acknowledger
+from forebay.store.mqtt.connections.link import Link
+from forebay.store.mqtt.connections.presence import check_not_reserved
+from forebay.store.mqtt.connections.refused import QUEUE as REFUSED_QUEUE
+from forebay.store.mqtt.connections.refused import RefusedMessages
+from forebay.store.mqtt.connections.routes import Envelope, RecentRoutes, Routes
+from forebay.store.mqtt.context import Context
+from forebay.store.mqtt.sessions.receipts import RECEIVE_MAXIMUM, Receipt, Receipts, checksum_of
+from forebay.store.mqtt.wire.errors import MqttError, Reason, violation
+from forebay.store.mqtt.wire.fields import P
+from forebay.store.mqtt.wire.messages import stored_message
+from forebay.store.mqtt.wire.packets import PUBACK, PUBCOMP, PUBLISH, PUBREC, RETAIN, Publish
+from forebay.store.mqtt.wire.topics import is_bridge_state, swap_separators
+from forebay.store.queueing.publishing.pending_confirm import TooLarge
+
+TOPIC_ALIAS_MAXIMUM = 16
+MAX_CACHED_BYTES = 512
+"""A larger header is not kept for the next message, since an idle connection would hold it."""
+WAITING_BYTES = 1000
+"""Estimated memory of a step that waits for the table, without its message."""
+MAX_COMPLETIONS_BYTES = 6 << 16
+"""One PUBCOMP for every packet identifier."""
+_BODY = pb.Message.BODY_FIELD_NUMBER
+_SMALL_SIZES = range(990)
+"""Packets of these sizes are within any `spec.messages.maxSize`."""
+_BODY_HEADERS = [field_header(_BODY, size) for size in _SMALL_SIZES]
+_QOS_1_HEADERS = {1 + len(varint(size)) + size: bytes([PUBLISH | 2]) + varint(size) for size in _SMALL_SIZES}
+"""The fixed header, by the size of the whole packet."""
+_REMEDY = "the client may reconnect and repeat it forever, unless spec.mqtt.keepRefusedMessages is set"
+
+
+class Publishing:
+    """A `Sender`. Methods raise `MqttError` to end the connection."""
+
+    independent = False
+    """A session's messages, receipts and will keep their order across its connections."""
+
+    def __init__(
+        self,
+        link: Link,
+        context: Context,
+        publisher: SharedPublisher,
+        receipts: Receipts,
+        dispatcher: Dispatcher,
+        intake: Intake,
+        routes: Routes,
+        acknowledger: Acknowledger,
+        refused: RefusedMessages,
+        begin: Callable[[Coroutine[Any, Any, None]], None],
+    ) -> None:
+        """`begin` starts work that the connection's later packets wait for."""
+        self.published = 0
+        self._link = link
+        self._context = context
+        self._publisher = publisher
+        self._receipts = receipts
+        self._dispatcher = dispatcher
+        self._intake = intake
+        self._routes = routes
+        self._acknowledger = acknowledger
+        self._refused = refused
+        self._begin = begin
+        self._last_repeat = 0
+        """The number that its latest message has there."""
+        self._topology = routes.topology
+        self._has_logged = False
+        """Whether the publisher may hold a message for the log, which a later one with QoS 0 must not overtake."""
+        self._key = link.session.key
+        self._envelope: Envelope | None = None
+        self._recent = RecentRoutes()
+        self._aliases: dict[int, str] = {}
+        self._unconfirmed: deque[tuple[int, int]] = deque()
+        """The packet identifier and reason code of each message with QoS 0 or 1."""
+        self._unreleased: set[int] = set()
+        """The identifiers of this connection's messages with QoS 2."""
+        self._completions = bytearray()
+        self._completing = False
+        self._waiting = self._waiting_replies = 0
+        """Messages and replies that wait for the table, and so make the later ones wait."""
+
+    def publish(self, head: int, body: bytes) -> None:
+        """Handle PUBLISH."""
+        envelope = self._envelope
+        if not (
+            envelope
+            and envelope.head == head
+            and body.startswith(envelope.before_id)
+            and body.startswith(envelope.after_id, envelope.place_of_id.stop)
+        ):
+            envelope = self._read_envelope(head, body)
+            # A denial is not kept, because the user may gain the permission.
+            self._envelope = envelope if envelope.size <= MAX_CACHED_BYTES and not envelope.denial else None
+        packet_id = int.from_bytes(body[envelope.place_of_id])
+        payload = memoryview(body)[envelope.size :]
+        if envelope.qos and not packet_id:
+            raise violation("the packet identifier is 0: use 1 to 65535")
+        content = envelope.serialized + field_header(_BODY, len(payload)) + payload
+        self.published += 1
+        if envelope.qos == 2:
+            self._publish_once(envelope, packet_id, content, payload)
+        elif (envelope.denial or envelope.retain) and not self._admit(envelope, packet_id, content, payload):
+            return
+        elif self._waiting:
+            self._in_order(partial(self._submit, envelope, packet_id, content), len(content))
+        else:
+            self._submit(envelope, packet_id, content)
+
+    def repeat(self, data: bytes) -> bool:
+        """Handle input that is exactly one small message with QoS 1 and the last one's envelope, or return False."""
+        envelope = self._envelope
+        if not envelope or not envelope.is_plain or envelope.version != self._topology.version or self._waiting:
+            return False
+        if not (header := _QOS_1_HEADERS.get(len(data))):
+            return False
+        at = len(header) + envelope.place_of_id.start
+        start = len(header) + envelope.size
+        packet_id = data[at : at + 2]
+        if start > len(data) or data[:start] != header + envelope.before_id + packet_id + envelope.after_id:
+            return False
+        if packet_id == b"\0\0":
+            return False
+        self.published += 1
+        self._has_logged = True
+        sender = self._acknowledger
+        sender.waiting.append((self._link, packet_id, self._refuse))
+        self._last_repeat = sender.finished + len(sender.waiting)
+        content = envelope.serialized + _BODY_HEADERS[len(data) - start] + data[start:]
+        self._publisher.publish(sender, envelope.message, content, envelope.targets)
+        return True
+
+    def deletes_retained(self, head: int, body: bytes) -> bool:
+        """Return whether a PUBLISH deletes an existing retained message."""
+        if not head & RETAIN or len(body) > MAX_CACHED_BYTES:
+            return False
+        publish, _, size = self._link.codec.publish(head, body)
+        return size == len(body) and self._dispatcher.retained.has(self._key.host, publish.topic)
+
+    def backlog_problem(self, head: int, body: bytes) -> str:
+        """Return why a PUBLISH must wait for space in the backlogs; empty if it need not."""
+        envelope = self._read_envelope(head, body)
+        return self._dispatcher.space.problem(envelope.message) if envelope.qos and not envelope.denial else ""
+
+    def _read_envelope(self, head: int, body: bytes) -> Envelope:
+        link = self._link
+        denial = None
+        publish, place, size = link.codec.publish(head, body)
+        publish = self._with_topic(publish)
+        message = pb.Message()
+        try:
+            message = stored_message(publish, self._key)
+            link.access.check_publish(self._key.exchange, message.address)
+            check_not_reserved(self._context, message)
+        except PermissionDeniedError as error:
+            subject = f"{self._key.device or self._key.user!r} cannot publish to {publish.topic!r:.255}"
+            denial = MqttError(Reason.NOT_AUTHORIZED, f"{subject}: {error.message}", error.reason)
+        except MqttError as error:
+            denial = error
+        layout = head, body[: place.start], place, body[place.stop : size], size
+        return Envelope(*layout, publish.qos, publish.retain, message, message.SerializeToString(), denial)
+
+    def _with_topic(self, publish: Publish) -> Publish:
+        if (alias := publish.properties.get(P.TOPIC_ALIAS)) is None:
+            return publish
+        if not 0 < alias <= TOPIC_ALIAS_MAXIMUM:
+            raise MqttError(Reason.INVALID_TOPIC_ALIAS, f"the topic alias is {alias}: use 1 to {TOPIC_ALIAS_MAXIMUM}")
+        if publish.topic:
+            self._aliases[alias] = publish.topic
+        elif alias not in self._aliases:
+            raise violation(f"the topic alias {alias} is unknown: send it with a topic first")
+        return publish._replace(topic=self._aliases[alias])
+
+    def _admit(self, envelope: Envelope, packet_id: int, content: bytes, payload: memoryview) -> bool:
+        """Return True, or refuse a message that is forbidden or cannot be retained."""
+        if envelope.denial:
+            if not self._link.client.is_current:  # Its new permissions may well allow the message.
+                raise MqttError(Reason.ADMINISTRATIVE_ACTION, "the user has changed: connect again", "USER_CHANGED")
+            is_state = is_bridge_state(swap_separators(envelope.message.address))
+            is_misled = packet_id and self._link.codec.version < 5
+            if is_misled and self._context.settings.keep_refused_messages and not is_state:
+                self._begin(self._keep(envelope, packet_id, bytes(payload), envelope.denial))
+            else:
+                self.reject(envelope.qos, packet_id, envelope.denial, drop=is_state)
+            return False
+        try:
+            if envelope.retain and payload:
+                self._dispatcher.check_retained(envelope.message, len(content))
+        except MqttError as error:
+            if packet_id:
+                is_final = len(content) > self._context.settings.max_retained_bytes
+                self.reject(envelope.qos, packet_id, error, is_final=is_final)
+            else:
+                self._pass_on_unretained(envelope, payload, error)
+            return False
+        return True
+
+    def _pass_on_unretained(self, envelope: Envelope, payload: memoryview, error: MqttError) -> None:
+        """Deliver a message with QoS 0 that cannot be retained. Its client would not send it again."""
+        self._send_refusal(PUBACK, 0, error)
+        plain = self._read_envelope(envelope.head & ~RETAIN, envelope.before_id + envelope.after_id)
+        content = plain.serialized + field_header(_BODY, len(payload)) + payload
+        self._in_order(partial(self._submit, plain, 0, content), len(content))
+
+    async def _keep(self, envelope: Envelope, packet_id: int, payload: bytes, error: MqttError) -> None:
+        """Acknowledge a refused message once it is in the queue for those."""
+        self._intake.pin(len(payload))
+        try:
+            await self.drain()
+            if self._link.closed:
+                return
+            failure = await self._refused.keep(self._key, envelope, payload)
+        finally:
+            self._intake.pin(-len(payload))
+        if failure is None:
+            error = MqttError(error.code, f"{error}; the message is in the queue {REFUSED_QUEUE}", error.reason)
+        elif not isinstance(failure, TooLarge):
+            raise MqttError(error.code, f"{error}; it cannot be kept in {REFUSED_QUEUE}: {failure}", error.reason)
+        self._send_refusal(PUBREC if envelope.qos == 2 else PUBACK, packet_id, error, is_kept=failure is None)
+
+    def reject(self, qos: int, packet_id: int, error: MqttError, *, is_final: bool = True, drop: bool = False) -> None:
+        """Refuse a message in its turn. With `is_final`, no retry can succeed."""
+        drop |= is_final and self._context.settings.acknowledges_refused
+        if not (drop or (packet_id and self._link.codec.version == 5 and error.code != Reason.INVALID_TOPIC)):
+            raise with_remedy(error) if is_final else error
+        self._after_earlier(partial(self._send_refusal, PUBREC if qos == 2 else PUBACK, packet_id, error))
+
+    def _submit(self, envelope: Envelope, packet_id: int, content: bytes) -> None:
+        if envelope.version != self._topology.version:
+            self._routes.update(envelope, self._link.codec.version, self._recent)
+        if envelope.skips_log or envelope.groups:
+            self._submit_transient(envelope, content)
+            return
+        self._has_logged = True
+        if targets := envelope.targets:
+            self._unconfirmed.append((packet_id, 0))
+        else:
+            self._context.count_unrouted(envelope.message)
+            self._unconfirmed.append((packet_id, Reason.NO_MATCHING_SUBSCRIBERS))
+        self._publisher.publish(self, envelope.message, content, targets)
+
+    def _submit_transient(self, envelope: Envelope, content: bytes) -> None:
+        """Like `_submit`, for a message with QoS 0 that subscribers want."""
+        if envelope.skips_log:
+            if self._has_logged:
+                self._publisher.flush()
+            self._dispatcher.pass_on(content)
+            self._has_logged = False
+        elif envelope.retain:
+            self._has_logged = True
+        targets = envelope.targets
+        if envelope.groups:
+            targets += tuple(filter(self._routes.groups.limits.admits_qos_0, envelope.groups))
+        if targets:
+            self._unconfirmed.append((0, 0))
+            self._publisher.publish(self, envelope.message, content, targets)
+
+    def confirm(self, count: int, refusal: str | None) -> None:
+        """See `Sender`."""
+        link = self._link
+        replies = []
+        for _ in range(count):
+            packet_id, code = self._unconfirmed.popleft()
+            if refusal is not None:
+                self._refuse(PUBACK, packet_id, refusal)
+            elif packet_id:
+                replies.append(link.codec.ack(PUBACK, packet_id, code))
+        if replies:
+            link.reply(b"".join(replies))
+
+    def _refuse(self, head: int, packet_id: int, refusal: str) -> None:
+        """Handle the refusal of a queue."""
+        error = MqttError(Reason.QUOTA_EXCEEDED, f"the message was refused: {refusal}", "MESSAGE_REFUSED")
+        is_final = isinstance(refusal, TooLarge)
+        if not packet_id or self._link.codec.version == 5 or (is_final and self._context.settings.acknowledges_refused):
+            self._send_refusal(head, packet_id, error)
+        else:
+            self._link.finish(with_remedy(error) if is_final else error)
+
+    def _send_refusal(self, head: int, packet_id: int, error: MqttError, *, is_kept: bool = False) -> None:
+        """Answer with a reason code. Version 3 has none, so its client takes that for an acknowledgement."""
+        link = self._link
+        link.client.refused(error.reason, str(error))
+        reply = link.codec.ack(head, packet_id, error.code, str(error))
+        if not is_kept and (not packet_id or link.codec.version < 5):
+            self._context.count_drops(self._key, "refused")
+        if head == PUBREC:
+            self._unreleased.discard(packet_id)
+            self._reply_when_durable(reply)
+        elif packet_id:
+            link.reply(reply)
+
+    # QoS 2
+    def _publish_once(self, envelope: Envelope, packet_id: int, content: bytes, payload: memoryview) -> None:
+        session = self._link.session
+        receipts = self._receipts
+        self._unreleased.add(packet_id)
+        if len(self._unreleased) > RECEIVE_MAXIMUM and self._link.codec.version == 5:
+            problem = f"more than {RECEIVE_MAXIMUM} messages await their PUBREL: obey the Receive Maximum"
+            raise MqttError(Reason.RECEIVE_MAXIMUM_EXCEEDED, problem)
+        checksum = checksum_of(envelope.message.address, payload)
+        receipt = receipts.find(session, packet_id, checksum)
+        if receipt and receipt.refusal is None:
+            self._after_earlier(partial(self._answer, receipt))
+        elif self._admit(envelope, packet_id, content, payload):
+            # After a refusal it keeps its number, for the queues that did take it.
+            receipts.store(receipt := receipt or receipts.create(session, packet_id, checksum), content)
+            step = partial(self._submit_once, envelope, receipt, content)
+            self._in_order(step, 3 * len(content), durable=bool(session.id))
+
+    def _submit_once(self, envelope: Envelope, receipt: Receipt, content: bytes) -> None:
+        self._has_logged = True
+        targets: tuple[str, ...] = ()
+        if not receipt.session.id:  # It has no number by which the queues could recognize a repetition.
+            self._routes.update(envelope, self._link.codec.version, self._recent)
+            targets = envelope.targets
+        self._receipts.publish(receipt, envelope.message, content, partial(self._answer, receipt), targets)
+
+    def _answer(self, receipt: Receipt) -> None:
+        link = self._link
+        if link.closed:
+            return
+        if receipt.refusal is None:
+            (self._reply_when_durable if self._waiting_replies else link.reply)(
+                link.codec.ack(PUBREC, receipt.packet_id)
+            )
+            return
+        if link.codec.version == 5 and self._receipts.is_current(receipt):
+            self._receipts.remove(link.session, receipt.packet_id)
+        self._refuse(PUBREC, receipt.packet_id, receipt.refusal)
+
+    def release(self, packet_id: int) -> None:
+        """Handle PUBREL. The client may reuse the identifier after PUBCOMP, so that waits for the table."""
+        link = self._link
+        self._unreleased.discard(packet_id)
+        code = 0 if self._receipts.remove(link.session, packet_id) else Reason.PACKET_ID_NOT_FOUND
+        if not link.session.id:
+            link.reply(link.codec.ack(PUBCOMP, packet_id, code))
+            return
+        self._completions += link.codec.ack(PUBCOMP, packet_id, code)
+        if len(self._completions) > MAX_COMPLETIONS_BYTES:
+            raise violation("the client repeats PUBREL without waiting for PUBCOMP")
+        if not self._completing:
+            self._complete(b"")
+
+    def _complete(self, replies: bytes) -> None:
+        """Send the PUBCOMPs that are durable, and wait for the next ones together."""
+        if replies:
+            self._link.reply(replies)
+        waiting = bytes(self._completions)
+        self._completions = bytearray()
+        self._completing = bool(waiting)
+        if waiting:
+            self._context.table.when_durable(partial(self._complete, waiting))
+
+    # Ordering
+    def _when_durable(self, step: Callable[[], None], size: int) -> None:
+        def run() -> None:
+            self._intake.pin(-size - WAITING_BYTES)
+            step()
+
+        self._intake.pin(size + WAITING_BYTES)
+        self._context.table.when_durable(run)
+
+    def _in_order(self, step: Callable[[], None], size: int, *, durable: bool = False) -> None:
+        """Pass a message to the publisher after the earlier ones and, if `durable`, after the table's changes."""
+
+        def run() -> None:
+            self._waiting -= 1
+            step()
+
+        if durable or self._waiting:
+            self._waiting += 1
+            self._when_durable(run, size)
+        else:
+            step()
+
+    def _reply_when_durable(self, reply: bytes) -> None:
+        def run() -> None:
+            self._waiting_replies -= 1
+            self._link.reply(reply)
+
+        self._waiting_replies += 1
+        self._when_durable(run, 0)
+
+    def _after_earlier(self, action: Callable[[], None]) -> None:
+        """Call `action` when all earlier messages, of previous connections too, have their outcomes."""
+        self._in_order(partial(self._publisher.publish, OnConfirm(lambda _: action()), pb.Message(), b"", ()), 0)
+
+    async def drain(self) -> None:
+        """Wait for the outcomes of the messages so far."""
+        if self._unconfirmed or self._unreleased or self._waiting or self._last_repeat > self._acknowledger.finished:
+            self._after_earlier((done := asyncio.Event()).set)
+            await done.wait()
+
+
+def with_remedy(error: MqttError) -> MqttError:
+    """Return the error that ends a connection because of a message that can never be accepted."""
+    return MqttError(error.code, f"{error}; {_REMEDY}", error.reason)

@@ -1,0 +1,81 @@
+"""Keeps the messages whose refusal an MQTT 3 client would take for an acknowledgement."""
+
+import asyncio
+import json
+from collections.abc import Callable
+from contextlib import suppress
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import ServiceError, UnavailableError
+from forebay.store.broker.broker import Broker
+from forebay.store.broker.queue import Queue
+from forebay.store.broker.shared_publisher import OnConfirm
+from forebay.store.mqtt.connections.routes import Envelope
+from forebay.store.mqtt.wire.messages import ClientKey
+from forebay.util.qualified_names import DEFAULT_HOST, qualify
+
+QUEUE = "amq.mqtt.refused"
+MAX_MESSAGES = 100_000
+MAX_BYTES = 128 << 20
+LIMITS = {"x-max-length": MAX_MESSAGES, "x-max-length-bytes": MAX_BYTES}
+"""A client needs no permission to add to the queue, so that drops its oldest messages beyond these."""
+MAX_SOURCE_LENGTH = 256
+"""A client ID can have 64 KiB, and those of all senders are in memory while their messages give way."""
+
+
+class RefusedMessages:
+    """The queues of refused messages, and their `Holder`. Each virtual host gets one with its first such message."""
+
+    def __init__(self, broker: Broker) -> None:
+        self._broker = broker
+
+    async def keep(self, sender: ClientKey, envelope: Envelope, payload: bytes) -> str | None:
+        """Store the message of a denied MQTT 3 envelope. Returns None once it is durable, or else why it is not."""
+        broker = self._broker
+        name = qualify(sender.host, QUEUE)
+        try:
+            await broker.queues.idle(name)
+            if name not in broker.queues.by_name:
+                await broker.queues.create(pb.QueueDeclaration(name=name, durable=True, arguments=json.dumps(LIMITS)))
+        except ServiceError as error:
+            return error.message
+        letter = _letter(sender, envelope, payload)
+        outcomes: asyncio.Queue[str | None] = asyncio.Queue()
+        broker.publisher.publish(OnConfirm(outcomes.put_nowait), letter, letter.SerializeToString(), (name,))
+        problem = await outcomes.get()
+        if (queue := self._queue(sender.host)) and queue.ready_bytes > MAX_BYTES:
+            with suppress(UnavailableError):
+                await queue.truncate(MAX_BYTES)  # `LIMITS` leaves out the headers, which a long topic makes large.
+        return problem
+
+    def sizes(self) -> dict[str, int]:
+        """Return the bytes of the refused messages, by virtual host."""
+        return {host: queue.ready_bytes for host in self._broker.hosts if (queue := self._queue(host))}
+
+    def may_drop(self, host: str) -> bool:
+        """Return whether a virtual host has such a queue."""
+        return self._queue(host) is not None
+
+    async def free(self, host: str, size: Callable[[], int]) -> None:
+        """Drop the oldest messages of the clients that have the most."""
+        if queue := self._queue(host):
+            await queue.shed(size, _client_of)
+
+    def _queue(self, host: str) -> Queue | None:
+        name = qualify(host, QUEUE)
+        return self._broker.queue(name) if name in self._broker.queues.by_name else None
+
+
+def _client_of(letter: pb.Message) -> str:
+    return f"{letter.mqtt.user}/{letter.mqtt.client_id}"[:MAX_SOURCE_LENGTH]
+
+
+def _letter(sender: ClientKey, envelope: Envelope, payload: bytes) -> pb.Message:
+    headers = {"x-mqtt-topic": envelope.before_id[2:].decode(), "x-refusal": str(envelope.denial)}
+    origin = pb.MqttOrigin(
+        user=sender.user, device=sender.device, client_id=sender.client_id, qos=envelope.qos, retain=envelope.retain
+    )
+    letter = pb.Message(address=envelope.message.address, body=payload, headers=headers, mqtt=origin)
+    if sender.host != DEFAULT_HOST:
+        letter.exchange = sender.exchange
+    return letter

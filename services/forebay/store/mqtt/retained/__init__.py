@@ -1,0 +1,1 @@
+"""The retained message of each MQTT topic."""

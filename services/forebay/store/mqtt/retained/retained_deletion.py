@@ -1,0 +1,41 @@
+"""Deletes retained MQTT messages as a client would, with empty ones, but without a copy for any queue."""
+
+import asyncio
+from collections.abc import Sequence
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import UnavailableError
+from forebay.store.broker.mqtt_log import MQTT_LOG
+from forebay.store.broker.session import Session
+from forebay.store.broker.shared_publisher import OnConfirm, SharedPublisher
+from forebay.store.mqtt.wire.topics import swap_separators
+from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
+from forebay.util.qualified_names import qualify
+
+BATCH = 1000
+
+
+async def delete_topics(session: Session, request: pb.DeleteRetainedRequest, topics: Sequence[str]) -> None:
+    """Delete the messages of all these topics, or of none if one is not permitted. Raises `ServiceError`."""
+    exchange = qualify(request.virtual_host, TOPIC_EXCHANGE)
+    addresses = list(map(swap_separators, topics))
+    for address in addresses:
+        session.check_publish(exchange, address)
+    session.record(
+        "retained messages deleted", virtual_host=request.virtual_host, filter=request.filter, messages=len(topics)
+    )
+    origin = pb.MqttOrigin(user=session.principal.name, retain=True)
+    for start in range(0, len(addresses), BATCH):
+        messages = [
+            pb.Message(address=each, exchange=exchange, mqtt=origin) for each in addresses[start : start + BATCH]
+        ]
+        await _publish(session.broker.publisher, messages)
+
+
+async def _publish(publisher: SharedPublisher, messages: Sequence[pb.Message]) -> None:
+    outcomes: asyncio.Queue[str | None] = asyncio.Queue()
+    for message in messages:
+        publisher.publish(OnConfirm(outcomes.put_nowait), message, message.SerializeToString(), (MQTT_LOG,))
+    for _ in messages:
+        if (refusal := await outcomes.get()) is not None:
+            raise UnavailableError(f"some retained messages were not deleted: {refusal}", retry_after=1.0)

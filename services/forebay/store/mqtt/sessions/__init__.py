@@ -1,0 +1,1 @@
+"""The state of MQTT clients, which can outlast their connections."""

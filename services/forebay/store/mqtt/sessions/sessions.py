@@ -1,0 +1,240 @@
+"""Creates, stores, resumes and expires the sessions of MQTT clients."""
+
+import asyncio
+import secrets
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple
+
+from forebay.store.mqtt.backlogs.feed_records import recorded_spans
+from forebay.store.mqtt.backlogs.feeds import set_offline, set_online
+from forebay.store.mqtt.backlogs.outbox import Outbox
+from forebay.store.mqtt.connections.presence import Presence
+from forebay.store.mqtt.context import Context
+from forebay.store.mqtt.quotas import session_bytes
+from forebay.store.mqtt.records import PROGRESS, SESSION, StoredSession
+from forebay.store.mqtt.sessions.receipts import Receipts
+from forebay.store.mqtt.sessions.session import ClientSession, SessionConnection
+from forebay.store.mqtt.sessions.subscriptions import Subscriptions
+from forebay.store.mqtt.sessions.wills import Wills
+from forebay.store.mqtt.wire.errors import MqttError, Reason
+from forebay.store.mqtt.wire.messages import ClientKey
+
+if TYPE_CHECKING:
+    from forebay.store.mqtt.backlogs.dispatcher import Dispatcher
+
+INTERRUPTIONS = ("RELAY_LOST", "USER_CHANGED", "QUEUE_CRASHED")
+"""The reasons for which the Store ends the connection of a healthy client, and expects it back."""
+
+TIMER_SECONDS = 7200
+"""A session gets its timer only this long before it expires, to save memory. That exceeds any grace period."""
+
+
+class Ending(NamedTuple):
+    """Why a connection has ended."""
+
+    reason: str
+    detail: str
+    position: int
+    """The end of the log when the client was last heard."""
+
+
+class Sessions:
+    """All sessions, with the state that ends with them. Apart from `load`, methods need a recovered `dispatcher`."""
+
+    def __init__(
+        self, context: Context, subscriptions: Subscriptions, receipts: Receipts, wills: Wills, presence: Presence
+    ) -> None:
+        self.by_key: dict[ClientKey, ClientSession] = {}
+        self.subscriptions = subscriptions
+        self.receipts = receipts
+        self.wills = wills
+        self.presence = presence
+        self.dispatcher: Dispatcher
+        self._context = context
+        self._review_timer: asyncio.TimerHandle | None = None
+        self._in_doubt: dict[ClientKey, tuple[Ending, asyncio.Future[bool]]] = {}
+        """Ended connections whose mirror is being asked whether it still relays."""
+
+    def load(self) -> int:
+        """Restore the persistent sessions. Returns a position of the log above all those that they refer to."""
+        context = self._context
+        by_id = dict[str, ClientSession]()
+        names = dict[str, str]()  # The sessions of a login share its strings.
+        for key, stored in SESSION.items(context.table):
+            client = ClientKey(*(names.setdefault(each, each) for each in key))
+            session = self._add(ClientSession(client, *stored))
+            by_id[session.id] = session
+        self._expect_recent()
+        self.subscriptions.load(by_id)
+        self.receipts.load(by_id)
+        subscriptions = [each for session in by_id.values() for each in session.subscriptions.values()]
+        positions = [each.since for each in subscriptions]
+        positions += (grant.until or grant.since for each in subscriptions for grant in each.grants)
+        for session_id, progress in PROGRESS.items(context.table):
+            positions += progress.cursor, *(position + 1 for _, position, *_ in progress.in_flight)
+            if session_id not in by_id:
+                PROGRESS.delete(context.table, session_id)
+        positions += (span.stop for span in recorded_spans(context))
+        return max(positions, default=0)
+
+    def start_timers(self) -> None:
+        """Let the recovered sessions expire, but not before their clients have had time to return."""
+        self._expect_recent()
+        for session in self.by_key.values():
+            if not session.ends_ms:
+                self._store(session, self._context.now_ms + session.expiry * 1000)
+            self._expire_in(session, max((session.ends_ms - self._context.now_ms) / 1000, self._context.grace_seconds))
+        self._review_timers()
+
+    def _expect_recent(self) -> None:
+        """Give the grace period to the clients that were connected, or were still in the previous one."""
+        until_ms = self._grace_end_ms()
+        since_ms = self._context.now_ms - 1000 * self._context.grace_seconds
+        for session in self.by_key.values():
+            if not session.ends_ms or session.expected_until_ms or session.left_ms > since_ms:
+                session.expected_until_ms = until_ms
+
+    def _grace_end_ms(self) -> int:
+        return self._context.now_ms + int(1000 * self._context.grace_seconds)
+
+    def _review_timers(self) -> None:
+        now_ms = self._context.now_ms
+        for session in self.by_key.values():
+            if session.ends_ms and not session.timer:
+                self._expire_in(session, (session.ends_ms - now_ms) / 1000)
+        self._review_timer = asyncio.get_running_loop().call_later(TIMER_SECONDS / 2, self._review_timers)
+
+    def suspend(self, error: MqttError) -> None:
+        """Disconnect all clients, and stop the timers."""
+        self.subscriptions.groups.hold()
+        if self._review_timer:
+            self._review_timer.cancel()
+        for session in list(self.by_key.values()):
+            if session.connection:
+                session.connection.fail(error)
+            self._resolve(session.key)
+            if session.timer:
+                session.timer.cancel()
+        self.dispatcher.stop()
+
+    async def take_over(self, key: ClientKey, peer: str) -> None:
+        """End the previous connection of a client, and wait until it is known whether its will is due."""
+        while session := self.by_key.get(key):
+            if session.connection:
+                problem = (
+                    f"{peer} has connected with the same client ID: if that is another client, give each its own ID"
+                )
+                session.connection.fail(MqttError(Reason.SESSION_TAKEN_OVER, problem))
+            if key not in self._in_doubt:
+                return
+            await asyncio.wait([self._in_doubt[key][1]])
+
+    def prepare(self, key: ClientKey, *, clean: bool) -> bool:
+        """Return whether a connection resumes a session, right after `take_over`. Raises `MqttError` at the limit."""
+        if key not in self.by_key:
+            self._context.check_memory(key, session_bytes(key), sessions=1)
+        if clean and key in self.by_key:
+            self.end(self.by_key[key])
+        return key in self.by_key
+
+    def attach(self, key: ClientKey, connection: SessionConnection, expiry: int) -> ClientSession:
+        """Give a connection its new or existing session, after `prepare`."""
+        if (session := self.by_key.get(key)) is None:
+            session = self._add(ClientSession(key, secrets.token_hex(8) if expiry else "", expiry))
+            session.outbox = Outbox(self.dispatcher.log)
+        elif session.timer:
+            session.timer.cancel()
+        session.connection = connection
+        session.expiry = expiry
+        session.timer = None
+        session.expected_until_ms = 0
+        set_online(session)
+        session.outbox.resume()
+        self.subscriptions.review(session)
+        self.dispatcher.trimmer.trim(session)
+        self._store(session, 0)
+        self.dispatcher.save(session)
+        return session
+
+    def create_offline(self, key: ClientKey, expiry: int, ends_ms: int) -> ClientSession:
+        """Add a persistent session for a client that has none. Raises `MqttError` at the limit."""
+        self.prepare(key, clean=False)
+        session = self._add(ClientSession(key, secrets.token_hex(8), expiry))
+        session.outbox = Outbox(self.dispatcher.log)
+        self._store(session, ends_ms)
+        self._expire_in(session, (ends_ms - self._context.now_ms) / 1000)
+        return session
+
+    def detach(self, session: ClientSession, ending: Ending, relay_works: asyncio.Future[bool] | None) -> None:
+        """Handle the end of a session's connection. With `relay_works`, a mirror may be the cause."""
+        session.connection = None
+        set_offline(session)
+        session.outbox.pause()
+        self.dispatcher.dropped(session, "offline", session.outbox.drop_transient())
+        self.dispatcher.save(session)
+        if relay_works:
+            self._in_doubt[session.key] = ending, relay_works
+            relay_works.add_done_callback(partial(self._resolve, session.key))
+        else:
+            self._disconnected(session, ending)
+
+    def _resolve(self, key: ClientKey, answer: asyncio.Future[bool] | None = None) -> None:
+        """Complete `detach`. Without an answer, the client is expected back."""
+        if key in self._in_doubt and answer in (None, self._in_doubt[key][1]):
+            ending, _ = self._in_doubt.pop(key)
+            if not (answer and answer.result()):
+                ending = Ending("RELAY_LOST", "the mirror that relayed the connection has stopped", ending.position)
+            self._disconnected(self.by_key[key], ending)
+
+    def _disconnected(self, session: ClientSession, ending: Ending) -> None:
+        if self._context.stopping:
+            return
+        seconds: float = session.expiry
+        self.presence.disconnected(session.key, ending.reason, ending.detail)
+        if ending.reason in INTERRUPTIONS:
+            seconds = max(seconds, self._context.grace_seconds)
+            session.expected_until_ms = self._grace_end_ms()
+            self.wills.connection_interrupted(session.key, ending.position)
+        else:
+            self.wills.connection_ended(session.key)
+        if session.expiry:
+            self._store(session, self._context.now_ms + session.expiry * 1000)
+            self._expire_in(session, seconds)
+        else:
+            self.end(session)
+
+    def end(self, session: ClientSession) -> None:
+        """Remove a session that has no connection."""
+        context = self._context
+        if doubt := self._in_doubt.pop(session.key, None):
+            session.expiry = 0
+            self._disconnected(session, doubt[0])
+            return
+        del self.by_key[session.key]
+        if session.timer:
+            session.timer.cancel()
+        context.charge(session.key, -session_bytes(session.key), sessions=-1)
+        SESSION.delete(context.table, session.key)
+        PROGRESS.delete(context.table, session.id)
+        context.count_drops(session.key, "session-ended", session.outbox.clear())
+        self.dispatcher.unsaved.discard(session)
+        self.receipts.clear(session)
+        for name, subscription in list(session.subscriptions.items()):
+            if subscription.filter.group:
+                self.subscriptions.groups.keep(session.key.host, subscription.filter)
+            self.subscriptions.remove(session, name)
+        self.wills.session_ended(session.key)
+
+    def _add(self, session: ClientSession) -> ClientSession:
+        self.by_key[session.key] = session
+        self._context.charge(session.key, session_bytes(session.key), sessions=1)
+        return session
+
+    def _store(self, session: ClientSession, ends_ms: int) -> None:
+        session.ends_ms = ends_ms
+        if session.id:
+            SESSION.put(self._context.table, session.key, StoredSession(session.id, session.expiry, ends_ms))
+
+    def _expire_in(self, session: ClientSession, seconds: float) -> None:
+        is_near = seconds <= TIMER_SECONDS
+        session.timer = asyncio.get_running_loop().call_later(seconds, self.end, session) if is_near else None

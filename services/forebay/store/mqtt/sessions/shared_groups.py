@@ -1,0 +1,121 @@
+"""Shared subscriptions. Each group and filter is a declared queue, which briefly outlasts its last member."""
+
+import asyncio
+from collections import Counter
+from contextlib import suppress
+
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.broker.broker import Broker
+from forebay.store.broker.queue import Queue
+from forebay.store.mqtt.context import Context
+from forebay.store.mqtt.wire.errors import MqttError
+from forebay.store.mqtt.wire.topics import SHARE, Filter, TopicTree
+from forebay.util.qualified_names import qualify, split
+
+PREFIX = "amq.share."
+
+
+def queue_name(host: str, shared: Filter) -> str:
+    """Return the name of a shared subscription's queue."""
+    return qualify(host, f"{PREFIX}{shared.group}/{shared.pattern}")
+
+
+class SharedGroups:
+    """Routes to the queues, and counts their members."""
+
+    def __init__(self, context: Context, broker: Broker) -> None:
+        self.names: set[str] = set()
+        """The queues that have members."""
+        self.limits = broker.shared_limits(context)
+        self._context = context
+        self._broker = broker
+        self._queues = broker.queues
+        self._routes_changed = broker.topology.changed
+        self._tree: TopicTree[Counter[str]] = TopicTree()
+        self._recovered: list[tuple[str, Filter]] = []
+        self._grace_timers: dict[str, asyncio.TimerHandle] = {}
+        """By queue. Each counts as a member."""
+
+    def hold(self) -> None:
+        """Keep the existing queues for the grace period, since the clean sessions among their members are gone."""
+        for host, name in map(split, self._queues.by_name):
+            if name.startswith(PREFIX):
+                with suppress(MqttError):
+                    self._recovered.append((host, Filter.parse(SHARE + name.removeprefix(PREFIX))))
+                    self.join(*self._recovered[-1])
+
+    def start(self) -> None:
+        """Begin the grace period, and limit the recovered queues."""
+        self.reconfigure()
+        while self._recovered:
+            host, shared = self._recovered.pop()
+            self.keep(host, shared)
+            self._release(host, shared)
+
+    def keep(self, host: str, shared: Filter) -> None:
+        """Keep a queue for the grace period from now on, because a member may return."""
+        name = queue_name(host, shared)
+        if timer := self._grace_timers.get(name):
+            timer.cancel()
+        else:
+            self.join(host, shared)
+        loop = asyncio.get_running_loop()
+        self._grace_timers[name] = loop.call_later(self._context.grace_seconds, self._end_grace, host, shared)
+
+    def _end_grace(self, host: str, shared: Filter) -> None:
+        del self._grace_timers[queue_name(host, shared)]
+        self._release(host, shared)
+
+    def reconfigure(self) -> None:
+        """Have the limits of all queues follow new settings."""
+        for name in self.names:
+            self.limits.watch(name)
+
+    def matching(self, host: str, topic: str) -> list[str]:
+        """Return the queues that take a topic."""
+        groups = self._tree.filters_matching(host, topic) if self._tree.children else ()
+        return [name for members in groups for name in members if name in self._queues.by_name]
+
+    def join(self, host: str, shared: Filter) -> None:
+        """Add a member."""
+        self._tree.setdefault(host, shared.pattern, Counter())[queue_name(host, shared)] += 1
+        self.names.add(queue_name(host, shared))
+        self._routes_changed()
+
+    def leave(self, host: str, shared: Filter) -> None:
+        """Remove a member. A backlog remains for the grace period, since some clients unsubscribe before a restart."""
+        if self._backlog(queue_name(host, shared)):
+            self.keep(host, shared)
+        self._release(host, shared)
+
+    def _backlog(self, name: str) -> int:
+        return self._broker.queue(name).total_messages if name in self._queues.by_name else 0
+
+    def _release(self, host: str, shared: Filter) -> None:
+        """Undo `join`, and erase the queue if nothing else holds it."""
+        members = self._tree.setdefault(host, shared.pattern, Counter())
+        name = queue_name(host, shared)
+        members[name] -= 1
+        if not members[name]:
+            del members[name]
+            self.names.remove(name)
+            if not members:
+                self._tree.remove(host, shared.pattern)
+            if not self._context.stopping:
+                self._context.drops["session-ended"] += self._backlog(name)
+                self.limits.forget(name)
+                if queue := self._queues.by_name.get(name):
+                    self._queues.delete(queue, "auto-delete")
+
+    async def open(self, host: str, shared: Filter) -> Queue:
+        """Return the queue, creating it if necessary. Raises `ServiceError`."""
+        name = queue_name(host, shared)
+        self.join(host, shared)  # If the session ends meanwhile, this removes the new queue.
+        try:
+            await self._queues.idle(name)
+            if name not in self._queues.by_name:
+                await self._queues.create(pb.QueueDeclaration(name=name, durable=True))
+            self.limits.watch(name)
+            return self._broker.queue(name)
+        finally:
+            self._release(host, shared)

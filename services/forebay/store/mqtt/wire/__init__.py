@@ -1,0 +1,1 @@
+"""The packets, topics and reason codes of MQTT. No I/O."""
