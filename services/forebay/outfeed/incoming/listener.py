@@ -14,7 +14,8 @@ import structlog
 from forebay.outfeed.errors import IntakeFullError
 from forebay.outfeed.incoming.access import FeederSession, ListenerAccess, feeder_address
 from forebay.outfeed.incoming.feeders import FeederStats, FeederTable, RejectedIds
-from forebay.outfeed.incoming.intake import Intake, IntakeResult
+from forebay.outfeed.incoming.gathered_input import GatheredInput
+from forebay.outfeed.incoming.intake import Intake
 from forebay.outfeed.incoming.nntp_input import CommandReader
 from forebay.outfeed.incoming.nntp_server import MessageIdClaims, NntpServer, ReplyBatch
 from forebay.outfeed.tcp_ack import acknowledge_now
@@ -33,10 +34,8 @@ MAX_TOTAL_PENDING_BYTES = 64 << 20
 """Bytes awaiting verdicts on all connections at which those that contribute to them stop reading."""
 MAX_BUFFERED_BYTES = 384 << 20
 """Bytes of articles in memory, complete or not, above which connections with an incomplete one are closed."""
-GATHER_SECONDS = 0.001
-"""Time for which a streaming feeder's input is gathered, so that its whole window shares one commit."""
-GATHER_BYTES = 128 << 10
-"""Gathered input that is worth a commit of its own."""
+GATHER_SECONDS = 0.002
+"""Longest wait for the rest of a feeder's window. The event loop's timers can fire a millisecond early."""
 CLOSE_SECONDS = 10.0
 """Time that a feeder has to read the last replies of a closing connection."""
 TLS_SHUTDOWN_SECONDS = 5.0
@@ -100,7 +99,7 @@ class ListenerContext:
     """Bytes of articles awaiting verdicts."""
     partial_bytes: int = 0
     """Bytes of incomplete articles."""
-    takes: set[asyncio.Task[list[IntakeResult]]] = field(default_factory=set)
+    takes: set[asyncio.Task[None]] = field(default_factory=set)
     """Batches being stored. They run to completion even if their connection closes."""
     denials: ThrottledLog = field(default_factory=lambda: ThrottledLog("feeder denied", rate=DETAILED))
     draining: str = ""
@@ -126,12 +125,8 @@ class FeederConnection(asyncio.Protocol):
         self._session = FeederSession(context.settings.access, failed, self._join)
         self._server = NntpServer(self.reader, context.intake, context.claims, self._session, context.rejected)
         self._stats: FeederStats | None = None
-        self._gathered: list[bytes] = []
-        """Input that is not parsed yet. A commit costs as much as ten articles, so small reads are combined."""
-        self._gathered_bytes = 0
+        self._gathered = GatheredInput()
         self._gather_timer: asyncio.TimerHandle | None = None
-        self._is_streaming = False
-        """Whether the feeder has just been sending articles without waiting for each reply."""
         self._securing: asyncio.Task[None] | None = None
         """The STARTTLS handshake, while it runs."""
         self._early = b""
@@ -198,35 +193,37 @@ class FeederConnection(asyncio.Protocol):
         self._context.counts.bytes_read += len(data)
         if self._stats:
             self._stats.received_bytes += len(data)
-        self._gathered.append(data)
-        self._gathered_bytes += len(data)
-        if self._gathered_bytes >= GATHER_BYTES:
-            self._process()
-        elif not self._pending_bytes and not self._gather_timer:
-            # While articles are being stored, later replies have to wait anyway.
-            if self._is_streaming and data.startswith(b"TAKETHIS"):
-                self._gather()
-            else:
-                self._process()
+        self._gathered.add(data)
+        self._advance()
         if self._gathered:
             acknowledge_now(self._transport)  # innfeed holds back the rest of its window until then.
 
-    def _gather(self) -> None:
-        self._gather_timer = self._gather_timer or self._loop.call_later(GATHER_SECONDS, self._process)
+    def _advance(self) -> None:
+        """Run the gathered commands, unless their replies have to wait anyway, or the window is incomplete."""
+        gathered = self._gathered
+        if self._pending_bytes and not gathered.is_full:
+            return
+        self._run(gathered.take_checks())
+        if gathered.is_full or not gathered.expects_more:
+            self._process()
+        elif not self._gather_timer:
+            self._gather_timer = self._loop.call_later(GATHER_SECONDS, self._process)
 
     def _process(self) -> None:
         """Run the commands in the gathered input."""
         if self._gather_timer:
             self._gather_timer.cancel()
             self._gather_timer = None
-        data = b"".join(self._gathered)
-        self._gathered.clear()
-        self._gathered_bytes = 0
+        self._run(self._gathered.take())
+
+    def _run(self, data: bytes) -> None:
         if self._closing or not data:
             return
         for batch in self._server.receive(data):
             self._batches.append(batch)
             self._closing = self._closing or batch.closing
+            if batch.securing:
+                self._gathered.take()  # Plain text must not pass for text that TLS protected.
             if batch.articles:
                 self._take(batch)
         self._count_partial()
@@ -360,27 +357,30 @@ class FeederConnection(asyncio.Protocol):
         size = sum(map(len, batch.articles))
         self._pending_bytes += size
         self._context.pending_bytes += size
-        task = self._loop.create_task(self._context.intake.take(batch.articles))
+        task = self._loop.create_task(self._store(batch, size))
         self._context.takes.add(task)
-        task.add_done_callback(partial(self._taken, batch, size))
+        task.add_done_callback(self._context.takes.discard)
 
-    def _taken(self, batch: ReplyBatch, size: int, task: "asyncio.Task[list[IntakeResult]]") -> None:
-        self._context.takes.discard(task)
-        self._pending_bytes -= size
-        self._context.pending_bytes -= size
-        if task.cancelled():
+    async def _store(self, batch: ReplyBatch, size: int) -> None:
+        """Reply within the task, so that the feeder prepares its next window while the peers are served."""
+        try:
+            results = await self._context.intake.take(batch.articles)
+        except asyncio.CancelledError:
             batch.refuse("shutting down")
-        elif (error := task.exception()) is None:
-            self._server.settle(batch, task.result())
-        elif isinstance(error, IntakeFullError):
+            raise
+        except IntakeFullError as error:
             batch.refuse(str(error))
-        else:
-            log.error("failed to accept articles", exc_info=error)
+        except Exception:
+            log.exception("failed to accept articles")
             batch.refuse("internal error")
-        self._flush()
-        self._is_streaming = len(batch.articles) > 1 or bool(self._gathered)
-        if self._gathered and not self._pending_bytes:
-            self._gather()
+        else:
+            self._server.settle(batch, results)
+        finally:
+            self._pending_bytes -= size
+            self._context.pending_bytes -= size
+            self._flush()
+        self._gathered.committed(len(batch.answers))
+        self._advance()
 
     def _flush(self) -> None:
         """Send replies, up to the first batch that still awaits its verdicts."""

@@ -13,6 +13,7 @@ MAX_LINE_BYTES = 512
 
 _OVERLAP = len(TERMINATOR) - 1
 _TAKETHIS = re.compile(rb"TAKETHIS ([!-~]{1,%d}+)\r\n" % MAX_MESSAGE_ID_BYTES)
+_CHECK = re.compile(rb"CHECK ([!-~]{1,%d}+)\r\n" % MAX_MESSAGE_ID_BYTES)
 
 
 class Command(NamedTuple):
@@ -91,6 +92,8 @@ class CommandReader:
     def _read_line(self, data: bytes, at: int, commands: list[Command]) -> int:
         if (after := self._read_articles(data, at, commands)) > at:
             return after
+        if (after := _read_checks(data, at, commands)) > at:
+            return after
         end = data.find(b"\r\n", at)
         if end < 0:
             self._rest = _shortened(data[at:])
@@ -144,6 +147,14 @@ class CommandReader:
         if self._size > self.max_article_bytes:
             error = error or f"article of {self._size} bytes is over the limit of {self.max_article_bytes}"
         return Command(verb, argument, b"" if error else b"".join(chunks), error)
+
+
+def _read_checks(data: bytes, at: int, commands: list[Command]) -> int:
+    """Read consecutive CHECK commands in their usual form."""
+    while line := _CHECK.match(data, at):
+        commands.append(_command((b"CHECK", line[1], None, "")))
+        at = line.end()
+    return at
 
 
 def _split(line: bytes) -> tuple[bytes, bytes]:

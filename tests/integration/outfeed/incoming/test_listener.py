@@ -10,8 +10,9 @@ import pytest
 import uvloop
 
 from forebay.outfeed.errors import IntakeFullError
+from forebay.outfeed.incoming.gathered_input import GATHER_BYTES
 from forebay.outfeed.incoming.intake import CheckResult, IntakeResult, Verdict
-from forebay.outfeed.incoming.listener import GATHER_BYTES, MAX_PENDING_BYTES, Listener, ListenerSettings
+from forebay.outfeed.incoming.listener import MAX_PENDING_BYTES, Listener, ListenerSettings
 from support.common.eventually import eventually
 from support.outfeed.articles import Article
 from support.outfeed.nntp import NntpSender
@@ -112,6 +113,43 @@ async def test_pipelined_articles_reach_the_intake_in_batches(serve, intake):
         sender.writer.write(takethis(articles(300)))
         assert [(await sender.line())[:3] for _ in range(300)] == [b"239"] * 300
     assert len(intake.batches) < 30
+
+
+async def test_window_that_arrives_in_parts_is_committed_once_it_is_complete(serve, intake, monkeypatch):
+    monkeypatch.setattr("forebay.outfeed.incoming.listener.GATHER_SECONDS", 600)
+    listener = await serve()
+    offered = articles(40)
+    async with NntpSender(listener.port) as sender, asyncio.timeout(30):
+        sender.writer.write(takethis(offered[:20]))
+        assert [(await sender.line())[:3] for _ in range(20)] == [b"239"] * 20
+        for first in range(20, 40, 4):
+            before = listener.counts.bytes_read
+            sender.writer.write(takethis(offered[first : first + 4]))
+            await eventually(lambda before=before: listener.counts.bytes_read > before)
+        assert [(await sender.line())[:3] for _ in range(20)] == [b"239"] * 20
+    assert intake.batches == [20, 20]
+
+
+async def test_window_that_stays_incomplete_is_answered(serve):
+    listener = await serve()
+    offered = articles(23)
+    async with NntpSender(listener.port) as sender:
+        for window in (offered[:20], offered[20:]):
+            sender.writer.write(takethis(window))
+            assert [(await sender.line())[:3] for _ in window] == [b"239"] * len(window)
+
+
+async def test_check_waits_only_for_the_articles_before_it(serve, intake):
+    listener = await serve()
+    intake.open.clear()
+    async with NntpSender(listener.port) as sender, NntpSender(listener.port) as other, asyncio.timeout(30):
+        sender.writer.write(b"CHECK <before@b>\r\n" + takethis(articles(1)) + b"CHECK <after@b>\r\n")
+        assert await sender.line() == b"238 <before@b>"
+        other.writer.write(b"CHECK <other@b>\r\n")
+        assert await other.line() == b"238 <other@b>"
+        assert listener.counts.answers[b"238"] == 2
+        intake.open.set()
+        assert [await sender.line() for _ in range(2)] == [b"239 <0@forebay.example>", b"238 <after@b>"]
 
 
 async def test_listener_keeps_reading_while_verdicts_are_pending(serve, intake):

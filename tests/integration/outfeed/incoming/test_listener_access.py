@@ -161,6 +161,16 @@ async def test_starttls_precedes_the_login_and_discards_pipelined_plain_text(ser
     assert intake.stored == {ARTICLE.message_id: ARTICLE.wire}
 
 
+async def test_starttls_discards_plain_text_behind_input_that_looks_like_a_check(serving):
+    async with serving({"users": USERS, "tls": tls("starttls")}) as listener, NntpSender(listener.port) as sender:
+        before = listener.counts.bytes_read
+        sender.writer.write(b"STARTTLS ")
+        await eventually(lambda: listener.counts.bytes_read > before)
+        assert await codes(sender, b"CHECK <a@b>\r\nAUTHINFO USER feeder") == [382]
+        await sender.writer.start_tls(client_context(), server_hostname="127.0.0.1")
+        assert await codes(sender, b"AUTHINFO PASS two words") == [482]
+
+
 async def test_failed_tls_handshake_closes_the_connection(serving):
     async with serving({"tls": tls("starttls")}) as listener, NntpSender(listener.port) as sender:
         assert await codes(sender, b"STARTTLS") == [382]
