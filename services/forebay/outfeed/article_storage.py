@@ -1,7 +1,7 @@
 """An outfeed's on-disk state (bodies, feed log, history, outcome log), opened, flushed and closed in order."""
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from datetime import timedelta
@@ -11,8 +11,7 @@ import structlog
 
 from forebay.api.v1alpha1 import Outfeed
 from forebay.backup.export import BackupSource
-from forebay.feed_log.log_segment import LogRecord
-from forebay.msgstore import DiskFullError, MessageStore, Put, RealDisk, StoreFailedError, StoreSettings
+from forebay.msgstore import DiskFullError, MessageStore, RealDisk, StoreFailedError, StoreSettings
 from forebay.msgstore.bodies.buffered_index import BufferedIndex
 from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk_health import DiskFault
@@ -25,6 +24,7 @@ from forebay.outfeed.log.feed_log import FeedLog, FeedLogSettings
 from forebay.outfeed.log.outcome_files import DIRECTORY as OUTCOMES
 from forebay.outfeed.log.outcome_files import OutcomeLogSettings
 from forebay.outfeed.log.outcome_log import OutcomeLog
+from forebay.outfeed.log.unsynced_tail import restore_tail
 from forebay.runtime.allocator import reuse_large_buffers
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import SettingsError
@@ -67,11 +67,13 @@ class ArticleStorage:
         damage = DamageLog(RealDisk(directory))
         fault = DiskFault()
         with ExitStack() as on_error:
-            feedlog = FeedLog.open(RealDisk(directory / "feed"), FeedLogSettings(limit=log_limit), damage, fault)
-            on_error.callback(feedlog.abandon)
             disk, reserve = RealDisk(directory / "messages"), Reserve.in_directory(directory)
             store = MessageStore.open(disk, index=BufferedIndex, reserve=reserve, fault=fault, damage=damage)
             on_error.callback(store.close)
+            feed = RealDisk(directory / "feed")
+            restore_tail(feed, store, reserve)
+            feedlog = FeedLog.open(feed, FeedLogSettings(limit=log_limit), damage, fault, store)
+            on_error.callback(feedlog.abandon)
             reserve.adjust(store.size_bytes)
             missing = store.recount(feedlog.references())
             history = History.open(directory / HISTORY, remember)
@@ -106,35 +108,6 @@ class ArticleStorage:
         moves them, and would count restored ones twice.
         """
         return BackupSource(outfeed, (HISTORY, OUTCOMES), StoreSettings().reserve, self.history.files())
-
-    async def append(self, records: Sequence[LogRecord], bodies: Sequence[Put], *, alone: bool) -> int:
-        """Sync the bodies and then the records, so that the log never refers to a missing body.
-
-        Returns and raises like `FeedLog.append`, and must not be cancelled.
-
-        Set `alone` only if no other call is in progress. The log's thread then writes the bodies too, because a return
-        to the event loop in between costs as much as several articles. Otherwise the store's thread writes them, so
-        that their sync overlaps that of earlier records.
-        """
-        stored = False
-
-        def put_bodies() -> None:
-            nonlocal stored
-            self.store.put_blocking(bodies)
-            stored = True
-
-        try:
-            if alone:
-                return await self.feedlog.append(records, put_bodies)
-            await self.store.put(bodies)
-            stored = True
-            return await self.feedlog.append(records)
-        except StoreFailedError:
-            raise  # The next start may find the records, and then refuses these articles as duplicates.
-        except Exception:
-            if stored:
-                self.store.remove([put.id for put in bodies for _ in range(put.refs)])
-            raise
 
     async def flush(self, checkpoints: Mapping[int, int]) -> None:
         """Make releases and checkpoints durable, then release the bodies that are no longer needed.

@@ -331,7 +331,7 @@ class Masterfeed:
         puts = list(map(_put, zip(keys, zip(bodies), map(int.bit_count, batch.peers), strict=True)))
         first_groups = [names[0] for names in groups]
         records = list(map(_record, zip(message_ids, repeat(now), sizes, first_groups, batch.peers)))
-        first = await storage.append(records, puts, alone=len(self._writing) == 1)
+        first = await storage.feedlog.append(records, puts)
         self._remember([key for key in set(keys) if not storage.history.seen(key)] if batch.recipients else keys, now)
         storage.bodies.add(zip(keys, bodies, strict=True))
         self._fan_out(make_tokens(message_ids, keys, count(first), repeat(now), sizes, repeat(0)), batch.peers)

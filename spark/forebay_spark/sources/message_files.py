@@ -1,18 +1,20 @@
 """The `records` table: the contents of the message files, with every checksum verified.
 
 Each row is a record or a damaged range. The columns are `file`, `place` (the offset), `octets` (the size including the
-record header), `stamp`, `id` and `state`.
+record header), `stamp`, `id` and `state`. An Outfeed's copies of feed log records are not listed.
 """
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 
 import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
 
+from forebay.feed_log.record_copies import ID_PREFIX
 from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE, Codec, FileHead, decode_file_head, new_marker
-from forebay.msgstore.scan import Damage, guess_marker
+from forebay.msgstore.scan import Damage, Scanner, guess_marker
 from forebay_spark.sources.data_directory import DataDirectory
 from forebay_spark.sources.message_columns import MessageColumns, to_binary_array
 from forebay_spark.sources.record_columns import RecordColumns, read_records
@@ -72,6 +74,16 @@ class MessageFiles:
             with file:
                 yield from _read(file, number, codec)
 
+    def find(self, ids: Container[bytes]) -> Iterator[tuple[bytes, bytes]]:
+        """Yield the ID and the body of each valid record that has one of the IDs, beginning with the newest file."""
+        numbers = [number for number in self._directory.sizes() if number >= self._first]
+        codec = Codec(self._marker(numbers))
+        for number in reversed(numbers):
+            with suppress(FileNotFoundError), self._directory.open(self._directory.message_file(number)) as file:
+                scanner = Scanner(file, codec)
+                for block in scanner.blocks():
+                    yield from ((found.id, scanner.body(found)) for found in block if found.id in ids)
+
     def _marker(self, numbers: Iterable[int]) -> bytes:
         """Return the record marker that most of the files use."""
         known: Counter[bytes] = Counter()
@@ -94,13 +106,19 @@ def _head(file: SequentialFile) -> FileHead | None:
 def _read(file: SequentialFile, number: int, codec: Codec) -> Iterator[MessageColumns | pa.RecordBatch]:
     damages: list[Damage] = []
     for records in read_records(file, codec, damages):
-        yield _to_columns(number, records)
+        yield _to_columns(number, _without_copies(records))
     if _head(file) is None:
         size = min(FILE_HEAD_SIZE, file.size())
         damages = [Damage(file.name, 0, size, "", size == file.size()), *damages]
     for is_torn, state in ((False, DAMAGED), (True, TORN)):
         if found := [damage for damage in damages if damage.torn == is_torn]:
             yield _damage_rows(number, found, state)
+
+
+def _without_copies(records: RecordColumns) -> RecordColumns:
+    prefixes = np.frombuffer(records.ids.tobytes(), f"S{len(ID_PREFIX)}")[::2]
+    kept = prefixes != ID_PREFIX
+    return RecordColumns(records.offsets[kept], records.lengths[kept], records.stamps[kept], records.ids[kept])
 
 
 def _to_columns(number: int, records: RecordColumns) -> MessageColumns:

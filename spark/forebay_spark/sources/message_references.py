@@ -12,13 +12,14 @@ from typing import NamedTuple
 import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
 
-from forebay.feed_log import log_segment, releases
+from forebay.feed_log import log_segment, record_copies, releases
 from forebay.feed_log.frames import Gap, content_start, scan, torn_tail
 from forebay.feed_log.message_key import message_key
 from forebay.feed_log.segment_bits import SegmentBits
 from forebay_spark.sources.data_directory import DataDirectory
 from forebay_spark.sources.log_columns import LogColumns, parse_columns
 from forebay_spark.sources.message_columns import MessageColumns, to_binary_array
+from forebay_spark.sources.message_files import MessageFiles
 
 MAX_PART_SEGMENTS = 32
 """Each segment has up to 16,384 articles."""
@@ -40,6 +41,7 @@ class FeedReferences:
     schema = "id binary, owners bigint, damage string"
 
     def __init__(self, directory: DataDirectory) -> None:
+        self._directory = directory
         self._feed = directory.feed
         self._is_closed = directory.shutdown_id is not None
 
@@ -60,7 +62,7 @@ class FeedReferences:
         """Like `read`, but yield references as `MessageColumns`."""
         if self._feed is None:
             return
-        log = _LogReader(self._feed, self._is_closed)
+        log = _LogReader(self._directory, self._feed, self._is_closed)
         segments = [segment for number in part.numbers if (segment := log.segment(number))]
         # Read the journal last, so that it covers all releases up to the time when the segments were read.
         journal_damage = log.replay({segment.bits.number: segment.bits for segment in segments})
@@ -78,8 +80,9 @@ class _Segment(NamedTuple):
 class _LogReader:
     """Reads a feed log once, and collects descriptions of unreadable ranges in `damage`."""
 
-    def __init__(self, feed: Path, is_closed: bool) -> None:
+    def __init__(self, directory: DataDirectory, feed: Path, is_closed: bool) -> None:
         self.damage: list[str] = []
+        self._directory = directory
         self._feed = feed
         self._is_closed = is_closed
 
@@ -87,7 +90,7 @@ class _LogReader:
         """Read a segment with its original peer bitmaps. Return None if the service has deleted it."""
         name = log_segment.segment_name(number)
         try:
-            data = (self._feed / name).read_bytes()
+            data = self._content(number)
         except FileNotFoundError:
             return None
         gaps: list[Gap] = []
@@ -98,6 +101,28 @@ class _LogReader:
         slots = array("H", articles.slots.tobytes())
         bits = SegmentBits(number, slots, articles.bits.tobytes(), width, array("H", bytes(2 * count)))
         return _Segment(articles, bits)
+
+    def _content(self, number: int) -> bytes:
+        """Read a segment as recovery would. After a power loss, and in a volume snapshot, it can lack its end."""
+        segment = self._feed / log_segment.segment_name(number)
+        try:
+            marker = (self._feed / record_copies.marker_name(number)).read_bytes()
+        except FileNotFoundError:
+            return segment.read_bytes()
+        files = MessageFiles(self._directory, record_copies.first_message_file(marker))
+        copies = dict(files.find(set(record_copies.copy_ids(number))))
+        # Read last, so that it has the records whose copies a running service has deleted meanwhile.
+        data = segment.read_bytes()
+        if not (self._feed / record_copies.marker_name(number)).exists():
+            return data
+        return record_copies.completed(data, copies.values(), self._find_stored)
+
+    def _find_stored(self, keys: Sequence[bytes]) -> set[bytes]:
+        missing = set(keys)
+        records = MessageFiles(self._directory).find(missing)
+        while missing and (found := next(records, None)):
+            missing.discard(found[0])
+        return set(keys) - missing
 
     def replay(self, segments: dict[int, SegmentBits]) -> list[str]:
         """Clear the bits that peers have released, and return descriptions of journal damage."""

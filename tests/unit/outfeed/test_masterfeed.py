@@ -13,7 +13,6 @@ from structlog.testing import capture_logs
 
 from forebay.msgstore import DiskFullError, StoreFailedError
 from forebay.msgstore.disk import RealFile
-from forebay.outfeed.article_storage import ArticleStorage
 from forebay.outfeed.disk_space import RESERVE
 from forebay.outfeed.errors import HistoryFullError, IntakeFullError, LogFullError
 from forebay.outfeed.incoming.intake import CheckResult, Verdict
@@ -135,12 +134,6 @@ def failing(error):
     return fail
 
 
-def appending(*, alone):
-    """Return `ArticleStorage.append` with a fixed choice of the thread that writes the bodies."""
-    real = ArticleStorage.append
-    return lambda *args, **_: real(*args, alone=alone)
-
-
 def failing_async(error):
     async def fail(*args):
         raise error
@@ -253,10 +246,8 @@ async def test_article_is_not_offered_to_peers_until_it_is_durable(intake):
     assert intake.peers[0].names == ["a"]
 
 
-@pytest.mark.parametrize("alone", [True, False])
-async def test_bodies_are_synced_before_their_records_are_written(intake, monkeypatch, alone):
+async def test_bodies_are_synced_before_their_records_are_written(intake, monkeypatch):
     await offer(intake, content("first"))  # creates the files
-    monkeypatch.setattr(ArticleStorage, "append", appending(alone=alone))
     events = []
 
     def record(name):
@@ -272,19 +263,22 @@ async def test_bodies_are_synced_before_their_records_are_written(intake, monkey
     record("append")
     record("datasync")
     assert verdicts(await intake.masterfeed.take([wire("a"), wire("b")])) == [ACCEPTED, ACCEPTED]
-    assert events == ["append messages", "datasync messages", "append log", "datasync log"]
+    assert events == ["append messages", "datasync messages", "append log"]
+    await intake.storage.flush({})
+    assert events[3:] == ["datasync log"]
 
 
 @pytest.mark.holds_threads
-async def test_bodies_of_a_second_batch_are_synced_during_the_log_sync_of_the_first(intake):
+async def test_batches_are_accepted_during_the_periodic_sync_of_the_log(intake):
+    for name in "ab":
+        await offer(intake, content(name))
     with slow_log_sync() as begun:
-        first = asyncio.ensure_future(offer(intake, content("a")))
+        flush = asyncio.ensure_future(intake.storage.flush({}))
         await eventually(begun.is_set)
-        second = asyncio.ensure_future(offer(intake, content("b")))
-        await eventually(lambda: intake.storage.store.stats.messages == 2)
-        assert not second.done()
-    await asyncio.gather(first, second)
-    assert intake.peers[0].names == ["a", "b"]
+        assert verdicts(await offer(intake, content("c"))) == [ACCEPTED]
+        assert not flush.done()
+    await flush
+    assert intake.peers[0].names == ["a", "b", "c"]
 
 
 async def test_article_stays_pending_for_a_peer_detached_during_the_write(intake):
@@ -389,12 +383,8 @@ async def test_check_defers_an_article_that_is_being_written(intake):
     ],
     ids=["log", "history", "store", "log at the last moment", "disk of the log"],
 )
-@pytest.mark.parametrize("alone", [True, False])
-async def test_full_storage_stores_nothing_and_the_batch_can_be_offered_again(
-    intake, part, method, error, later, alone
-):
+async def test_full_storage_stores_nothing_and_the_batch_can_be_offered_again(intake, part, method, error, later):
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(ArticleStorage, "append", appending(alone=alone))
         fail = failing_async(error) if later else failing(error)
         patch.setattr(attrgetter(part)(intake.storage), method, fail)
         with pytest.raises(IntakeFullError, match=error.args[-1]):

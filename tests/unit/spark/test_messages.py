@@ -1,3 +1,4 @@
+import os
 import shutil
 import subprocess
 import sys
@@ -6,12 +7,15 @@ from pathlib import Path
 import pytest
 from google_crc32c import value
 
-from forebay.msgstore import FormatError
+from forebay.feed_log.log_segment import segment_name
+from forebay.feed_log.record_copies import first_message_file, marker_name
+from forebay.msgstore import FormatError, MessageStore, Put, StoreSettings
 from forebay.msgstore.disk import RealDisk
 from forebay.msgstore.queue_index.index import QueueIndex
 from forebay.msgstore.queue_index.records import QueueEntry
 from forebay.msgstore.queue_index.shared_marks import share_marks
 from forebay.msgstore.record import FILE_HEAD_SIZE
+from forebay.outfeed.log.feed_log import FeedLog
 from forebay_spark.errors import OptionError
 from forebay_spark.sources.data_directory import DataDirectory
 from forebay_spark.sources.message_files import DAMAGED, DELETED, INTACT, TORN, MessageFiles
@@ -19,7 +23,7 @@ from forebay_spark.sources.message_queues import QueueEntries
 from forebay_spark.sources.message_references import FeedReferences
 from forebay_spark.sources.message_snapshot import MessageSnapshot
 from forebay_spark.sources.messages import MessageTable
-from support.outfeed.feed_logs import key
+from support.outfeed.feed_logs import SETTINGS, key, record
 from support.spark.data_directories import flip, locate_body, message_files, opened
 from support.store.hub import HubHarness
 from support.store.hub import queue as queue_spec
@@ -47,6 +51,22 @@ def test_records_table_lists_every_stored_message_as_intact(directory):
     found = rows(MessageFiles(directory))
     assert {row["id"] for row in found} >= {key(number) for number in (*range(10), *range(20, 40))}
     assert {row["state"] for row in found} == {INTACT}
+
+
+async def test_references_in_a_volume_snapshot_include_the_unsynced_end_of_the_log(tmp_path):
+    store = MessageStore.open(RealDisk(tmp_path / "messages"), StoreSettings(file_size=400))
+    log = FeedLog.open(RealDisk(tmp_path / "feed"), SETTINGS, store=store)
+    segment = tmp_path / "feed" / segment_name(0)
+    for number in range(12):
+        await log.append([record(number)], [Put(key(number), (bytes(100),))])
+        if number == 6:
+            await log.flush()
+            synced_size = segment.stat().st_size
+    log.abandon()
+    store.close()
+    os.truncate(segment, synced_size)
+    assert first_message_file((tmp_path / "feed" / marker_name(0)).read_bytes()) > 1
+    assert [row["id"] for row in rows(FeedReferences(DataDirectory(tmp_path)))] == list(map(key, range(12)))
 
 
 def test_header_and_record_sizes_add_up_to_the_file_size(directory):

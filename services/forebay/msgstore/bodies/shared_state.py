@@ -50,6 +50,8 @@ class SharedState:
         self.files: dict[int, MessageFile] = {}
         self.stats = stats
         self.wake: Callable[[], None] = lambda: None
+        self.notes: set[bytes] = set()
+        """IDs of the owner's short-lived records, which the statistics count as garbage. Guarded by the lock."""
         self._handles = handles
         self._flying_writes = FlyingWrites()
         self._numbers = 0
@@ -431,11 +433,12 @@ class SharedState:
         """Return a snapshot of the statistics."""
         with self.lock:
             stats = self.stats.copy()
-            stats.messages = len(self.index)
+            notes = list(filter(None, self.index.find(list(self.notes)))) if self.notes else []
+            stats.messages = len(self.index) - len(notes)
             stats.holds = frozenset(self._holds)
             stats.files = len(self.files) + len(self._retired)
-            stats.live_bytes = self._live_bytes
-            stats.garbage_bytes = self._record_bytes() - self._live_bytes
+            stats.live_bytes = self._live_bytes - sum(HEAD_SIZE + size for _, size in notes)
+            stats.garbage_bytes = self._record_bytes() - stats.live_bytes
         return stats
 
     def _record_bytes(self) -> int:

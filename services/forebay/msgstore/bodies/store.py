@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Generator, Iterable, Sequence
 from contextlib import closing
+from typing import cast
 
 from forebay.msgstore.bodies import snapshot
 from forebay.msgstore.bodies.deferred import DeferredBodies
@@ -158,12 +159,32 @@ class MessageStore:
             done = self._committer.send(UrgentWrites(writes) if urgent else writes, weight)
         await done
 
-    def put_blocking(self, puts: Sequence[Put]) -> None:
-        """Like `put`, but write on the calling thread, which must have ended before `close`."""
+    def put_blocking(self, puts: Sequence[Put], note: Put | None = None) -> None:
+        """Like `put`, but write on the calling thread, which must have ended before `close`.
+
+        A `note` is a short-lived record that shares the write and the sync, but does not count as a message. Pass its
+        ID to `remove_notes` later, even if this call fails.
+        """
+        if note:
+            with self._shared.lock:
+                self._shared.notes.add(note.id)
+            puts = [*puts, note]
         writes = [FlyingWrite(put) for put in puts]
         _check(writes)
         if self._shared.admit(writes):
             self._writer.commit([writes])
+
+    def remove_notes(self, ids: Sequence[bytes]) -> None:
+        """Delete notes of `put_blocking`."""
+        self._shared.release(ids)
+        with self._shared.lock:
+            self._shared.notes.difference_update(ids)
+
+    @property
+    def current_file(self) -> int:
+        """The number of the file that is being appended to, or 0. No later record gets into a file before it."""
+        file = self._writer.current
+        return file.number if file else 0
 
     def can_defer(self, size: int) -> bool:
         """Return whether `put` would have room for the deferred bodies and this many further bytes."""
@@ -217,6 +238,10 @@ class MessageStore:
         Raises `OSError` if a file cannot be opened, for example at the file descriptor limit.
         """
         return self._reader.read(ids, wait=False)
+
+    def read_blocking(self, ids: Sequence[bytes]) -> list[bytes | None]:
+        """Like `read`, but wait for the disk on the calling thread."""
+        return cast("list[bytes | None]", self._reader.read(ids, wait=True))
 
     async def fetch(self, ids: Sequence[bytes]) -> list[bytes | None]:
         """Like `read`, but read bodies that are not in the page cache on a thread."""

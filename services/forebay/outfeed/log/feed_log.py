@@ -2,6 +2,7 @@
 
 peers.json                    peer numbers
 log/<number>.log              records (`logsegment`)
+log/*.new/                    exists while records are durable only as copies (`record_copies`)
 ownership/<number>.journal    releases and checkpoints (`ownershipjournal`)
 clean                         marker of a clean shutdown
 """
@@ -14,6 +15,7 @@ from typing import TypeVar
 
 from forebay.feed_log.log_segment import SEGMENT_BITS, SLOT_MASK, LogRecord
 from forebay.feed_log.releases import state
+from forebay.msgstore import MessageStore, Put
 from forebay.msgstore.committer import Committer
 from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk import Disk
@@ -173,7 +175,9 @@ class LogCompactor:
 class FeedLog:
     """The feed log. Used from one event loop; one thread appends, and another flushes and compacts."""
 
-    def __init__(self, disk: Disk, settings: FeedLogSettings, recovered: Recovered, fault: DiskFault) -> None:
+    def __init__(
+        self, disk: Disk, settings: FeedLogSettings, recovered: Recovered, fault: DiskFault, store: MessageStore | None
+    ) -> None:
         self.was_clean = recovered.was_clean
         """Whether the previous process closed the log cleanly."""
         self.flushed = 0
@@ -185,7 +189,7 @@ class FeedLog:
         self._ownership = recovered.ownership
         self._journal = recovered.journal
         self._peers = recovered.peers
-        self._writer = LogWriter(disk, recovered.files, recovered.next_number, settings.reserve, fault)
+        self._writer = LogWriter(disk, recovered.files, recovered.next_number, settings.reserve, fault, store)
         self._committer: Committer[Batch] = Committer("feedlog-append", self._writer.commit, limit=MAX_PENDING)
         self._thread = LogThread(fault)
         self._compactor = LogCompactor(self._files, self._ownership, self._journal, self._thread)
@@ -196,14 +200,21 @@ class FeedLog:
 
     @classmethod
     def open(
-        cls, disk: Disk, settings: FeedLogSettings, damage: DamageLog | None = None, fault: DiskFault | None = None
+        cls,
+        disk: Disk,
+        settings: FeedLogSettings,
+        damage: DamageLog | None = None,
+        fault: DiskFault | None = None,
+        store: MessageStore | None = None,
     ) -> "FeedLog":
         """Open and recover the log. Blocks for about one second per million records.
+
+        `store` takes the bodies of `append`. With one, call `restore_tail` first.
 
         Nothing is written once `fault` has an error. Raises `FormatError` if the log was written by a newer release or
         the peer numbers are missing, and `OSError` or `StoreFailedError` if the disk fails.
         """
-        return cls(disk, settings, recover(disk, damage or DamageLog()), fault or DiskFault())
+        return cls(disk, settings, recover(disk, damage or DamageLog()), fault or DiskFault(), store)
 
     # Queries
 
@@ -275,10 +286,10 @@ class FeedLog:
 
     # Articles
 
-    async def append(self, records: Sequence[LogRecord], prepare: Callable[[], None] | None = None) -> int:
+    async def append(self, records: Sequence[LogRecord], bodies: Sequence[Put] = ()) -> int:
         """Append records durably and return the first of their consecutive sequence numbers.
 
-        `prepare` runs on the appending thread before they are written, and prevents that if it raises.
+        The `bodies` go to the log's message store, and one sync makes both durable.
 
         The records are written even if the caller is cancelled. After `LogFullError` or `DiskFullError`, nothing is
         stored. After `StoreFailedError`, the next start may find the records.
@@ -286,7 +297,7 @@ class FeedLog:
         self.capacity.check()
         if not records:
             return self.head
-        batch = Batch(records, prepare)
+        batch = Batch(records, bodies)
         await self._committer.submit(batch, len(records))
         self._admit()
         return batch.first
@@ -334,7 +345,8 @@ class FeedLog:
             self._admit()
             self._flushes += 1
             number = self._flushes
-            if pending := self._ownership.take():
+            pending = self._ownership.take()
+            if pending or self._writer.has_copies:
                 await self._make_durable(pending)
             self.flushed = number
             self.capacity.measure()
@@ -414,6 +426,7 @@ class FeedLog:
         try:
             keys = await self.flush()
             self._committer.close()
+            await self._thread.run(self._writer.end_copies)
             await self._thread.run(lambda: write_clean_marker(self._disk))
         finally:
             self.abandon()
@@ -428,10 +441,15 @@ class FeedLog:
 
     async def _make_durable(self, pending: PendingChanges) -> None:
         try:
-            await self._thread.run(lambda: self._journal.append(changes(pending)))
+            await self._thread.run(lambda: self._write_changes(pending))
         except BaseException:
             self._ownership.restore(pending)
             raise
+
+    def _write_changes(self, pending: PendingChanges) -> None:
+        self._writer.sync()  # first, because recovery takes a copy without its bodies for a torn commit
+        if pending:
+            self._journal.append(changes(pending))
 
     def _admit(self) -> None:
         # A caller of append may be cancelled after its batch was written, so the next operation admits it.

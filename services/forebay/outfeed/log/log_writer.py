@@ -1,11 +1,15 @@
-"""Appends to the feed log with group commit: pending batches share one write and one sync."""
+"""Appends to the feed log with group commit: pending batches share one sync.
+
+That is the sync of the bodies, which covers a copy of the records. The log is written after it, so it never refers to a
+missing body. A commit that has no copy, such as the first of a segment, syncs the log too.
+"""
 
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from forebay.feed_log.frames import header
+from forebay.feed_log.frames import HEADER_SIZE, header
 from forebay.feed_log.log_segment import (
     DIRECTORY,
     KIND,
@@ -16,13 +20,16 @@ from forebay.feed_log.log_segment import (
     encode,
     segment_name,
 )
+from forebay.feed_log.record_copies import copy_id, encode_copy
+from forebay.msgstore import MessageStore, Put
 from forebay.msgstore.disk import Disk, File
 from forebay.msgstore.disk_health import DiskFault
-from forebay.msgstore.errors import DiskFullError
+from forebay.msgstore.errors import DiskFullError, StoreFailedError
 from forebay.outfeed.log.disk_files import DISK_FULL_ERRNOS, disk_failure
 from forebay.outfeed.log.log_files import LogFiles
 from forebay.outfeed.log.ownership import DurableRecords
 from forebay.outfeed.log.segment_index import SegmentIndex
+from forebay.outfeed.log.unsynced_tail import UnsyncedTail
 
 
 @dataclass(slots=True)
@@ -30,8 +37,7 @@ class Batch:
     """Records to append. `commit` sets `first` to the sequence number of the first one."""
 
     records: Sequence[LogRecord]
-    prepare: Callable[[], None] | None = None
-    """Called before any record of the commit is written."""
+    bodies: Sequence[Put] = ()
     first: int = -1
 
 
@@ -40,6 +46,8 @@ class _OpenSegment:
     number: int
     file: File
     count: int = 0
+    allows_copies: bool = True
+    """False once a commit was refused after its sync. Its copy must never become valid again."""
 
 
 class _Chunk(NamedTuple):
@@ -48,11 +56,17 @@ class _Chunk(NamedTuple):
     offset: int
     encoded: EncodedRecords
 
+    @property
+    def first_seq(self) -> int:
+        return (self.number << SEGMENT_BITS) + self.first_slot
+
 
 class LogWriter:
-    """Appends to the newest segment, starting a new one when it is full. Used by one thread."""
+    """Appends to the newest segment, starting a new one when it is full. Only `sync` is thread-safe."""
 
-    def __init__(self, disk: Disk, files: LogFiles, next_number: int, reserve: int, fault: DiskFault) -> None:
+    def __init__(
+        self, disk: Disk, files: LogFiles, next_number: int, reserve: int, fault: DiskFault, store: MessageStore | None
+    ) -> None:
         """Appends fail below `reserve` bytes of free disk space, so that releases can still be written."""
         self.size_bytes = 0
         """Bytes appended so far."""
@@ -64,6 +78,8 @@ class LogWriter:
         self._reserve = reserve
         self._current: _OpenSegment | None = None
         self._fault = fault
+        self._store = store
+        self._tail = UnsyncedTail(disk, store, fault) if store else None
 
     def commit(self, batches: list[Batch]) -> None:
         """Append all batches durably, or none.
@@ -73,24 +89,38 @@ class LogWriter:
         """
         if self._fault.error:
             raise self._fault.error
-        for batch in batches:
-            if batch.prepare:
-                batch.prepare()
         if self._disk.free_bytes() < self._reserve:
             raise DiskFullError(f"feed log: less than {self._reserve} bytes are free; free disk space")
-        touched = [self._current] if self._current else []
+        chunks = self._encode([record for batch in batches for record in batch.records])
         try:
-            chunks = self._write([record for batch in batches for record in batch.records], touched)
+            self._append(chunks, [put for batch in batches for put in batch.bodies])
+        except StoreFailedError as error:
+            self._fault.record(error)
+            raise
         except OSError as error:
             if error.errno in DISK_FULL_ERRNOS:
                 raise DiskFullError("feed log: the disk is full; free disk space") from error
             raise self._fault.record(disk_failure(error)) from error
-        self._sync(touched)
         self._publish(chunks)
-        seq = (chunks[0].number << SEGMENT_BITS) + chunks[0].first_slot
+        seq = chunks[0].first_seq
         for batch in batches:
             batch.first = seq
             seq += len(batch.records)
+
+    @property
+    def has_copies(self) -> bool:
+        """Whether `sync` has anything to do."""
+        return self._tail is not None and self._tail.has_copies
+
+    def sync(self) -> None:
+        """Sync the records that are durable only as copies. Raises `StoreFailedError`."""
+        if self._tail:
+            self._tail.sync()
+
+    def end_copies(self) -> None:
+        """Make the log independent of the copies, until the next commit. Raises `StoreFailedError`."""
+        if self._tail:
+            self._tail.end()
 
     def close(self) -> None:
         """Close the newest segment."""
@@ -98,27 +128,75 @@ class LogWriter:
             self._current.file.close()
             self._current = None
 
-    def _write(self, records: list[LogRecord], touched: list[_OpenSegment]) -> list[_Chunk]:
-        before = [(segment, segment.count, segment.file.size()) for segment in touched]
+    def _encode(self, records: list[LogRecord]) -> list[_Chunk]:
+        """Divide records among the segments that will take them."""
+        number, slot, offset = self._next_number, 0, HEADER_SIZE
+        if current := self._current:
+            number, slot, offset = current.number, current.count, current.file.size()
         chunks: list[_Chunk] = []
-        done = 0
-        try:
-            while done < len(records):
-                segment = self._open_segment(touched)
-                some = records[done : done + SEGMENT_ENTRIES - segment.count]
-                encoded = encode(some, (segment.number << SEGMENT_BITS) + segment.count)
-                offset = segment.file.append([encoded.data])
-                chunks.append(_Chunk(segment.number, segment.count, offset, encoded))
-                segment.count += len(some)
-                done += len(some)
-        except BaseException:
-            self._roll_back(before, touched[len(before) :])
-            raise
+        while records:
+            if some := records[: SEGMENT_ENTRIES - slot]:
+                chunks.append(_Chunk(number, slot, offset, encode(some, (number << SEGMENT_BITS) + slot)))
+            records = records[len(some) :]
+            number, slot, offset = number + 1, 0, HEADER_SIZE
         return chunks
 
-    def _open_segment(self, touched: list[_OpenSegment]) -> _OpenSegment:
-        if self._current is None or self._current.count == SEGMENT_ENTRIES:
-            number = self._next_number if self._current is None else self._current.number + 1
+    def _append(self, chunks: list[_Chunk], bodies: list[Put]) -> None:
+        copy = self._begin_copy(chunks[-1]) if bodies else None
+        if copy is None:
+            self.end_copies()
+        touched = [self._current] if self._current else []
+        stored: list[Put] = []
+        try:
+            if self._store and bodies:
+                self._store.put_blocking(bodies, copy)
+                stored = bodies
+            self._write(chunks, touched)
+        except StoreFailedError:
+            raise  # The next start may find the records, which then need their bodies.
+        except Exception:
+            self._take_back(stored, copy)
+            raise
+        if self._tail and copy:
+            self._tail.add(copy.id)
+        else:
+            self._sync(touched)
+
+    def _begin_copy(self, last: _Chunk) -> Put | None:
+        """Return the copy for a commit that stays within the current segment, and ensure that recovery will use it."""
+        current = self._current
+        if not (self._tail and current and current.allows_copies and current.number == last.number):
+            return None
+        self._tail.begin(current.number, current.file)
+        return Put(copy_id(last.first_seq), (encode_copy(last.offset, last.encoded.data),))
+
+    def _take_back(self, stored: list[Put], copy: Put | None) -> None:
+        """Ensure that no recovery finds a refused commit, and release its bodies."""
+        if self._store is None:
+            return
+        copy_ids = [copy.id] if copy else []
+        has_reached_disk = bool(stored) or any(self._store.read_blocking(copy_ids))
+        if self._current and has_reached_disk:
+            self._current.allows_copies = False
+            self.end_copies()
+        self._store.remove([put.id for put in stored for _ in range(put.refs)])
+        self._store.remove_notes(copy_ids)
+
+    def _write(self, chunks: list[_Chunk], touched: list[_OpenSegment]) -> None:
+        before = [(segment, segment.count, segment.file.size()) for segment in touched]
+        try:
+            for chunk in chunks:
+                segment = self._open_segment(chunk.number, touched)
+                segment.file.append([chunk.encoded.data])
+                segment.count += len(chunk.encoded.starts)
+        except BaseException as error:
+            self._roll_back(before, touched[len(before) :])
+            if isinstance(error, OSError) and error.errno not in DISK_FULL_ERRNOS:
+                raise disk_failure(error) from error
+            raise
+
+    def _open_segment(self, number: int, touched: list[_OpenSegment]) -> _OpenSegment:
+        if self._current is None or self._current.number != number:
             self._current = _OpenSegment(number, self._disk.create(segment_name(number)))
             touched.append(self._current)
             self._current.file.append([header(KIND, number)])

@@ -1,0 +1,136 @@
+"""The end of the feed log that is durable only as copies in the message store: how it is synced, and restored."""
+
+from collections import deque
+from collections.abc import Sequence
+from contextlib import closing, suppress
+from dataclasses import dataclass
+from itertools import compress
+from threading import Lock
+
+from forebay.feed_log.frames import scan
+from forebay.feed_log.log_segment import DIRECTORY, segment_name, segment_number
+from forebay.feed_log.record_copies import GUARD, completed, copy_ids, marker_frame, marker_name
+from forebay.msgstore import MessageStore
+from forebay.msgstore.disk import Disk, File, replace, settle
+from forebay.msgstore.disk_health import DiskFault
+from forebay.msgstore.reserve import Reserve
+from forebay.outfeed.log.disk_files import disk_failure, sync_names
+
+
+@dataclass(slots=True)
+class _MarkedSegment:
+    file: File
+    marker: str
+    first_message_file: int = 0
+
+
+class UnsyncedTail:
+    """Keeps the copies of a segment's records until it is synced. Only `sync` may run beside the appending thread."""
+
+    def __init__(self, disk: Disk, store: MessageStore, fault: DiskFault) -> None:
+        self._disk = disk
+        self._store = store
+        self._fault = fault
+        self._segment: _MarkedSegment | None = None
+        self._copies: deque[tuple[bytes, int]] = deque()
+        """The ID of each copy, and the message file that was current after it was written."""
+        self._lock = Lock()
+
+    @property
+    def has_copies(self) -> bool:
+        """Whether records await a sync of the segment."""
+        return bool(self._copies)
+
+    def begin(self, number: int, file: File) -> None:
+        """Make the copies of a segment valid, unless they are. Raises `OSError` or `StoreFailedError`."""
+        if self._segment is None:
+            self._disk.make_folder(GUARD)
+            self._disk.create(marker_name(number)).close()
+            sync_names(self._disk, GUARD)
+            self._segment = _MarkedSegment(file, marker_name(number))
+
+    def add(self, copy_id: bytes) -> None:
+        """Record that the records of a copy have been appended to the segment."""
+        self._copies.append((copy_id, self._store.current_file))
+
+    def sync(self) -> None:
+        """Sync the segment, and release its copies. Raises `StoreFailedError`."""
+        with self._lock:
+            if self._fault.error:
+                raise self._fault.error
+            if self._segment and self._copies:
+                self._sync(self._segment)
+
+    def end(self) -> None:
+        """Like `sync`, and then invalidate all copies, so that the log stands alone. Needs no free space."""
+        with self._lock:
+            if self._segment:
+                self._sync(self._segment)
+            self._segment = None
+            try:
+                _remove_guard(self._disk)
+            except OSError as error:
+                raise self._fault.record(disk_failure(error)) from error
+
+    def _sync(self, segment: _MarkedSegment) -> None:
+        if self._fault.error:
+            raise self._fault.error  # After a failed sync, the success of another proves nothing.
+        copies = [self._copies.popleft() for _ in range(len(self._copies))]
+        try:
+            segment.file.datasync()
+        except OSError as error:
+            raise self._fault.record(disk_failure(error)) from error
+        self._store.remove_notes([copy_id for copy_id, _ in copies])
+        message_file = max((number for _, number in copies), default=0)
+        if message_file > segment.first_message_file:
+            segment.first_message_file = message_file
+            # It only shortens the search of readers that have no index.
+            with suppress(OSError), closing(self._disk.open(segment.marker)) as marker:
+                marker.append([marker_frame(message_file)])
+
+
+def restore_tail(disk: Disk, store: MessageStore, reserve: Reserve) -> None:
+    """Write back what a power loss took from the log. Raises `OSError`.
+
+    Call it before the log is opened, and before the store's recount, which drops the copies.
+    """
+    for number in map(segment_number, disk.names(DIRECTORY)):
+        if number is not None and disk.exists(marker_name(number)):
+            _restore_segment(disk, store, reserve, number)
+    _remove_guard(disk)
+
+
+def _restore_segment(disk: Disk, store: MessageStore, reserve: Reserve, number: int) -> None:
+    def find_stored(keys: Sequence[bytes]) -> set[bytes]:
+        return set(compress(keys, store.read_blocking(keys)))
+
+    with closing(disk.open(segment_name(number))) as file:
+        settle(file)
+        disk.sync_folder(DIRECTORY)  # An earlier attempt may have replaced it.
+        found = file.pread(file.size(), 0)
+        copies = filter(None, store.read_blocking(copy_ids(number)))
+        whole = completed(found, copies, find_stored)
+        if whole == found:
+            return
+        intact = _without_torn_tail(found)
+        if whole.startswith(intact):  # Appending needs less space than replacing.
+            lost = whole[len(intact) :]
+            file.truncate(len(intact))
+            reserve.retry(lambda: file.append([lost]), len(lost))
+            file.datasync()
+        else:
+            reserve.retry(lambda: replace(disk, file.name, whole), len(whole))
+
+
+def _without_torn_tail(data: bytes) -> bytes:
+    end = max((end for _, end in scan(data, [], 0)), default=0)
+    return data[:end]
+
+
+def _remove_guard(disk: Disk) -> None:
+    if disk.exists(GUARD):
+        for name in disk.names(GUARD):
+            disk.unlink(f"{GUARD}/{name}")
+        disk.sync_folder(GUARD)
+        disk.remove_folder(GUARD)
+        disk.sync_folder(DIRECTORY)

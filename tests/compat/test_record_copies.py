@@ -1,0 +1,145 @@
+"""An Outfeed's copies of feed log records, with this release and with 0.8.0.
+
+`record-copies-v1.tar.xz` is the volume of an Outfeed that confirmed `ARTICLES` for the absent peer `west`, five at a
+time. Its log was then cut within the second commit, as by a power loss. Never record it again.
+"""
+
+import asyncio
+import io
+import os
+import shutil
+import subprocess
+import sys
+
+import pytest
+
+from forebay.backup.reader import ArchiveReader
+from forebay.backup.restore import restore
+from forebay.feed_log.message_key import message_key
+from forebay.feed_log.record_copies import GUARD
+from forebay.pb.backup.v1.backup_pb2 import BackupRequest
+from forebay.pb.backup.v1.backup_pb2_grpc import BackupServiceStub
+from forebay_spark.sources.data_directory import DataDirectory
+from forebay_spark.sources.message_files import MessageFiles
+from forebay_spark.sources.message_references import FeedReferences
+from integration.store.queueing.test_stored_format import extract
+from support.common.eventually import eventually
+from support.outfeed.article_storage import content, message_id
+from support.outfeed.articles import Article
+from support.outfeed.server import OutfeedServer
+from support.peers.recording_peer import RecordingPeer
+from support.peers.valkey import run_valkey
+
+FIXTURE = "record-copies-v1.tar.xz"
+RELEASE_0_8 = "69ca4d82"
+ARTICLES = [Article(message_id(f"n{number}"), content(f"n{number}")) for number in range(20)]
+OPEN = """
+import asyncio, datetime, pathlib, sys
+from forebay.outfeed.article_storage import ArticleStorage
+from forebay.runtime.clock import SystemClock
+asyncio.run(ArticleStorage.open(pathlib.Path(sys.argv[1]), 1 << 30, datetime.timedelta(days=10), SystemClock()))
+"""
+
+
+@pytest.fixture
+async def peer():
+    peer = RecordingPeer()
+    await peer.start()
+    yield peer
+    await peer.stop()
+
+
+@pytest.fixture
+async def outfeed(tmp_path, peer):
+    async with run_valkey() as valkey:
+        server = OutfeedServer(tmp_path, valkey.url, watch=False, command=True)
+        server.peer("west", peer.port, pause=True)
+        yield server
+        await server.close()
+
+
+@pytest.fixture
+def roll_back(code_of, monkeypatch):
+    """Return a function after which the Outfeed and other programs start with the code of 0.8.0."""
+
+    def switch():
+        monkeypatch.setenv("PYTHONPATH", str(code_of(RELEASE_0_8) / "services"))
+
+    return switch
+
+
+def volume_of(outfeed):
+    return outfeed.data / "outfeed/default.hub"
+
+
+async def offer_in_commits(outfeed):
+    for first in range(0, len(ARTICLES), 5):
+        offered = await outfeed.offer(ARTICLES[first : first + 5])
+        assert len(offered.confirmed) == 5
+    assert (volume_of(outfeed) / "feed" / GUARD).exists()
+
+
+async def assert_delivers_all(outfeed, peer):
+    outfeed.peer_options["west"]["pause"] = False
+    await outfeed.start()
+    await eventually(lambda: len(peer.articles) == len(ARTICLES))
+    assert (peer.articles.keys(), peer.repeats) == ({each.message_id for each in ARTICLES}, [])
+    assert (await outfeed.problems()).keys() <= {"SpillUnavailable"}  # It may still be connecting.
+
+
+def files_in(directory):
+    return {path: path.read_bytes() for path in directory.rglob("*") if path.is_file()}
+
+
+def test_spark_reads_the_recorded_articles_and_no_copy(tmp_path):
+    extract(FIXTURE, tmp_path)
+    directory = DataDirectory(tmp_path)
+    for table in (FeedReferences(directory), MessageFiles(directory)):
+        ids = [row["id"] for part in table.parts(1) for batch in table.read(part) for row in batch.to_pylist()]
+        assert ids == [message_key(each.message_id) for each in ARTICLES]
+
+
+@pytest.mark.slow
+async def test_recorded_articles_are_delivered_and_remembered(outfeed, peer):
+    extract(FIXTURE, volume_of(outfeed))
+    await assert_delivers_all(outfeed, peer)
+    assert len((await outfeed.offer(ARTICLES)).duplicates) == len(ARTICLES)
+
+
+@pytest.mark.slow
+async def test_release_0_8_refuses_a_crashed_volume_until_this_one_has_run(outfeed, peer, code_of, roll_back):
+    extract(FIXTURE, volume_of(outfeed))
+    before = files_in(volume_of(outfeed))
+    environment = os.environ | {"PYTHONPATH": str(code_of(RELEASE_0_8) / "services")}
+    command = [sys.executable, "-c", OPEN, volume_of(outfeed)]
+    refusal = await asyncio.to_thread(subprocess.run, command, env=environment, capture_output=True, text=True)
+    assert refusal.returncode
+    assert GUARD in refusal.stderr.splitlines()[-1]
+    assert files_in(volume_of(outfeed)) == before
+
+    await outfeed.start()
+    await outfeed.stop()
+    roll_back()
+    await assert_delivers_all(outfeed, peer)
+
+
+@pytest.mark.slow
+async def test_release_0_8_delivers_everything_after_a_clean_stop(outfeed, peer, roll_back):
+    await outfeed.start()
+    await offer_in_commits(outfeed)
+    assert await outfeed.metric("forebay_outfeed_store_messages") == len(ARTICLES)
+    await outfeed.stop()
+    roll_back()
+    await assert_delivers_all(outfeed, peer)
+
+
+@pytest.mark.slow
+async def test_release_0_8_delivers_the_backup_of_a_running_outfeed(outfeed, peer, roll_back):
+    await outfeed.start()
+    await offer_in_commits(outfeed)
+    chunks = [each.data async for each in BackupServiceStub(outfeed.channel).Backup(BackupRequest())]
+    await outfeed.kill()
+    shutil.rmtree(volume_of(outfeed))
+    restore(ArchiveReader(io.BytesIO(b"".join(chunks))), volume_of(outfeed))
+    roll_back()
+    await assert_delivers_all(outfeed, peer)

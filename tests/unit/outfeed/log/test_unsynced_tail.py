@@ -1,0 +1,269 @@
+"""One sync makes articles durable: the feed log and the message store together, on a simulated disk."""
+
+import errno
+import random
+from contextlib import asynccontextmanager, suppress
+from itertools import count
+from unittest.mock import patch
+
+import pytest
+
+from forebay.feed_log.log_segment import SEGMENT_BITS, segment_name
+from forebay.feed_log.record_copies import GUARD, copy_id
+from forebay.msgstore import DiskFullError, MessageStore, Put, StoreFailedError, StoreSettings
+from forebay.msgstore.bodies.buffered_index import BufferedIndex
+from forebay.msgstore.bodies.garbage_collector import Collector
+from forebay.msgstore.record import HEAD_SIZE
+from forebay.msgstore.reserve import Reserve
+from forebay.outfeed.log.feed_log import FeedLog
+from forebay.outfeed.log.unsynced_tail import restore_tail
+from support.common.power_loss import PowerLossDisk, PowerLossFile
+from support.outfeed.feed_logs import SETTINGS, key, record, replayed, token
+
+SEGMENT_ENTRIES = 10
+SMALL_FILES = StoreSettings(file_size=1500, reserve=0)
+
+
+@pytest.fixture(autouse=True)
+def small_and_deterministic(monkeypatch):
+    """Segments are short, and garbage is collected only when a test asks for it."""
+    monkeypatch.setattr("forebay.outfeed.log.log_writer.SEGMENT_ENTRIES", SEGMENT_ENTRIES)
+    monkeypatch.setattr("forebay.feed_log.record_copies.SEGMENT_ENTRIES", SEGMENT_ENTRIES)
+    monkeypatch.setattr("forebay.msgstore.bodies.writer.THROTTLE_TIMEOUT", 0)
+    monkeypatch.setattr(Collector, "_run", lambda _: None)
+
+
+def body(number):
+    return b"body %04d " % number * 20
+
+
+class Volume:
+    """Writes articles for one peer, and remembers what their sender was told."""
+
+    def __init__(self, disk, settings=SMALL_FILES):
+        self.disk, self.settings = disk, settings
+        self.confirmed, self.refused, self.released = {}, set(), set()
+        self.numbers = count()
+
+    @asynccontextmanager
+    async def running(self):
+        """Open the volume as `ArticleStorage` does."""
+        self.store = MessageStore.open(self.disk, self.settings, index=BufferedIndex)
+        try:
+            restore_tail(self.disk, self.store, Reserve())
+            self.log = FeedLog.open(self.disk, SETTINGS, None, self.store.fault, self.store)
+            try:
+                assert self.store.recount(self.log.references()) == []
+                await self.log.add_peer("a")
+                yield self
+            finally:
+                self.log.abandon()
+        finally:
+            with patch.object(self.store, "_save_index"):  # as if the process were killed
+                self.store.close()
+
+    async def append(self, size):
+        numbers = [next(self.numbers) for _ in range(size)]
+        try:
+            first = await self.log.append(list(map(record, numbers)), [Put(key(n), (body(n),)) for n in numbers])
+        except DiskFullError:
+            self.refused.update(map(key, numbers))
+        else:
+            segment, slot = divmod(first, 1 << SEGMENT_BITS)
+            for position, number in enumerate(numbers, slot):
+                further, slot = divmod(position, SEGMENT_ENTRIES)
+                self.confirmed[number] = token(number, (segment + further << SEGMENT_BITS) + slot)
+
+    async def append_to_full_log(self, size):
+        """Another file takes the last space between the writes of the bodies and of the log."""
+        append = PowerLossFile.append
+
+        def refuse(file, buffers):
+            if file.name.endswith(".log"):
+                raise OSError(errno.ENOSPC, "no space left")
+            return append(file, buffers)
+
+        with patch.object(PowerLossFile, "append", refuse):
+            await self.append(size)
+
+    async def deliver(self, numbers):
+        self.released.update(numbers)
+        self.log.release(0, [self.confirmed[number] for number in numbers])
+        self.store.remove(await self.log.flush())
+
+    async def collect(self):
+        self.store._collector.collect()
+        self.log.history_mark = self.log.head - 1
+        await self.log.maintain()
+
+    async def check(self, disk):
+        """Assert that a start finds every confirmed article, no refused one, and a body for each."""
+        needed = {number: each for number, each in self.confirmed.items() if number not in self.released}
+        if not disk.exists(GUARD):  # An earlier release would start, and read only the log.
+            logged = b"".join(disk.contents(f"log/{name}") for name in disk.names("log"))
+            assert all(each.message_id in logged for each in needed.values())
+        async with Volume(disk).running() as after:
+            found = replayed(after.log)
+            keys = {each.key for each in found}
+            assert set(needed.values()) <= set(found)
+            assert not keys & self.refused
+            assert after.store.read(list(map(key, needed))) == list(map(body, needed))
+            assert after.store.stats.messages == len(found) == len(keys)
+            return after.log.damage
+
+
+async def changing_segments(volume):
+    for size in (2, 3, 3, 4, 5, 3, 1, 2):  # One commit spans two segments, and one ends with a segment.
+        await volume.append(size)
+
+
+async def collecting_garbage(volume):
+    for size in (3, 3, 3, 3, 1):
+        await volume.append(size)
+    await volume.deliver([0, 1, 2, 3, 5, 6, 7, 9, 10, 11, 12])
+    await volume.append(1)
+    await volume.append(3)
+    await volume.collect()
+    assert volume.store.stats.gc_runs or volume.store.fault.error
+    await volume.deliver([4, 8, 16])
+    await volume.append(2)
+    await volume.collect()
+
+
+async def filling_the_disk(volume):
+    await volume.append(1)
+    await volume.append(2)
+    with patch.object(volume.disk, "limit", volume.disk.used() + 300):
+        await volume.append(3)
+    await volume.append(1)
+    await volume.append_to_full_log(4)
+    await volume.append(1)
+    await volume.append_to_full_log(7)
+    assert len(volume.refused) == 14
+    await volume.append(6)
+    await volume.append(2)
+
+
+WORKLOADS = [changing_segments, collecting_garbage, filling_the_disk]
+
+
+async def run(workload, disk):
+    volume = Volume(disk)
+    with suppress(OSError, StoreFailedError):
+        async with volume.running():
+            await workload(volume)
+            await volume.log.close()
+    return volume
+
+
+@pytest.mark.parametrize("workload", WORKLOADS)
+@pytest.mark.parametrize(
+    "seeds",
+    [
+        pytest.param([None, 0], marks=pytest.mark.slow),
+        pytest.param(range(1, 9), marks=pytest.mark.long("further seeds")),
+    ],
+    ids=["first", "further"],
+)
+async def test_power_loss_at_any_step_loses_no_confirmed_article(workload, seeds):
+    await run(workload, whole := PowerLossDisk())
+    assert whole.exists("clean")
+    assert not whole.exists(GUARD)
+    for step in range(1, whole.operations + 2):
+        volume = await run(workload, PowerLossDisk(crash_at=step))
+        for seed in seeds:
+            chance = None if seed is None else random.Random(f"{step} {seed}")
+            await volume.check(volume.disk.after_power_loss(chance))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("workload", WORKLOADS)
+@pytest.mark.parametrize("is_killed", [pytest.param(False, marks=pytest.mark.long("the milder case")), True])
+async def test_any_failed_sync_then_a_restart_and_a_power_loss_lose_nothing(workload, is_killed):
+    await run(workload, whole := PowerLossDisk())
+    for number in range(1, whole.syncs + 1):
+        disk = PowerLossDisk()
+        disk.fail_at, disk.killed_in_sync = number, is_killed
+        volume = await run(workload, disk)
+        await volume.check(disk.after_kill())
+        await volume.check(disk.after_power_loss())
+
+
+@pytest.mark.parametrize("workload", WORKLOADS)
+async def test_power_loss_after_a_workload_loses_no_confirmed_article(workload):
+    async with Volume(PowerLossDisk()).running() as volume:
+        await workload(volume)
+    await volume.check(volume.disk.after_power_loss())
+
+
+async def test_copy_of_a_refused_commit_is_never_restored():
+    async with Volume(PowerLossDisk()).running() as volume:
+        await volume.append(1)
+        await volume.append_to_full_log(3)
+    await volume.check(volume.disk.after_power_loss())
+
+
+async def with_unsynced_tail():
+    async with Volume(PowerLossDisk()).running() as volume:
+        for size in (1, 3, 3):
+            await volume.append(size)
+    return volume
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(6))
+async def test_power_loss_at_any_step_of_recovery_loses_nothing_and_shows_no_damage(seed):
+    volume = await with_unsynced_tail()
+    for step in count(1):
+        disk = volume.disk.after_power_loss(random.Random(seed))
+        disk.crash_at = step
+        with suppress(OSError, StoreFailedError):
+            await volume.check(disk)
+        has_crashed = disk.crashed
+        assert await volume.check(disk.after_power_loss(random.Random(step))) == []
+        if not has_crashed:
+            break
+
+
+async def test_recovery_needs_only_the_space_of_the_lost_records():
+    volume = await with_unsynced_tail()
+    disk = volume.disk.after_power_loss()
+    assert len(disk.contents(segment_name(0))) < len(volume.disk.contents(segment_name(0)))
+    disk.limit = volume.disk.used()
+    await volume.check(disk)
+
+
+async def test_copy_of_a_torn_commit_restores_only_the_articles_that_have_a_body():
+    volume = await with_unsynced_tail()
+    disk = volume.disk.after_power_loss()
+    for name in disk.names("persistent"):
+        content = disk.contents(f"persistent/{name}")
+        content[:] = content.replace(body(5), bytes(len(body(5))))
+    del volume.confirmed[5]
+    assert await volume.check(disk) == []
+
+
+async def test_each_commit_takes_one_sync_and_a_flush_one_for_all():
+    disk = PowerLossDisk()
+    async with Volume(disk, StoreSettings(reserve=0)).running() as volume:
+        await volume.append(1)  # creates the files
+        await volume.append(1)  # creates the guard
+        before = disk.syncs
+        for _ in range(4):
+            await volume.append(2)
+        assert disk.syncs - before == 4
+        for _ in range(2):
+            await volume.log.flush()
+        assert disk.syncs - before == 5
+
+
+async def test_copies_never_count_as_articles_and_end_with_the_next_flush():
+    async with Volume(PowerLossDisk()).running() as volume:
+        await volume.append(1)
+        await volume.append(2)
+        for has_copy in (True, False):
+            stats = volume.store.stats
+            assert (stats.messages, stats.live_bytes) == (3, 3 * (HEAD_SIZE + len(body(0))))
+            assert volume.store.size_bytes == stats.written_bytes
+            assert any(volume.store.read([copy_id(1)])) == has_copy
+            await volume.log.flush()
