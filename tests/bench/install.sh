@@ -45,7 +45,10 @@ for benchmark in "$@"; do
       $scripts/install-debian.sh iproute2 openssl util-linux
       cluster/binaries.sh
       ;;
-    outfeed) $scripts/install-inn.sh ;;
+    outfeed)
+      $scripts/install-inn.sh
+      debian_unless_found cc gcc libc6-dev
+      ;;
     store)
       $scripts/install-debian.sh rabbitmq-server mosquitto
       $scripts/install-rabbitmq.sh

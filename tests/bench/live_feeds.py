@@ -5,7 +5,7 @@ import os
 import shutil
 import socket
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager
 from pathlib import Path
 from typing import NamedTuple
@@ -17,6 +17,8 @@ from bench.programs import program
 from bench.receivers import discarding
 from compat.released_code import extract
 from support.common.environment import CHECKOUT
+from support.common.link_model import Link
+from support.common.lossy_proxy import TcpProxy
 from support.common.ports import free_port
 from support.outfeed.articles import Article
 from support.outfeed.server import OutfeedServer
@@ -52,14 +54,15 @@ def released_sources(commit: str) -> Iterator[Path]:
 
 
 @asynccontextmanager
-async def outfeed_relay(port: int, peers: int) -> AsyncIterator[Relay]:
+async def outfeed_relay(port: int, peers: int, environment: Mapping[str, str] | None = None) -> AsyncIterator[Relay]:
     """Run `forebay serve outfeed` with default settings and one connection per peer."""
     with scratch_directory() as directory:
         async with run_valkey() as valkey:
             server = OutfeedServer(directory, valkey.url, {"history": {}}, watch=False, command=True)
             for number in range(peers):
                 server.peer(f"peer-{number}", port, pathIdentity=[f"peer-{number}"])
-            await server.start()
+            with patch.dict(os.environ, environment or {}):
+                await server.start()
             try:
                 yield Relay(server.pid, server.nntp_port, server.address)
             finally:
@@ -136,6 +139,13 @@ async def send_with_innfeed(sender: InnSender, port: int) -> tuple[float, float]
     began = time.perf_counter()
     await sender.innfeed(port)
     return began, time.perf_counter()
+
+
+async def send_from_afar(send: Send, round_trip: float, port: int) -> tuple[float, float]:
+    """A `Send` that runs another through a proxy with a round trip of this many seconds."""
+    forward, backward = Link(delay=round_trip / 2), Link(delay=round_trip / 2)
+    async with TcpProxy(("127.0.0.1", port), forward=forward, backward=backward) as proxy:
+        return await send(proxy.port)
 
 
 async def send_with_takethis(articles: Sequence[Article], window: int, port: int) -> tuple[float, float]:

@@ -5,6 +5,9 @@
     relay        NNTP in to NNTP out, against innd with innfeed
     varied       the same with varied headers, as in a real feed
     relay-20     varied articles from innfeed, with its default window of 20
+    relay-check  the same with a CHECK before each article
+    relay-far    as relay-20, with a round trip of 20 ms between innfeed and the server
+    relay-cloud  as relay-20, with syncs of 2 ms; `cloud-release` compares that with release 0.8.0
     relay-large  binaries of 750 KB, with a window of 20
     peers-20     varied articles to 20 peers
     many         uniform articles to 50 peers
@@ -20,7 +23,7 @@
 A row prints articles per second, and on the line `NAME-cpu` the server's microseconds of CPU time per article. Compare
 those on a busy machine. With several peers, each delivery counts as an article.
 
-Needs root, Debian's inn2 and the git history. Articles have 2 KB, each peer has one connection, and peers discard what
+Needs root, inn2, cc and the git history. Articles have 2 KB, each peer has one connection, and peers discard what
 they receive. Outfeed syncs every article before it answers; innd does not sync. innfeed has its default window of 20,
 with which it is fastest to a peer on the same machine.
 """
@@ -31,9 +34,12 @@ import functools
 import os
 import statistics
 from collections.abc import Awaitable, Callable, Iterator
+from contextlib import ExitStack
+from pathlib import Path
 
 from bench.article_load import CORPORA, LARGE, SMALL
-from bench.common import MIB, in_turns, ratio_line
+from bench.common import MIB, in_turns, ratio_line, scratch_directory
+from bench.everyday.cloud_disk import CloudDisk
 from bench.live_feeds import (
     CURRENT_SOURCES,
     Send,
@@ -42,6 +48,7 @@ from bench.live_feeds import (
     outfeed_relay,
     relay_rate,
     released_sources,
+    send_from_afar,
     send_with_innfeed,
     send_with_takethis,
 )
@@ -57,6 +64,12 @@ LARGE_WINDOW = 20
 FIRST_RELEASE = "84a5cdb"
 RELEASE = "22df7d3c"
 """Release 0.7.0."""
+TWO_SYNCS_RELEASE = "69ca4d82"
+"""Release 0.8.0."""
+ALWAYS_CHECK = "no-check-high: 100.0 no-check-low: 100.0"
+"""By default, innfeed omits CHECK while nearly all articles are accepted."""
+ROUND_TRIP_SECONDS = 0.02
+SYNC_NANOSECONDS = 2_000_000
 BATCH = 10_000
 Rate = Callable[[list[Article], MakeReceiver, int, CpuUsage], Awaitable[float]]
 Measure = Callable[[CpuUsage], Awaitable[float]]
@@ -88,7 +101,13 @@ class Bench:
             "queue": functools.partial(self.against_innfeed, "queue", discarding, 1, 2.0, queue_rate),
             "relay": functools.partial(self.against_inn, "relay", "uniform", articles, goal=1.1),
             "varied": functools.partial(self.against_inn, "varied", "varied", articles // 2),
-            "relay-20": functools.partial(self.from_innfeed, articles // 6),
+            "relay-20": functools.partial(self.from_innfeed, "relay-20", articles // 6, 0.55),
+            "relay-check": functools.partial(self.from_innfeed, "relay-check", articles // 6, 0.7, ALWAYS_CHECK),
+            "relay-far": functools.partial(self.from_distant_innfeed, articles // 20),
+            "relay-cloud": functools.partial(self.on_cloud_disk, "relay-cloud", articles // 6),
+            "cloud-release": functools.partial(
+                self.on_cloud_disk, "cloud-release", articles // 6, TWO_SYNCS_RELEASE, 2.0
+            ),
             "relay-large": functools.partial(self.against_inn, "relay-large", "large", large // 2),
             "peers-20": functools.partial(self.against_inn, "peers-20", "varied", articles // 10, 20),
             "grpc": functools.partial(self.against_release, "grpc", RELEASE, "varied", articles // 3),
@@ -145,11 +164,37 @@ class Bench:
         send = functools.partial(send_with_takethis, list(CORPORA[kind](count)), window)
         await self.compare(name, goal, None, **relays(send, count, peers))
 
-    async def from_innfeed(self, count: int) -> None:
-        """Measure the relay as innfeed feeds it by default."""
+    async def from_innfeed(self, name: str, count: int, goal: float, settings: str = "") -> None:
+        """Measure the relay as innfeed feeds it, by default or with further `settings`."""
         with innfeed_spool(CORPORA["varied"](count)) as sender:
+            sender.settings = settings
             send = functools.partial(send_with_innfeed, sender)
-            await self.compare("relay-20", None, 1.0, **relays(send, count, 1))
+            await self.compare(name, goal, 1.0, **relays(send, count, 1))
+
+    async def from_distant_innfeed(self, count: int) -> None:
+        """Measure the relay when the round trip and innfeed's window limit both servers."""
+        with innfeed_spool(CORPORA["varied"](count)) as sender:
+            nearby = functools.partial(send_with_innfeed, sender)
+            send = functools.partial(send_from_afar, nearby, ROUND_TRIP_SECONDS)
+            await self.compare("relay-far", None, None, **relays(send, count, 1))
+
+    async def on_cloud_disk(self, name: str, count: int, commit: str = "", goal: float | None = None) -> None:
+        """Measure the relay with slow syncs, against a release or else against INN, which does not sync."""
+        with ExitStack() as stack:
+            sender = stack.enter_context(innfeed_spool(CORPORA["varied"](count)))
+            disk = CloudDisk(stack.enter_context(scratch_directory()))
+            send = functools.partial(send_with_innfeed, sender)
+
+            def slowed(sources: Path) -> Measure:
+                start = functools.partial(outfeed_relay, environment=disk.environment | {"PYTHONPATH": str(sources)})
+                return functools.partial(relay_rate, start, send, count, 1)
+
+            if commit:
+                rival = {commit: slowed(stack.enter_context(released_sources(commit)))}
+            else:
+                rival = {"inn": functools.partial(relay_rate, inn_relay, send, count, 1)}
+            with disk.slowed(SYNC_NANOSECONDS):
+                await self.compare(name, goal, None, outfeed=slowed(CURRENT_SOURCES), **rival)
 
     async def compare(self, name: str, goal: float | None, cpu_goal: float | None, **contenders: Measure) -> None:
         """Run ours and then the rival in alternating rounds, and print the ratios of their rates and CPU times."""

@@ -8,11 +8,12 @@ PUBLISHED_ROWS := tasks lone 100kb publishers-50 priorities queues-100 fanout-10
 .PHONY: bench
 bench: venv ## Install the rivals and measure the figures of docs/performance.md (Debian 12, root, micromamba)
 	tests/bench/install.sh outfeed store announcer
+	@$(BENCH) bench.interpreter
 	$(BENCH) bench.store_bench --seconds 2 --classic --rows $(PUBLISHED_ROWS)
 	$(BENCH) bench.store_bench --seconds 2 --rows store-rabbitmq4 store-jetstream
 	$(BENCH) bench.grpc_bench --rows jetstream-1 jetstream-50
 	$(BENCH) bench.store_bench --seconds 2 --rows mqtt-1 mqtt-subscriber mqtt-memory connections
-	$(BENCH) bench.outfeed_bench --rows relay varied relay-20 relay-large peers-20 grpc grpc-large backlog
+	$(BENCH) bench.outfeed_bench --rows relay varied relay-20 relay-check relay-far relay-cloud relay-large peers-20 grpc grpc-large backlog
 	$(BENCH) bench.announcer_bench --seconds 2 --rivals opentracker --rows announcer http-close udp-swarms
 	$(BENCH) bench.announcer_bench --seconds 1 --rounds 7 --rivals opentracker --rows grpc
 	$(BENCH) bench.router_bench --rows request grpc-request calls-request router grpc calls
@@ -29,6 +30,7 @@ bench: venv ## Install the rivals and measure the figures of docs/performance.md
 .PHONY: bench-outfeed
 bench-outfeed: venv ## Measure outfeed against innd and innfeed (root; SCALE=10 for the full sizes)
 	@tests/bench/install.sh outfeed
+	@$(BENCH) bench.interpreter
 	$(BENCH) bench.outfeed_bench $(ARGS)
 
 .PHONY: bench-tenants
