@@ -8,7 +8,7 @@ GATHER_BYTES = 128 << 10
 """Gathered input that is worth a commit of its own."""
 
 _CHECK = b"CHECK <"
-_CHECKS = re.compile(rb"(?:CHECK <.*+\n)++")
+_CHECKS = re.compile(rb"(?:CHECK <.*+\n)+")
 
 
 class GatheredInput:
