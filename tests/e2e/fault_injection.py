@@ -15,11 +15,11 @@ SERVICE = b"forebay\0serve\0"
 
 
 @contextmanager
-def partitioned(uid: str, open_port: int) -> Iterator[None]:
-    """Drop every packet to and from the pod of that uid, except on its loopback and on one TCP port."""
+def partitioned(uid: str, open_port: int = 0, command: bytes = SERVICE) -> Iterator[None]:
+    """Drop every packet to and from the pod that runs `command`, except on its loopback and on one TCP port."""
     if not program("nft"):
         missing("needs nft")
-    process = processes(uid, SERVICE)[0]
+    process = processes(uid, command)[0]
     rules = f"""
     table inet {TABLE} {{
       chain in {{ type filter hook input priority -300; policy drop;
