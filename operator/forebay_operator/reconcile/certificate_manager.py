@@ -110,11 +110,11 @@ class CertificateManager:
         """Return the operator's certificate, renewed if that is due, or the user's, or both."""
         tls = service.spec.tls
         data = await self._read_user_secret(names, tls) if tls else {}
-        if tls and tls.trust_clients:
+        if tls and tls.replaces_own:
             provided = with_operator_ca(data, authority)
             return Served(provided, provided.authorities)
         current = certificates_in(secret_bytes(found)) if found else None
-        wanted = server_names(names.main, names.namespace, service.spec.server_names)
+        wanted = server_names(names.main, names.namespace, service.spec.server_names or ())
         own = renewed(current, authority, wanted, self._context.now())
         if tls is None:
             return Served(own, own.authorities)
@@ -134,7 +134,7 @@ class CertificateManager:
         data = secret_bytes(found)
         if tls.ca_secret_ref:
             data[AUTHORITIES] = await self._read_authorities(names.namespace, tls.ca_secret_ref)
-        needed = server_name(names.main, names.namespace) if tls.trust_clients else ""
+        needed = server_name(names.main, names.namespace) if tls.replaces_own else ""
         if problem := secret_problem(data, needed, self._context.now()):
             raise MissingError("CertificateUnusable", f"{where}: {problem}")
         return data

@@ -57,13 +57,13 @@ class ClientExports:
         """Return the copies that should exist. The caller stores the record, and then calls `prepare`."""
         key = Key(*service.identity)
         exports = self.of(key, server_secret)
-        exports.issues = [_issue(NOT_WRITTEN, *each) for each in unlisted_entries(service)]
+        exports.issues = [ResourceIssue(NOT_WRITTEN, _message(*each)) for each in unlisted_entries(service)]
         exports.conflicts = set()
         stated = {Copy(*each) for each in service.spec.exported_clients.items()}
         for copy in sorted(stated - exports.recorded):
             if rival := await self._context.listed_clients.claim_export(key, *copy):
                 exports.conflicts.add(copy.client)
-                exports.issues.append(_issue("ClientConflict", *describe_conflict(*copy, *rival)))
+                exports.issues.append(ResourceIssue("ClientConflict", _message(*describe_conflict(*copy, *rival))))
             else:
                 exports.recorded.add(copy)
         return stated & exports.recorded
@@ -106,10 +106,11 @@ class ClientExports:
             async with turns, asyncio.timeout(TIMEOUT_SECONDS):
                 await (self._write(key, copy, secret) if secret else self._delete(key, copy))
         except ReconcileError as error:
-            return _issue(error.reason, f"{subject}: {error}")
+            return ResourceIssue(error.reason, _message(f"{subject}: {error}"))
         except (KubeError, TimeoutError) as error:
             remedy = "check that the namespace exists and has the operator's Role, and check its quotas and policies"
-            return _issue(NOT_WRITTEN, f"{subject}: {str(error) or 'the API server did not answer'}", remedy)
+            problem = str(error) or "the API server did not answer"
+            return ResourceIssue(NOT_WRITTEN, _message(f"{subject}: {problem}", remedy))
         return None
 
     async def _write(self, key: Key, copy: Copy, secret: Body) -> None:
@@ -138,5 +139,5 @@ class ClientExports:
         self._context.put(key)  # to store the shorter record
 
 
-def _issue(reason: str, *parts: str) -> ResourceIssue:
-    return ResourceIssue(reason, f"spec.clientNamespaces: {'; '.join(parts)}")
+def _message(*parts: str) -> str:
+    return f"spec.clientNamespaces: {'; '.join(parts)}"

@@ -81,7 +81,7 @@ Labels = dict[str, set[str]]
 async def outfeed_labels(directory: Path, connections: FakeConnectionFactory) -> AsyncIterator[Labels]:
     """An outfeed over TLS with a peer that refuses the login, a feeder, a fault and a call."""
     registry = make_registry()
-    certificates = SimpleNamespace(current=SimpleNamespace(expires=datetime.now(UTC)))
+    certificates = SimpleNamespace(expires=datetime.now(UTC))
     state = SimpleNamespace(
         name="outfeed",
         ready=True,

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:a6cd3938d9ef376b513a067ac634fe17d69d9bcf317475fd5d3b2cb85f024f7a
+    forebay.dev/checksum: sha256:62a429c529e4cfbc1000e4c0cd729c466b20bfe0bec6876a1fae1f09826959da
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1542,9 +1542,9 @@ spec:
                     required:
                     - name
                   trustClients:
-                    description: Whether the certificate replaces the operator's, so that its CAs can issue any client's name.
-                      If false, the service presents it only to clients that ask for one of its external DNS names, and accepts
-                      only client certificates from the operator.
+                    description: 'Whether the certificate replaces the operator''s, so that its CAs can issue any client''s
+                      name. Default: true. If false, the service presents it only to clients that ask for one of its external
+                      DNS names, and accepts only client certificates from the operator.'
                     type: boolean
                 required:
                 - secretRef

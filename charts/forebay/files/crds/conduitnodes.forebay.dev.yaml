@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:86d354d5a16b7eb350af471e10091f481979df32a0e1c62373736e023d50164e
+    forebay.dev/checksum: sha256:f9f8a42746140ebd0aa4f60274d3beec43807429e5b5dedfe40f77ed776e933f
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2602,9 +2602,9 @@ spec:
                     required:
                     - name
                   trustClients:
-                    description: Whether the certificate replaces the operator's, so that its CAs can issue any client's name.
-                      If false, the service presents it only to clients that ask for one of its external DNS names, and accepts
-                      only client certificates from the operator.
+                    description: 'Whether the certificate replaces the operator''s, so that its CAs can issue any client''s
+                      name. Default: true. If false, the service presents it only to clients that ask for one of its external
+                      DNS names, and accepts only client certificates from the operator.'
                     type: boolean
                 required:
                 - secretRef

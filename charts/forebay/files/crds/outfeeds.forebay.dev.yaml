@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:f6151a8c84bdf6b97672309d435dc6d9076a0a176dd18eccdf2be1dbcbfe3dcc
+    forebay.dev/checksum: sha256:ded5d58d5f2e865710930baee3a7ad151d69e8701fec2b1aca1d01187d45d4d3
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1606,9 +1606,9 @@ spec:
                     required:
                     - name
                   trustClients:
-                    description: Whether the certificate replaces the operator's, so that its CAs can issue any client's name.
-                      If false, the service presents it only to clients that ask for one of its external DNS names, and accepts
-                      only client certificates from the operator.
+                    description: 'Whether the certificate replaces the operator''s, so that its CAs can issue any client''s
+                      name. Default: true. If false, the service presents it only to clients that ask for one of its external
+                      DNS names, and accepts only client certificates from the operator.'
                     type: boolean
                 required:
                 - secretRef

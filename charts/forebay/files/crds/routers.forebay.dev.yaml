@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:dcd17e7d3052b45618487f974ccaeefc8e87e863ed425e1d748deda7c1203bce
+    forebay.dev/checksum: sha256:470dc946dfb51517618210a5a114e1e68c2f679537ca3bfed430b4027c9ab722
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1582,9 +1582,9 @@ spec:
                     required:
                     - name
                   trustClients:
-                    description: Whether the certificate replaces the operator's, so that its CAs can issue any client's name.
-                      If false, the service presents it only to clients that ask for one of its external DNS names, and accepts
-                      only client certificates from the operator.
+                    description: 'Whether the certificate replaces the operator''s, so that its CAs can issue any client''s
+                      name. Default: true. If false, the service presents it only to clients that ask for one of its external
+                      DNS names, and accepts only client certificates from the operator.'
                     type: boolean
                 required:
                 - secretRef

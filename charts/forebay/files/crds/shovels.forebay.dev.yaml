@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:469b88801c4e00bcea0659b4155fd9aa830da50d218d1f61da8b1145389c08de
+    forebay.dev/checksum: sha256:49d2e9801a2b06ff61aad58fb791be155d430d94b4aedc0ea560f82d1ce20ae1
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1889,9 +1889,9 @@ spec:
                     required:
                     - name
                   trustClients:
-                    description: Whether the certificate replaces the operator's, so that its CAs can issue any client's name.
-                      If false, the service presents it only to clients that ask for one of its external DNS names, and accepts
-                      only client certificates from the operator.
+                    description: 'Whether the certificate replaces the operator''s, so that its CAs can issue any client''s
+                      name. Default: true. If false, the service presents it only to clients that ask for one of its external
+                      DNS names, and accepts only client certificates from the operator.'
                     type: boolean
                 required:
                 - secretRef

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:63954c2d6979971fd1818d7a4c4cc501c8de5ca9c1d3cbe52040e11f3482ce06
+    forebay.dev/checksum: sha256:806c4dee0b3cb8a4693402f6e4f5a38856cca82e0c811652d2caebf0eaead618
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1316,8 +1316,9 @@ spec:
                       message: must have label keys, e.g. example.com/pool
                       fieldPath: .nodeSelector
                   tls:
-                    description: Whether services and jobs connect with TLS in Kubernetes, where the operator issues the certificate.
-                      A change restarts the server and its services, in an order that keeps the backlogs.
+                    description: 'Whether services and jobs connect with TLS in Kubernetes, where the operator issues the
+                      certificate. A change restarts the server and its services, in an order that keeps the backlogs. Default:
+                      false.'
                     type: boolean
                 x-kubernetes-validations:
                 - rule: '!self.?pod.?resources.?requests.?memory.hasValue() && !self.?pod.?resources.?limits.?memory.hasValue()'

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:6453bdc96ac80a2ea9ee7c05449f183176714cce65cad493c6c7ee95c0cd25ed
+    forebay.dev/checksum: sha256:474a47b1c16f10dff51fee0878e415ff3b51e7747fe339dae4ab94b6b6b9e4de
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1443,7 +1443,8 @@ spec:
                             type: boolean
                             default: false
                           trustClients:
-                            description: Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored.
+                            description: 'Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored. Default:
+                              true.'
                             type: boolean
                         required:
                         - secretRef
@@ -1505,7 +1506,8 @@ spec:
                             type: boolean
                             default: false
                           trustClients:
-                            description: Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored.
+                            description: 'Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored. Default:
+                              true.'
                             type: boolean
                         required:
                         - secretRef
@@ -1591,7 +1593,8 @@ spec:
                             type: boolean
                             default: false
                           trustClients:
-                            description: Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored.
+                            description: 'Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored. Default:
+                              true.'
                             type: boolean
                         required:
                         - secretRef
@@ -1631,7 +1634,8 @@ spec:
                             required:
                             - name
                           trustClients:
-                            description: Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored.
+                            description: 'Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored. Default:
+                              true.'
                             type: boolean
                   relay:
                     description: Listener through which mirrors pass their AMQP, MQTT and management connections to the primary.
@@ -2204,9 +2208,9 @@ spec:
                     required:
                     - name
                   trustClients:
-                    description: Whether the certificate replaces the operator's, so that its CAs can issue any client's name.
-                      If false, the service presents it only to clients that ask for one of its external DNS names, and accepts
-                      only client certificates from the operator.
+                    description: 'Whether the certificate replaces the operator''s, so that its CAs can issue any client''s
+                      name. Default: true. If false, the service presents it only to clients that ask for one of its external
+                      DNS names, and accepts only client certificates from the operator.'
                     type: boolean
                 required:
                 - secretRef

@@ -4,7 +4,7 @@ from typing import Annotated
 
 from pydantic import Field
 
-from forebay.api.model import NO_CRD_DEFAULT, Items, Model
+from forebay.api.model import Items, Model
 from forebay.api.v1alpha1.metadata import LABEL, MAX_ACCESS_RULES, AccessRule, NamedSecret
 from forebay.api.v1alpha1.workload import CaReference
 from forebay.api.values import Flag, Integer, Text
@@ -24,8 +24,6 @@ ClientName = Annotated[
     Text(f"^{LABEL}$", "lower-case letters, digits and '-', starting and ending with a letter or digit", max_length=63),
 ]
 """A name for which the operator issues a client certificate."""
-TrustClients = Annotated[Flag, NO_CRD_DEFAULT]
-"""Without a default in the CRD, the field does not appear in the resources that predate it."""
 
 
 class GrpcListener(Model):
@@ -56,9 +54,14 @@ class ServerTls(Model):
 
     Defaults to `ca.crt` of `secretRef`. A self-signed certificate needs neither.
     """
-    trust_clients: TrustClients = True
-    """Whether the certificate replaces the operator's, so that its CAs can issue any client's name.
+    trust_clients: Flag | None = None
+    """Whether the certificate replaces the operator's, so that its CAs can issue any client's name. Default: true.
 
     If false, the service presents it only to clients that ask for one of its external DNS names, and accepts only
     client certificates from the operator.
     """
+
+    @property
+    def replaces_own(self) -> bool:
+        """Whether the service has no certificate from the operator."""
+        return self.trust_clients is not False

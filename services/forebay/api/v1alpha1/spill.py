@@ -4,7 +4,7 @@ from datetime import timedelta
 from enum import StrEnum
 from typing import Annotated, ClassVar, Literal
 
-from forebay.api.model import NO_CRD_DEFAULT, Model
+from forebay.api.model import Model
 from forebay.api.rules import ClusterRule, DeterminedBy, ExactlyOne, FixedPresence, Rule, Transition
 from forebay.api.v1alpha1.metadata import BLANKS, WORD, Resource, SecretReference, ServiceMetadata
 from forebay.api.v1alpha1.workload import PodOptions, VolumeOptions, memory_set_by
@@ -93,10 +93,10 @@ class ManagedSpill(VolumeOptions):
     """Container image of the server in Kubernetes. Defaults to Forebay's image."""
     pod: PodOptions | None = None
     """Metadata, placement and identity of the server's pod in Kubernetes. A change restarts the pod."""
-    tls: Annotated[Flag, NO_CRD_DEFAULT] = False
+    tls: Flag | None = None
     """Whether services and jobs connect with TLS in Kubernetes, where the operator issues the certificate.
 
-    A change restarts the server and its services, in an order that keeps the backlogs.
+    A change restarts the server and its services, in an order that keeps the backlogs. Default: false.
     """
 
 

@@ -28,7 +28,6 @@ from forebay.api.v1alpha1.service import (
     HealthListener,
     Port,
     ServerTls,
-    TrustClients,
 )
 from forebay.api.v1alpha1.store_grant import MAX_GRANTS, Grant
 from forebay.api.v1alpha1.storeexchange import AmqpName, VirtualHostName
@@ -86,8 +85,8 @@ class StoreListenerTls(Model):
     """Secret with the server's `tls.crt` and `tls.key` and, optionally, a `ca.crt` that verifies clients."""
     require_client_certificate: Flag = False
     """Whether every client needs a trusted certificate, also one that logs in with a password."""
-    trust_clients: TrustClients = True
-    """Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored."""
+    trust_clients: Flag | None = None
+    """Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored. Default: true."""
 
 
 class AmqpsListener(Model):
@@ -126,8 +125,8 @@ class ManagementTls(Model):
 
     secret_ref: ServerCertificateSecret | None = None
     """Secret with a custom certificate. Default: the certificate of the gRPC server."""
-    trust_clients: TrustClients = True
-    """Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored."""
+    trust_clients: Flag | None = None
+    """Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored. Default: true."""
 
 
 Origin = Annotated[

@@ -250,7 +250,7 @@ class ServiceSpec(Model):
 
     Only the services that list such a client, or name it in an access rule, admit it.
     """
-    server_names: Annotated[Items[ServerName], MaxLen(32)] = ()
+    server_names: Annotated[Items[ServerName], MaxLen(32)] | None = None
     """Further DNS names for the certificate that the operator issues, such as that of a load balancer."""
 
     @property

@@ -61,7 +61,7 @@ def callers(service: Service, resources: Sequence[Resource]) -> list[Caller]:
     for rule in service.spec.access:
         if not rule.principal.startswith("@") and not _is_client(rule.principal, service):
             identities.setdefault(rule.principal, (rule.principal, "any certificate that matches this rule"))
-    if not rules and service.spec.tls and service.spec.tls.trust_clients:
+    if not rules and service.spec.tls and service.spec.tls.replaces_own:
         identities["*"] = "*", "any certificate of the CAs in spec.tls"
     needs = _needs_without_rules(service)
     found = []

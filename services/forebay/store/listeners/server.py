@@ -99,7 +99,7 @@ class Listeners:
             tls.fleets = frozenset(self._connections.authenticator.users.by_authority)
         try:
             if spec and spec.secret_ref:
-                tls.use_secret(document, namespace, spec.secret_ref.name, trust_clients=spec.trust_clients)
+                tls.use_secret(document, namespace, spec.secret_ref.name, trust_clients=spec.trust_clients is not False)
             else:
                 tls.use_files(self.grpc.tls)
         except FieldError as error:

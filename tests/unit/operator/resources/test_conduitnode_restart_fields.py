@@ -68,6 +68,8 @@ CHANGES = {
     "tls": {"secretRef": {"name": "own"}},
     "access": [{"principal": "robot", "methods": ["GetNode"]}],
     "clients": ["robot"],
+    "clientNamespaces": {"robot": "shop"},
+    "serverNames": ["press.example.com"],
     "image": "own:2",
     "pod": {"labels": {"team": "plant"}},
     "service": {"type": "NodePort"},
