@@ -16,10 +16,10 @@ from forebay_operator.kube.kinds import OUTFEED, POD, SCHEDULED_BACKUP, STORE
 from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.checks import REPORTED_ERRORS, check_allowed, parse_resource, to_issue, to_outcome
 from forebay_operator.reconcile.client_access import check_granted, ensure_client_certificate
+from forebay_operator.reconcile.compactions.run_objects import RunObjects, list_run_objects, recorded_runs
 from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.object_storage import check_storage_secret
 from forebay_operator.reconcile.refusals import lasting_delay, pod_refusal
-from forebay_operator.reconcile.run_objects import RunObjects, list_run_objects, recorded_runs
 from forebay_operator.resources.backup import ROLE, backup_job, certificate_secret
 from forebay_operator.resources.labels import UID
 from forebay_operator.workers import Outcome

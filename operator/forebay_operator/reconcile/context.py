@@ -11,16 +11,16 @@ from forebay_operator.kube.index import ChildIndex
 from forebay_operator.kube.secret_watch import SecretWatch
 from forebay_operator.pods import PodClients
 from forebay_operator.queue import Depth, Key
-from forebay_operator.reconcile.authority_store import AuthorityStore
 from forebay_operator.reconcile.child_statuses import ChildStatuses
-from forebay_operator.reconcile.config_store import ConfigStore
+from forebay_operator.reconcile.configuration.config_store import ConfigStore
 from forebay_operator.reconcile.dependents import Dependents
-from forebay_operator.reconcile.listed_clients import ListedClients
 from forebay_operator.reconcile.objects import OwnedObjects
 from forebay_operator.reconcile.readers import Readers
-from forebay_operator.reconcile.referenced_secrets import ReferencedSecrets
-from forebay_operator.reconcile.secret_cache import SecretCache
 from forebay_operator.reconcile.secret_store import SecretStore
+from forebay_operator.reconcile.secrets.authority_store import AuthorityStore
+from forebay_operator.reconcile.secrets.listed_clients import ListedClients
+from forebay_operator.reconcile.secrets.referenced_secrets import ReferencedSecrets
+from forebay_operator.reconcile.secrets.secret_cache import SecretCache
 from forebay_operator.reconcile.status_writer import StatusWriter
 from forebay_operator.settings import Settings
 

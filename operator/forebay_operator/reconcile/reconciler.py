@@ -27,14 +27,14 @@ from forebay_operator.namespaces import NamespaceAccess
 from forebay_operator.pods import PodView
 from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.backup import BackupReconciler
-from forebay_operator.reconcile.certificate_manager import service_key
-from forebay_operator.reconcile.compaction import CompactionReconciler
+from forebay_operator.reconcile.compactions.compaction import CompactionReconciler
 from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.optional_kinds import OptionalKinds
-from forebay_operator.reconcile.secret_polls import SecretPolls
+from forebay_operator.reconcile.secrets.certificate_manager import service_key
+from forebay_operator.reconcile.secrets.secret_polls import SecretPolls
 from forebay_operator.reconcile.service import ServiceReconciler
 from forebay_operator.reconcile.service_kinds import ANNOUNCERS, CONDUIT_NODES, OUTFEEDS, ROUTERS, SHOVELS, STORES
-from forebay_operator.reconcile.spill import SpillReconciler
+from forebay_operator.reconcile.spills.spill import SpillReconciler
 from forebay_operator.reconcile.watch_event_mapper import WatchEventMapper
 from forebay_operator.resources.names import ServiceNames
 from forebay_operator.workers import Outcome

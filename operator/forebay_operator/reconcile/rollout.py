@@ -9,9 +9,9 @@ from forebay_operator.conditions import RolloutStep, Workload, out_of_sync
 from forebay_operator.kube.kinds import STATEFUL_SET
 from forebay_operator.pods import PodClient
 from forebay_operator.reconcile.checks import check_ours
-from forebay_operator.reconcile.config_publisher import poll_pods
+from forebay_operator.reconcile.configuration.config_publisher import poll_pods
+from forebay_operator.reconcile.configuration.paused import Manifests
 from forebay_operator.reconcile.context import ReconcileContext
-from forebay_operator.reconcile.paused import Manifests
 
 log = structlog.stdlib.get_logger(__name__)
 

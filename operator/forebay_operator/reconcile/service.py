@@ -23,25 +23,31 @@ from forebay_operator.errors import ConflictError, KubeError
 from forebay_operator.kube.kinds import OUTFEED, STATEFUL_SET, STORE, STORE_USER
 from forebay_operator.pods import PodClient, PodView
 from forebay_operator.queue import Depth, Key
-from forebay_operator.reconcile.certificate_manager import CertificateManager, service_key
 from forebay_operator.reconcile.checks import REPORTED_ERRORS, check_allowed, parse_resource, to_issue, to_outcome
 from forebay_operator.reconcile.child_statuses import ChildReport
-from forebay_operator.reconcile.client_exports import ClientExports
-from forebay_operator.reconcile.config_publisher import ConfigPublisher, is_any_behind, poll_pods
-from forebay_operator.reconcile.config_sources import ConfigSources, dependencies, gather, list_children, spill_url
-from forebay_operator.reconcile.config_store import StoredConfig
+from forebay_operator.reconcile.configuration.config_publisher import ConfigPublisher, is_any_behind, poll_pods
+from forebay_operator.reconcile.configuration.config_sources import (
+    ConfigSources,
+    dependencies,
+    gather,
+    list_children,
+    spill_url,
+)
+from forebay_operator.reconcile.configuration.config_store import StoredConfig
+from forebay_operator.reconcile.configuration.foreign_children import ForeignChildren, list_foreign_children
+from forebay_operator.reconcile.configuration.grace import Grace
+from forebay_operator.reconcile.configuration.holding import all_held, held_service
+from forebay_operator.reconcile.configuration.nntp_exposure import without_early_exposure
+from forebay_operator.reconcile.configuration.pacing import Division, divide, without
 from forebay_operator.reconcile.context import ReconcileContext
-from forebay_operator.reconcile.foreign_children import ForeignChildren, list_foreign_children
-from forebay_operator.reconcile.grace import Grace
-from forebay_operator.reconcile.holding import all_held, held_service
-from forebay_operator.reconcile.listed_clients import with_clients
-from forebay_operator.reconcile.nntp_exposure import without_early_exposure
-from forebay_operator.reconcile.pacing import Division, divide, without
 from forebay_operator.reconcile.rollout import clear_rolling_update, delete_pods
+from forebay_operator.reconcile.secrets.certificate_manager import CertificateManager, service_key
+from forebay_operator.reconcile.secrets.client_exports import ClientExports
+from forebay_operator.reconcile.secrets.listed_clients import with_clients
+from forebay_operator.reconcile.secrets.user_secrets import UserSecrets, WrittenSecret
 from forebay_operator.reconcile.service_kinds import S, ServiceKind
 from forebay_operator.reconcile.shovel_access import endpoint_keys
 from forebay_operator.reconcile.unused_volumes import is_new, record_volume, unused_volumes, with_unused_volumes
-from forebay_operator.reconcile.user_secrets import UserSecrets, WrittenSecret
 from forebay_operator.reconcile.workloads import ensure_all, read_workload, template_annotations
 from forebay_operator.resources import ServiceNames, server_digest, service_leftovers
 from forebay_operator.resources.lease import with_running_accounts

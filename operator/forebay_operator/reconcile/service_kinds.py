@@ -44,8 +44,8 @@ from forebay_operator.kube.kinds import (
     STORE_USER,
 )
 from forebay_operator.pods import PodClient, PodView
+from forebay_operator.reconcile.configuration.paused import Manifests
 from forebay_operator.reconcile.context import ReconcileContext
-from forebay_operator.reconcile.paused import Manifests
 from forebay_operator.reconcile.rollout import with_needed_mirrors
 from forebay_operator.reconcile.shovel_access import connect_endpoints
 from forebay_operator.resources import (

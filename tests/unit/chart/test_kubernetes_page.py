@@ -18,7 +18,7 @@ from forebay.store.replication import minimum_replicas
 from forebay.store.service_metrics import KINDS
 from forebay.util.spill_usage import FILLING_REASON, REWRITE_REASON
 from forebay_operator.conditions.common import to_reason
-from forebay_operator.reconcile.config_publisher import TOO_LARGE
+from forebay_operator.reconcile.configuration.config_publisher import TOO_LARGE
 from support.common.environment import CHECKOUT
 from support.kube.helm_chart import CHART
 

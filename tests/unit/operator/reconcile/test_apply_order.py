@@ -10,8 +10,9 @@ from forebay_operator.configuration import encoding
 from forebay_operator.errors import UnavailableError
 from forebay_operator.kube.kinds import SECRET, STORE
 from forebay_operator.queue import Depth
-from forebay_operator.reconcile import pacing, user_secrets
-from forebay_operator.reconcile.grace import GRACE
+from forebay_operator.reconcile.configuration import pacing
+from forebay_operator.reconcile.configuration.grace import GRACE
+from forebay_operator.reconcile.secrets import user_secrets
 from support.kube.fake_kube import ignore_event
 from support.kube.operator_harness import SHOP, OperatorHarness, resource, secret, store, storequeue
 

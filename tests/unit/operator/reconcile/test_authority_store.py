@@ -7,8 +7,8 @@ from forebay_operator.certificates import Authority
 from forebay_operator.errors import AuthorityError
 from forebay_operator.kube.kinds import SECRET
 from forebay_operator.queue import Depth
-from forebay_operator.reconcile.authority_store import AuthorityStore, authority_secret
 from forebay_operator.reconcile.secret_store import SecretStore, secret_bytes
+from forebay_operator.reconcile.secrets.authority_store import AuthorityStore, authority_secret
 from support.kube.fake_kube import FakeKube
 
 

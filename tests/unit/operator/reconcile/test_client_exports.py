@@ -6,7 +6,7 @@ import pytest
 
 from forebay_operator.errors import ForbiddenError, NamespaceTerminatingError, UnavailableError
 from forebay_operator.kube.kinds import ANNOUNCER, ROUTER, SECRET, STATEFUL_SET
-from forebay_operator.reconcile import client_exports
+from forebay_operator.reconcile.secrets import client_exports
 from support.kube.operator_harness import OperatorHarness, announcer, conduitnode, router, store
 from unit.operator.reconcile.test_listed_clients import admitted, applied, paused
 

@@ -5,7 +5,7 @@ import pytest
 from forebay_operator.errors import UnavailableError
 from forebay_operator.kube.kinds import SECRET, STORE, STORE_QUEUE, STORE_USER
 from forebay_operator.queue import Depth, QueueSettings
-from forebay_operator.reconcile import pacing
+from forebay_operator.reconcile.configuration import pacing
 from support.kube.operator_harness import SHOP, OperatorHarness, resource, secret, store, stored, storequeue
 
 

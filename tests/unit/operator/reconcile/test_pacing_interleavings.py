@@ -11,8 +11,8 @@ from forebay_operator.configuration import encoding, placement
 from forebay_operator.errors import ConflictError, KubeError, UnavailableError
 from forebay_operator.kube.kinds import SECRET, STORE, STORE_QUEUE, STORE_USER
 from forebay_operator.queue import Depth
-from forebay_operator.reconcile import pacing
-from forebay_operator.reconcile.grace import GRACE
+from forebay_operator.reconcile.configuration import pacing
+from forebay_operator.reconcile.configuration.grace import GRACE
 from forebay_operator.reconcile.secret_store import secret_bytes
 from forebay_operator.team_names import configured_name
 from support.kube.fake_kube import key_of

@@ -1,7 +1,7 @@
 import pytest
 
 from forebay_operator.body import identity_of
-from forebay_operator.reconcile.paused import frozen, frozen_children
+from forebay_operator.reconcile.configuration.paused import frozen, frozen_children
 from support.kube.operator_harness import peerfeed, spill
 
 PAUSED = {"forebay.dev/paused": "true"}

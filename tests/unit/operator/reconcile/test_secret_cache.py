@@ -4,8 +4,8 @@ from forebay_operator.errors import UnavailableError
 from forebay_operator.kube.kinds import SECRET
 from forebay_operator.kube.secret_watch import SecretWatch
 from forebay_operator.queue import Depth
-from forebay_operator.reconcile.secret_cache import SecretCache
 from forebay_operator.reconcile.secret_store import SecretStore
+from forebay_operator.reconcile.secrets.secret_cache import SecretCache
 from support.kube.fake_kube import FakeKube
 from support.kube.operator_harness import HUB
 

@@ -4,7 +4,7 @@ import pytest
 
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay_operator.pods import PodView
-from forebay_operator.reconcile.spill_level import reducible_bytes
+from forebay_operator.reconcile.spills.spill_level import reducible_bytes
 from support.kube.compaction_objects import compaction
 
 

@@ -10,8 +10,8 @@ from forebay.api.password_file import parse_password_file
 from forebay_operator.configuration import secret_texts
 from forebay_operator.kube.kinds import SECRET, STORE, STORE_EXCHANGE, STORE_USER
 from forebay_operator.queue import Depth
-from forebay_operator.reconcile import secret_cache
-from forebay_operator.reconcile.user_secrets import MAX_AGE
+from forebay_operator.reconcile.secrets import secret_cache
+from forebay_operator.reconcile.secrets.user_secrets import MAX_AGE
 from support.kube.operator_harness import SHOP, resource, secret, store, storequeue
 
 

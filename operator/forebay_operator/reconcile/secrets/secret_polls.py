@@ -7,7 +7,7 @@ import structlog
 
 from forebay_operator.errors import OperatorError
 from forebay_operator.queue import Key
-from forebay_operator.reconcile.secret_cache import SecretCache
+from forebay_operator.reconcile.secrets.secret_cache import SecretCache
 
 TICK_SECONDS = 0.25
 POLL_SECONDS = 2.0

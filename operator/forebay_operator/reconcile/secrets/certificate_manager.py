@@ -22,10 +22,10 @@ from forebay_operator.errors import MissingError
 from forebay_operator.kube.kinds import SECRET
 from forebay_operator.principals import OPERATOR, client_names, server_name, server_names
 from forebay_operator.queue import Depth, Key
-from forebay_operator.reconcile.client_exports import ClientExports
 from forebay_operator.reconcile.context import ReconcileContext
-from forebay_operator.reconcile.listed_clients import stated_clients, stated_rules
 from forebay_operator.reconcile.secret_store import secret_bytes
+from forebay_operator.reconcile.secrets.client_exports import ClientExports
+from forebay_operator.reconcile.secrets.listed_clients import stated_clients, stated_rules
 from forebay_operator.resources import ServiceNames, recorded_clients, server_secret
 from forebay_operator.resources.client_copies import copies_annotation
 from forebay_operator.resources.connection import client_secret

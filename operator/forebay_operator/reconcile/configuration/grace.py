@@ -17,8 +17,8 @@ from forebay_operator.configuration import Composition
 from forebay_operator.errors import PostponedError
 from forebay_operator.kube.kinds import STORE_USER
 from forebay_operator.queue import Key
+from forebay_operator.reconcile.configuration.logins import device_secrets, lost_logins
 from forebay_operator.reconcile.context import ReconcileContext
-from forebay_operator.reconcile.logins import device_secrets, lost_logins
 
 GRACE = timedelta(seconds=3)
 REASONS = frozenset({"NotGranted", "SecretMissing"})

@@ -13,9 +13,9 @@ from forebay_operator.compactions.needs import called_methods, location_problem,
 from forebay_operator.errors import ForbiddenError, MissingError, ReconcileError
 from forebay_operator.kube.kinds import STORE_QUEUE
 from forebay_operator.principals import compaction_names
-from forebay_operator.reconcile.archive_monitor import StoreQueues
 from forebay_operator.reconcile.client_access import check_granted, ensure_client_certificate
-from forebay_operator.reconcile.compaction_teams import check_user
+from forebay_operator.reconcile.compactions.archive_monitor import StoreQueues
+from forebay_operator.reconcile.compactions.compaction_teams import check_user
 from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.object_storage import check_storage_secret
 from forebay_operator.resources import CompactionNames

@@ -19,10 +19,10 @@ from forebay_operator.errors import ReconcileError
 from forebay_operator.pods import PodClient, PodView
 from forebay_operator.principals import server_name
 from forebay_operator.queue import Depth, Key
-from forebay_operator.reconcile.certificate_manager import service_key
-from forebay_operator.reconcile.config_store import StoredConfig
+from forebay_operator.reconcile.configuration.config_store import StoredConfig
+from forebay_operator.reconcile.configuration.holding import Fitted, fitted, without_changed_users
 from forebay_operator.reconcile.context import ReconcileContext
-from forebay_operator.reconcile.holding import Fitted, fitted, without_changed_users
+from forebay_operator.reconcile.secrets.certificate_manager import service_key
 from forebay_operator.resources import ServiceNames
 from forebay_operator.resources.store import PARTS_VOLUME
 from forebay_operator.team_names import home_identity

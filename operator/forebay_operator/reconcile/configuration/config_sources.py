@@ -10,8 +10,8 @@ from forebay_operator.errors import MissingError, ReconcileError
 from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import OUTFEED, PEERFEED, SPILL, STORE_USER
 from forebay_operator.queue import Depth, Key
+from forebay_operator.reconcile.configuration.paused import Manifests, frozen, frozen_children
 from forebay_operator.reconcile.context import ReconcileContext
-from forebay_operator.reconcile.paused import Manifests, frozen, frozen_children
 
 
 @dataclass(frozen=True)

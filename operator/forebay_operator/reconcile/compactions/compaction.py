@@ -37,15 +37,20 @@ from forebay_operator.kube import KubeClient, kind_of
 from forebay_operator.kube.kinds import COMPACTION, OUTFEED, SPILL, STORE, STORE_QUEUE, STORE_USER
 from forebay_operator.pods import PodView
 from forebay_operator.queue import Depth, Key
-from forebay_operator.reconcile.archive_monitor import ArchiveMonitor, ArchiveState, Driver, StoreQueues
 from forebay_operator.reconcile.checks import REPORTED_ERRORS, check_allowed, check_ours, parse_resource, to_issue
-from forebay_operator.reconcile.compaction_access import check_queues, check_storage, ensure_access, ensure_certificate
-from forebay_operator.reconcile.compaction_teams import find_shared_store
+from forebay_operator.reconcile.compactions.archive_monitor import ArchiveMonitor, ArchiveState, Driver, StoreQueues
+from forebay_operator.reconcile.compactions.compaction_access import (
+    check_queues,
+    check_storage,
+    ensure_access,
+    ensure_certificate,
+)
+from forebay_operator.reconcile.compactions.compaction_teams import find_shared_store
+from forebay_operator.reconcile.compactions.run_objects import RunObjects, list_run_objects, recorded_runs
 from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.refusals import lasting_delay, pod_refusal
-from forebay_operator.reconcile.run_objects import RunObjects, list_run_objects, recorded_runs
-from forebay_operator.reconcile.spill_level import reducible_bytes
-from forebay_operator.reconcile.spill_purger import DETACHED_AT
+from forebay_operator.reconcile.spills.spill_level import reducible_bytes
+from forebay_operator.reconcile.spills.spill_purger import DETACHED_AT
 from forebay_operator.resources import SparkRun, spark_application, spark_job, spark_policy
 from forebay_operator.resources.spark_account import driver_rbac
 from forebay_operator.resources.spark_pods import has_credentials

@@ -12,8 +12,8 @@ from forebay_operator.body import Body, identity_of, name_of
 from forebay_operator.configuration import Composition
 from forebay_operator.configuration.entry import part_of
 from forebay_operator.kube.kinds import STORE, STORE_QUEUE, STORE_USER
-from forebay_operator.reconcile.config_sources import ConfigSources
-from forebay_operator.reconcile.logins import logins_of, released_logins
+from forebay_operator.reconcile.configuration.config_sources import ConfigSources
+from forebay_operator.reconcile.configuration.logins import logins_of, released_logins
 from forebay_operator.team_names import client_name, configured_identity, home_namespace
 
 NEW_QUEUES_PER_PASS = 150

@@ -19,8 +19,8 @@ from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.checks import REPORTED_ERRORS, check_allowed, parse_resource, to_issue, to_outcome
 from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.secret_store import secret_bytes
-from forebay_operator.reconcile.spill_purger import DETACHED_AT, SpillPurger
-from forebay_operator.reconcile.spill_transport import transport_step
+from forebay_operator.reconcile.spills.spill_purger import DETACHED_AT, SpillPurger
+from forebay_operator.reconcile.spills.spill_transport import transport_step
 from forebay_operator.reconcile.workloads import ensure_all, read_workload
 from forebay_operator.resources import SpillNames, digest, valkey_objects, valkey_secret
 from forebay_operator.valkey_secret import PASSWORD, Transport

@@ -10,8 +10,8 @@ from forebay_operator.body import Body, Identity
 from forebay_operator.errors import ForbiddenError
 from forebay_operator.kube.kinds import STORE_EXCHANGE, STORE_POLICY, STORE_QUEUE, STORE_USER
 from forebay_operator.queue import Key
+from forebay_operator.reconcile.configuration.paused import Manifests
 from forebay_operator.reconcile.context import ReconcileContext
-from forebay_operator.reconcile.paused import Manifests
 from forebay_operator.team_names import home_namespace
 
 

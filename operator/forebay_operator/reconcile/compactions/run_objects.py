@@ -13,7 +13,7 @@ from forebay_operator.conditions.lost_nodes import lost_node_issue
 from forebay_operator.errors import NotFoundError
 from forebay_operator.kube import KubeClient
 from forebay_operator.kube.kinds import JOB, POD, SPARK_APPLICATION
-from forebay_operator.reconcile.archive_monitor import Driver
+from forebay_operator.reconcile.compactions.archive_monitor import Driver
 from forebay_operator.resources.labels import UID
 from forebay_operator.resources.spark_pods import COMPONENT, DRIVER
 from forebay_operator.resources.spark_run import RUN

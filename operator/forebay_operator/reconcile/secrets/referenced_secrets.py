@@ -12,7 +12,7 @@ from forebay_operator.body import Body, Identity, identity_of
 from forebay_operator.configuration import referenced_secrets
 from forebay_operator.configuration.secrets import WITHOUT_SECRETS
 from forebay_operator.queue import Depth
-from forebay_operator.reconcile.secret_cache import SecretCache, Texts
+from forebay_operator.reconcile.secrets.secret_cache import SecretCache, Texts
 
 
 class Reading(NamedTuple):

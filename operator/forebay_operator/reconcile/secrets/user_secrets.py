@@ -20,7 +20,7 @@ from forebay_operator.kube.kinds import STORE_USER
 from forebay_operator.principals import user_name
 from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.checks import check_ours, parse_resource
-from forebay_operator.reconcile.config_sources import ConfigSources
+from forebay_operator.reconcile.configuration.config_sources import ConfigSources
 from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.pinned_services import KNOWS_USERS, outdated_services
 from forebay_operator.reconcile.secret_store import resource_version, secret_bytes

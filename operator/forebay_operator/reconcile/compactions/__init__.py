@@ -1,0 +1,1 @@
+"""Reconciles Compactions and follows their runs."""

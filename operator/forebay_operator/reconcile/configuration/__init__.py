@@ -1,0 +1,1 @@
+"""Assembles the configuration of a service, and publishes it to the pods."""

@@ -1,0 +1,1 @@
+"""Issues certificates and passwords, and follows the Secrets that resources refer to."""
