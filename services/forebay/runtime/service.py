@@ -98,6 +98,7 @@ class Service(Protocol):
         The server then stops, and waits until clients have received what it has written by then. Later responses can
         be lost with their connection. Calls are cancelled at `deadline`, a time of the event loop.
         """
+        return
 
     def collect(self) -> Iterable[Metric]:
         """Return a consistent snapshot of the service's metrics."""
