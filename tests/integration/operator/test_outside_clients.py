@@ -40,9 +40,7 @@ async def answer(cluster, workload, files, host=""):
     [port] = (each["containerPort"] for each in pod["spec"]["containers"][0]["ports"] if each["name"] == "grpc")
     credentials = grpc.ssl_channel_credentials(files["ca.crt"], files["tls.key"], files["tls.crt"])
     name = ("grpc.ssl_target_name_override", host or f"{workload}.{cluster.namespace}.svc")
-    # A refused channel must not try again once the pod is gone.
-    once = ("grpc.use_local_subchannel_pool", 1), ("grpc.initial_reconnect_backoff_ms", 3_600_000)
-    options = [name, ("grpc.enable_http_proxy", 0), *once]
+    options = [name, ("grpc.enable_http_proxy", 0), ("grpc.use_local_subchannel_pool", 1)]
     async with grpc.aio.secure_channel(f"ipv4:{pod['status']['podIP']}:{port}", credentials, options) as channel:
         call = channel.unary_unary(STATUS)(b"", timeout=30)
         await asyncio.gather(call, return_exceptions=True)

@@ -10,6 +10,8 @@ from pathlib import Path
 
 RANGE = IPv4Network("100.64.0.0/10")
 """Shared address space (RFC 6598), which hosts do not normally use."""
+ROUTE_PROTOCOL = "251"
+"""An unassigned number that marks the routes of the tests."""
 TOOLS = ("ip", "nsenter", "mount")
 
 
@@ -24,7 +26,8 @@ def missing_network_prerequisites() -> str:
 class PodNetwork:
     """The bridge of one test run. The machine itself has the first address."""
 
-    def __init__(self) -> None:
+    def __init__(self, caller: int) -> None:
+        """`caller` is the ID of the process that calls the pods, which outlives the bridge."""
         remove_old()
         self.bridge = f"fb{os.getpid()}"
         self.network = free_network()
@@ -33,6 +36,9 @@ class PodNetwork:
         next(self.addresses)
         self.veth_numbers = count()
         batch(
+            # A closed gRPC channel reconnects for as long as one of its calls is referenced, for example by a
+            # traceback. This route stays after the bridge, so that such attempts cannot take the default route.
+            f"route replace unreachable {self.network} proto {ROUTE_PROTOCOL} metric {caller}",
             f"link add {self.bridge} type bridge",
             f"addr add {self.gateway}/{self.network.prefixlen} dev {self.bridge}",
             f"link set {self.bridge} up",
@@ -70,8 +76,13 @@ def free_network() -> IPv4Network:
 
 
 def remove_old() -> None:
-    """Remove the bridges of test runs that were killed."""
+    """Remove the bridges of test runs that were killed, and the routes of those that have ended."""
     links = subprocess.run(["ip", "-br", "link"], text=True, check=True, capture_output=True).stdout
     for name, process in re.findall(r"^(fb(\d+))\s", links, re.MULTILINE):
         if not Path(f"/proc/{process}").exists():
             subprocess.run(["ip", "link", "del", name], check=False, capture_output=True)
+    command = ["ip", "-4", "route", "show", "table", "all", "proto", ROUTE_PROTOCOL]
+    routes = subprocess.run(command, text=True, check=True, capture_output=True).stdout
+    for route, process in re.findall(r"^(unreachable \S+ metric (\d+))", routes, re.MULTILINE):
+        if not Path(f"/proc/{process}").exists():
+            subprocess.run(["ip", "route", "del", *route.split()], check=False, capture_output=True)
