@@ -12,6 +12,7 @@ from pydantic import BaseModel
 from forebay.api.errors import SecretError
 from forebay.api.v1alpha1 import SecretReference
 from forebay.api.v1alpha1.metadata import CertificateSecret
+from forebay.api.v1alpha1.store import ManagementTls, StoreListenerTls
 from forebay.api.violations import Path
 
 Secrets = Mapping[str, Mapping[str, str]]
@@ -31,6 +32,10 @@ def references(value: object, path: Path = ()) -> Iterator[tuple[Path, SecretRef
     elif isinstance(value, CertificateSecret):
         yield from ((path, SecretReference(name=value.name, key=key)) for key in value.required_keys)
         yield from ((path, OptionalReference(name=value.name, key=key)) for key in value.optional_keys)
+    elif isinstance(value, StoreListenerTls | ManagementTls) and value.trust_clients is False:
+        # Leave out the CA, which a Store that is pinned to an earlier release would trust.
+        found = references(value.secret_ref, (*path, "secretRef"))
+        yield from ((where, each) for where, each in found if not isinstance(each, OptionalReference))
     elif isinstance(value, BaseModel):
         for name, inner in vars(value).items():
             if inner and not isinstance(inner, str | int | dict):
