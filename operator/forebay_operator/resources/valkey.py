@@ -21,7 +21,7 @@ from forebay_operator.resources.network import (
     service,
     service_port,
 )
-from forebay_operator.resources.pod_spec import pod_base, with_cpu_limit
+from forebay_operator.resources.pod_spec import pod_base
 from forebay_operator.resources.probes import tcp_probes
 from forebay_operator.resources.workload import VOLUME, stateful_set
 from forebay_operator.settings import Settings
@@ -31,7 +31,8 @@ ROLE = "valkey"
 CONFIG, DATA = "/etc/forebay/valkey", "/data"
 TLS = "/etc/forebay/tls"
 PORT_NAMES = {Transport.PLAIN: "valkey", Transport.TLS: "tls"}
-PROXY_RESOURCES = {"requests": {"cpu": "10m", "memory": "64Mi"}, "limits": {"memory": "256Mi"}}
+PROXY_MEMORY_REQUEST = 64 * MEBIBYTE
+PROXY_MEMORY_LIMIT = 256 * MEBIBYTE
 GRACE_SECONDS = 60
 """Time for the server to flush its data and exit."""
 
@@ -111,7 +112,7 @@ def tls_proxy(spill: Spill, settings: Settings) -> ContainerSpec:
         image=settings.image.name,
         command=("forebay", "spill", "tls-proxy", TLS, str(VALKEY_TLS_PORT), str(VALKEY_PORT)),
         volumes=(secret_volume(name, TLS, SpillNames.of(spill).valkey, files),),
-        resources=with_cpu_limit(PROXY_RESOURCES, settings),
+        resources=with_memory(settings.valkey.resources, PROXY_MEMORY_REQUEST, PROXY_MEMORY_LIMIT),
         ports={name: Port(VALKEY_TLS_PORT)},
         probes=tcp_probes(name),
     )

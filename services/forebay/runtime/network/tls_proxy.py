@@ -13,7 +13,8 @@ import structlog
 from forebay.runtime.security.certificates import CertificateDirectory
 from forebay.runtime.security.tls import listener_context
 
-CHUNK_BYTES = 256 << 10
+CHUNK_BYTES = 64 << 10
+"""Also bounds the buffers of a connection, so that many slow readers fit in the memory limit of the container."""
 HANDSHAKE_SECONDS = 10.0
 
 log = structlog.stdlib.get_logger(__name__)
@@ -48,6 +49,7 @@ class TlsProxy:
     async def _serve(self, from_client: asyncio.StreamReader, to_client: asyncio.StreamWriter) -> None:
         if to_client.is_closing():
             return
+        to_client.transport.set_write_buffer_limits(CHUNK_BYTES)
         # The server's own keepalive ends here, and a lost node closes no socket.
         to_client.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         try:

@@ -8,7 +8,7 @@ from forebay.runtime import Degradation
 from forebay.spill.redis.address import parse_url
 from forebay_operator.configuration import secret_texts
 from forebay_operator.kube.kinds import OUTFEED, POD, SECRET, SERVICE, SPILL, STATEFUL_SET
-from support.kube.operator_harness import outfeed, spill
+from support.kube.operator_harness import OperatorHarness, outfeed, spill
 from unit.operator.reconcile.test_listed_clients import applied
 
 PLAIN, TLS = 6379, 6380
@@ -95,3 +95,12 @@ async def test_service_trusts_each_certificate_in_advance_and_nothing_restarts(h
     assert (len(issuers), workloads()) == (2, before)
     usages = certificate.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
     assert list(usages) == [ExtendedKeyUsageOID.SERVER_AUTH]
+
+
+@pytest.mark.slow
+async def test_both_containers_get_the_amounts_that_a_quota_may_require():
+    harness = OperatorHarness(valkey={"resources": {"requests": {"cpu": "200m"}, "limits": {"cpu": "1"}}})
+    await applied(harness, spill(managed={"tls": True}))
+    pod = harness.kube.get(POD, "main-valkey-0")
+    resources = [each["resources"] for each in pod["spec"]["containers"]]
+    assert [(each["requests"]["cpu"], each["limits"].get("cpu")) for each in resources] == [("200m", "1")] * 2
