@@ -17,6 +17,7 @@ from forebay_operator.reconcile.dependents import Dependents
 from forebay_operator.reconcile.objects import OwnedObjects
 from forebay_operator.reconcile.readers import Readers
 from forebay_operator.reconcile.secret_store import SecretStore
+from forebay_operator.reconcile.secrets.admitted_clients import AdmittedClients
 from forebay_operator.reconcile.secrets.authority_store import AuthorityStore
 from forebay_operator.reconcile.secrets.listed_clients import ListedClients
 from forebay_operator.reconcile.secrets.referenced_secrets import ReferencedSecrets
@@ -54,6 +55,7 @@ class ReconcileContext:
     dependents: Dependents
     readers: Readers
     listed_clients: ListedClients
+    admitted_clients: AdmittedClients
     known: set[Key] = field(default_factory=set)
     """Existing resources, and missing ones that others refer to. All are verified periodically."""
     monitoring: bool = False
@@ -70,6 +72,7 @@ class ReconcileContext:
         self.known.discard(key)
         self.versions.pop(key, None)
         self.dependents.forget(key)
+        self.admitted_clients.forget(key)
         self.readers.forget(key)
         self.child_statuses.forget(key)
         self.objects.forget_all(key)
@@ -105,4 +108,5 @@ def make_context(
         dependents=Dependents(),
         readers=Readers(kube, now),
         listed_clients=ListedClients(kube, put),
+        admitted_clients=AdmittedClients(put),
     )

@@ -3,8 +3,8 @@
 import re
 
 from forebay_operator.body import identity_of, name_of
-from forebay_operator.kube.kinds import ANNOUNCER, CONDUIT_NODE, OUTFEED, ROUTER, SHOVEL, STORE
 from forebay_operator.reconcile.context import ReconcileContext
+from forebay_operator.reconcile.secrets.listed_clients import list_services
 
 OLD_VERSION = "0.1.0"
 """What every release before 0.3.0 reports."""
@@ -18,9 +18,8 @@ async def outdated_services(context: ReconcileContext, namespace: str, needed: s
     """Return the services with an image of their own whose pods report a version before `needed`, or none yet."""
     image = context.settings.image.name
     return [
-        f"{kind.kind} {name_of(each)}"
-        for kind in (STORE, OUTFEED, ANNOUNCER, ROUTER, CONDUIT_NODE, SHOVEL)
-        for each in await context.kube.list_all(kind, namespace)
+        f"{each['kind']} {name_of(each)}"
+        for each in await list_services(context.kube, namespace)
         if (each["spec"].get("image") or image) != image
         and min(map(_numbers, context.versions.get(identity_of(each)) or {OLD_VERSION})) < _numbers(needed)
     ]

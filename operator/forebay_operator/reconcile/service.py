@@ -10,6 +10,7 @@ import structlog
 
 from forebay.api import Violation
 from forebay.api.kinds import parent_field
+from forebay.api.model import MAX_LIST_LENGTH
 from forebay.api.narrowing.services import stated_grants
 from forebay.api.v1alpha1 import Store
 from forebay.api.v1alpha1.store_grant import Grant
@@ -43,7 +44,7 @@ from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.rollout import clear_rolling_update, delete_pods
 from forebay_operator.reconcile.secrets.certificate_manager import CertificateManager, service_key
 from forebay_operator.reconcile.secrets.client_exports import ClientExports
-from forebay_operator.reconcile.secrets.listed_clients import with_clients
+from forebay_operator.reconcile.secrets.listed_clients import stated_clients, with_clients
 from forebay_operator.reconcile.secrets.user_secrets import UserSecrets, WrittenSecret
 from forebay_operator.reconcile.service_kinds import S, ServiceKind
 from forebay_operator.reconcile.shovel_access import endpoint_keys
@@ -57,6 +58,7 @@ from forebay_operator.workers import Outcome
 log = structlog.stdlib.get_logger(__name__)
 
 KINDS_WITH_DATA = (STORE, OUTFEED)
+REFUSED_CLIENTS = "refusedClients"
 
 
 @dataclass
@@ -111,6 +113,7 @@ class ServiceReconciler(Generic[S]):
             return await self.report_inaccessible(key)
         # Read this before the inputs, so that a configuration stored concurrently makes our write conflict.
         stored = await self._publisher.stored(key, depth)
+        self._context.admitted_clients.add(key, stated_clients(stored.manifests().get(key, {})))
         body = await self._context.kube.find(self._kind.kind, key.namespace, key.name)
         await self._context.listed_clients.restrict(key, body)
         children: list[Body] = []
@@ -138,7 +141,8 @@ class ServiceReconciler(Generic[S]):
         try:
             await self._publish_held(observed, stored, depth)
         finally:  # The status comes last, so that no revocation depends on it.
-            await write_paused_status(self._context, body)
+            status = paused_status(body, self._context.now())
+            await self._context.statuses.write(body, await self._with_refused_clients(observed, status))
         if refused := [each for each in observed.children if identity_of(each) in observed.child_issues]:
             self._report_children(key, body, refused, observed.views, observed.child_issues, None)
         return Outcome.OK
@@ -174,6 +178,7 @@ class ServiceReconciler(Generic[S]):
             body = await rollout.admit(body, observed.workload, observed.clients, stored.manifests)
             service, observed.is_held = parse_resource(body, self._kind.model), body != observed.service
         body = with_clients(body, await self._certificates.other_clients(body), self._exports.of(key).conflicts)
+        context.admitted_clients.add(key, stated_clients(body))
         children = admission.children if admission else observed.children
         sources = await gather(context, body, children, stored.manifests, depth, has_secrets=self._kind.has_secrets)
         if connect := self._kind.connect:
@@ -224,7 +229,8 @@ class ServiceReconciler(Generic[S]):
         with suppress(*REPORTED_ERRORS):  # the known pods can still be configured
             if await self._certificates.trust_stored(service):
                 await self._refresh_running_pods(service, observed)
-        if not stored.holds(composition) or await is_any_behind(observed.clients, stored.revision):
+        is_confirmed = self._context.admitted_clients.of(Key(*service.identity)) == stated_clients(running)
+        if not (is_confirmed and stored.holds(composition)) or await is_any_behind(observed.clients, stored.revision):
             await self._publish(service, observed, stored, composition, is_held=True)
         else:
             observed.grace.end(observed.child_issues)
@@ -406,6 +412,7 @@ class ServiceReconciler(Generic[S]):
         )
         status = with_warnings(observed.service, status, observed.warnings, self._context.now())
         status = with_unused_volumes(observed.service, status, observed.unused_volumes, self._context.now())
+        status = await self._with_refused_clients(observed, status)
         await self._context.statuses.write(observed.service, status)
         if not self._kind.children:
             return
@@ -421,6 +428,16 @@ class ServiceReconciler(Generic[S]):
             shared,
             _pod_cause(observed.workload),
         )
+
+    async def _with_refused_clients(self, observed: ObservedService, status: Body) -> Body:
+        """Set `refusedClients`. It depends on earlier specs, so the kubectl plugin cannot derive it."""
+        if not observed.revision:
+            return status
+        key = Key(*identity_of(observed.service))
+        listed = await self._context.listed_clients.of_others(key) | stated_clients(observed.service)
+        refused = sorted(listed - self._context.admitted_clients.of(key))
+        rest = {name: value for name, value in status.items() if name != REFUSED_CLIENTS}
+        return rest | {REFUSED_CLIENTS: refused[:MAX_LIST_LENGTH]} if refused else rest
 
     def _report_children(
         self,
@@ -445,12 +462,6 @@ def _awaits_events(workload: Workload) -> bool:
 
 def _pod_cause(workload: Workload) -> str:
     return workload.pod_issue.message if workload.pod_issue else workload.delay
-
-
-async def write_paused_status(context: ReconcileContext, resource: Body) -> None:
-    """Write the Paused condition, unless the resource is being deleted."""
-    if not is_terminating(resource):
-        await context.statuses.write(resource, paused_status(resource, context.now()))
 
 
 def missing_secret(found: Sequence[Violation]) -> ResourceIssue:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:62a429c529e4cfbc1000e4c0cd729c466b20bfe0bec6876a1fae1f09826959da
+    forebay.dev/checksum: sha256:adabb11015ca448bf227bd8237c0fd5585117978e2e32da3a006f00242a310b2
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2090,6 +2090,15 @@ spec:
                 description: Forebay version of the responding pods. During an upgrade, their versions separated by commas.
                 type: string
                 maxLength: 255
+              refusedClients:
+                description: Clients that a service of the namespace lists, but that this one refuses whatever its access
+                  rules say.
+                type: array
+                items:
+                  type: string
+                  maxLength: 63
+                maxItems: 1000
+                x-kubernetes-list-type: atomic
               peers:
                 description: Number of peers across all torrents.
                 type: integer

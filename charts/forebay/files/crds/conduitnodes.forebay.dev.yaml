@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:f9f8a42746140ebd0aa4f60274d3beec43807429e5b5dedfe40f77ed776e933f
+    forebay.dev/checksum: sha256:df36e6ca4c4edc3f849bd06e1e5dbbe74cbf7c9bf658b5559b44871325d12342
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2768,6 +2768,15 @@ spec:
                 description: Forebay version of the responding pods. During an upgrade, their versions separated by commas.
                 type: string
                 maxLength: 255
+              refusedClients:
+                description: Clients that a service of the namespace lists, but that this one refuses whatever its access
+                  rules say.
+                type: array
+                items:
+                  type: string
+                  maxLength: 63
+                maxItems: 1000
+                x-kubernetes-list-type: atomic
               peers:
                 description: Number of distinct peers of all pods, excluding this resource's own pods.
                 type: integer

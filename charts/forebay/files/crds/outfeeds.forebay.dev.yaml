@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:ded5d58d5f2e865710930baee3a7ad151d69e8701fec2b1aca1d01187d45d4d3
+    forebay.dev/checksum: sha256:caf99f09188594f3d46168d3d56f59cc01d551267aba6c1864655acdddb5ae1e
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2757,6 +2757,15 @@ spec:
                 description: Forebay version of the responding pods. During an upgrade, their versions separated by commas.
                 type: string
                 maxLength: 255
+              refusedClients:
+                description: Clients that a service of the namespace lists, but that this one refuses whatever its access
+                  rules say.
+                type: array
+                items:
+                  type: string
+                  maxLength: 63
+                maxItems: 1000
+                x-kubernetes-list-type: atomic
               peers:
                 description: Connected peers and total peers, e.g. 2/3.
                 type: string

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:470dc946dfb51517618210a5a114e1e68c2f679537ca3bfed430b4027c9ab722
+    forebay.dev/checksum: sha256:ec1ad3b846543c0ebdcf104b24aaca10103752e9576a20da6948d9a576860b17
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1957,6 +1957,15 @@ spec:
                 description: Forebay version of the responding pods. During an upgrade, their versions separated by commas.
                 type: string
                 maxLength: 255
+              refusedClients:
+                description: Clients that a service of the namespace lists, but that this one refuses whatever its access
+                  rules say.
+                type: array
+                items:
+                  type: string
+                  maxLength: 63
+                maxItems: 1000
+                x-kubernetes-list-type: atomic
               threads:
                 description: Number of threads in the domain.
                 type: integer

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:49d2e9801a2b06ff61aad58fb791be155d430d94b4aedc0ea560f82d1ce20ae1
+    forebay.dev/checksum: sha256:5215283652f74747da0fda7ac48847c9c382a4c07bee993ca92f1f6ec0d11972
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2035,6 +2035,15 @@ spec:
                 description: Forebay version of the responding pods. During an upgrade, their versions separated by commas.
                 type: string
                 maxLength: 255
+              refusedClients:
+                description: Clients that a service of the namespace lists, but that this one refuses whatever its access
+                  rules say.
+                type: array
+                items:
+                  type: string
+                  maxLength: 63
+                maxItems: 1000
+                x-kubernetes-list-type: atomic
               state:
                 description: State of the shovel. It is `Retrying` while an endpoint has a problem.
                 type: string

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:474a47b1c16f10dff51fee0878e415ff3b51e7747fe339dae4ab94b6b6b9e4de
+    forebay.dev/checksum: sha256:ee22f305fd045df18381074cbdc79549f1a7cc59ebe094114911a15ae41cfaeb
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2741,6 +2741,15 @@ spec:
                 description: Forebay version of the responding pods. During an upgrade, their versions separated by commas.
                 type: string
                 maxLength: 255
+              refusedClients:
+                description: Clients that a service of the namespace lists, but that this one refuses whatever its access
+                  rules say.
+                type: array
+                items:
+                  type: string
+                  maxLength: 63
+                maxItems: 1000
+                x-kubernetes-list-type: atomic
               queues:
                 description: Running queues and total queues, e.g. 2/3.
                 type: string

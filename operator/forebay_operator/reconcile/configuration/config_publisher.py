@@ -23,6 +23,7 @@ from forebay_operator.reconcile.configuration.config_store import StoredConfig
 from forebay_operator.reconcile.configuration.holding import Fitted, fitted, without_changed_users
 from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.secrets.certificate_manager import service_key
+from forebay_operator.reconcile.secrets.listed_clients import stated_clients
 from forebay_operator.resources import ServiceNames
 from forebay_operator.resources.store import PARTS_VOLUME
 from forebay_operator.team_names import home_identity
@@ -102,7 +103,11 @@ class ConfigPublisher:
         if result.held:
             problem = f"with this change, {result.excess}: {remedy(composition, support)}"
             issues = dict.fromkeys(map(home_identity, result.held), ResourceIssue(TOO_LARGE, problem))
-        return Publication(revision, await asyncio.gather(*pushes), issues)
+        views = await asyncio.gather(*pushes)
+        if all(view.revision == revision for view in views):
+            key = Key(*service.identity)
+            self._context.admitted_clients.confirm(key, stated_clients(composition.entries[key].manifest))
+        return Publication(revision, views, issues)
 
 
 def _fit(

@@ -87,10 +87,11 @@ class CertificateManager:
         others = await self._context.listed_clients.of_others(key) - stated_clients(service)
         if not others:
             return others
-        exported = await self._context.listed_clients.exported(key.namespace)
-        exported |= await self._context.authorities.exported(key.namespace)
-        others -= unnamed_clients(exported, stated_rules(service), key.namespace)
         found = await self._context.secrets.find(key.namespace, ServiceNames(*key).tls)
+        exported = await self._context.authorities.exported(key.namespace)
+        # Read last, so that no export begins before the caller has recorded the result.
+        exported |= await self._context.listed_clients.exported(key.namespace)
+        others -= unnamed_clients(exported, stated_rules(service), key.namespace)
         return others - recorded_clients(found) if found else others
 
     async def trust_stored(self, service: Service) -> bool:

@@ -9,7 +9,7 @@ import structlog
 from forebay.api.access.exports import describe_conflict, unlisted_entries
 from forebay.api.v1alpha1 import Service
 from forebay.runtime.security.certificates import CHAIN, expiry_of
-from forebay_operator.body import Body
+from forebay_operator.body import Body, identity_of
 from forebay_operator.conditions import ResourceIssue
 from forebay_operator.errors import ForbiddenError, KubeError, NameTakenError, ReconcileError
 from forebay_operator.queue import Key
@@ -17,6 +17,7 @@ from forebay_operator.reconcile.checks import check_allowed
 from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.pinned_services import CHECKS_CLIENTS, outdated_services
 from forebay_operator.reconcile.secret_store import secret_bytes
+from forebay_operator.reconcile.secrets.listed_clients import list_services, lists_or_names
 from forebay_operator.resources import ServiceNames
 from forebay_operator.resources.client_copies import Copy, copied_secret, is_copy_from, recorded_copies
 
@@ -120,11 +121,24 @@ class ClientExports:
         if found and not is_copy_from(names, found):
             raise NameTakenError("Secret", copy.name(names))
         # An existing copy is always renewed: withholding that would stop its application, and revoke nothing now.
-        if not found and (outdated := await outdated_services(self._context, key.namespace, CHECKS_CLIENTS)):
+        if not found:
+            await self._check_refused_elsewhere(key, copy.client)
+        await self._context.secrets.put(secret, found)
+
+    async def _check_refused_elsewhere(self, key: Key, client: str) -> None:
+        """Raise `ReconcileError` while a service that neither lists nor names a client may admit it."""
+        if outdated := await outdated_services(self._context, key.namespace, CHECKS_CLIENTS):
             problem = f"the Secret is withheld, because releases before {CHECKS_CLIENTS} admit every client"
             remedy = f"start {', '.join(outdated)} with a newer spec.image, or without one"
             raise ReconcileError(NOT_WRITTEN, f"{problem}; {remedy}")
-        await self._context.secrets.put(secret, found)
+        admitted = self._context.admitted_clients
+        for service in await list_services(self._context.kube, key.namespace):
+            other = Key(*identity_of(service))
+            if admitted.may_admit(other, client) and not lists_or_names(service, client):
+                admitted.queue_after_change(other, key)
+                problem = f"the Secret is withheld until the pods of {other.kind} {other.name} refuse this client"
+                remedy = "if this lasts, check that service's conditions, or use a new client name"
+                raise ReconcileError(NOT_WRITTEN, f"{problem}; {remedy}")
 
     async def _delete(self, key: Key, copy: Copy) -> None:
         names = ServiceNames(*key)

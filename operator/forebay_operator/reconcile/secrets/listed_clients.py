@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 
 from forebay.api.access.expansion import with_named_clients
+from forebay.api.access.exports import unnamed_clients
 from forebay.api.access.principals import CLIENTS, KUBECTL
 from forebay.api.model import MAX_LIST_LENGTH
 from forebay.api.narrowing.stated import stated_field
@@ -80,12 +81,18 @@ class ListedClients:
     async def _services(self, namespace: str) -> dict[Key, Listing]:
         async with self._locks[namespace]:
             if namespace not in self._namespaces:
-                bodies = []
-                for kind in SERVICES:
-                    with suppress(NotFoundError):  # its CRD is missing, which must not block the other kinds
-                        bodies += await self._kube.list_all(kind, namespace)
+                bodies = await list_services(self._kube, namespace)
                 self._namespaces[namespace] = {Key(*identity_of(each)): _stated_listing(each) for each in bodies}
             return self._namespaces[namespace]
+
+
+async def list_services(kube: KubeClient, namespace: str) -> list[Body]:
+    """Return the services of all kinds."""
+    services = []
+    for kind in SERVICES:
+        with suppress(NotFoundError):  # its CRD is missing, which must not block the other kinds
+            services += await kube.list_all(kind, namespace)
+    return services
 
 
 def _listing(clients: Collection[str], exported: Mapping[str, str]) -> Listing:
@@ -105,6 +112,12 @@ def stated_rules(service: Body) -> tuple[AccessRule, ...]:
 def stated_clients(service: Body) -> frozenset[str]:
     """Return `spec.clients`, which has the same form in every kind; none if it is invalid."""
     return frozenset(stated_field(StoreSpec, service.get("spec"), "clients", ())) - {KUBECTL}
+
+
+def lists_or_names(service: Body, client: str) -> bool:
+    """Return whether a service is meant to admit a client even if that is exported."""
+    is_named = not unnamed_clients([client], stated_rules(service), service["metadata"]["namespace"])
+    return is_named or client in stated_clients(service)
 
 
 def with_clients(service: Body, clients: Collection[str], refused: Collection[str] = ()) -> Body:

@@ -19,9 +19,14 @@ BindAddress = Annotated[
 ]
 Access = Annotated[Items[AccessRule], Field(max_length=MAX_ACCESS_RULES)]
 """Authorization rules for gRPC calls over TLS."""
+MAX_CLIENT_NAME = 63
 ClientName = Annotated[
     str,
-    Text(f"^{LABEL}$", "lower-case letters, digits and '-', starting and ending with a letter or digit", max_length=63),
+    Text(
+        f"^{LABEL}$",
+        "lower-case letters, digits and '-', starting and ending with a letter or digit",
+        max_length=MAX_CLIENT_NAME,
+    ),
 ]
 """A name for which the operator issues a client certificate."""
 

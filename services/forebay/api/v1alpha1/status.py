@@ -9,6 +9,7 @@ from pydantic import ConfigDict, Field
 from forebay.api.model import Items, Model
 from forebay.api.rules import Distinct, Rule
 from forebay.api.v1alpha1.metadata import Name
+from forebay.api.v1alpha1.service import MAX_CLIENT_NAME
 from forebay.api.values import Integer, JsonObject, ParsedText, PlainText, Text
 
 Count = Annotated[int, Integer(0, 2**53, "")]
@@ -57,6 +58,8 @@ class ServiceStatus(Status):
     """Revision of the most recently written service configuration."""
     version: Annotated[str, PlainText(MAX_VERSION_LENGTH)] | None = None
     """Forebay version of the responding pods. During an upgrade, their versions separated by commas."""
+    refused_clients: Items[Annotated[str, PlainText(MAX_CLIENT_NAME)]] | None = None
+    """Clients that a service of the namespace lists, but that this one refuses whatever its access rules say."""
 
 
 class SpillUser(Model):

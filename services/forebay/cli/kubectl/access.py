@@ -13,6 +13,7 @@ from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.kubectl.cluster import PLURALS, SERVICES, resolve_service, suggest
 from forebay.cli.kubectl.credentials import client_names
 from forebay.cli.kubectl.kubectl import Kubectl
+from forebay.cli.kubectl.objects import Resource
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
@@ -71,10 +72,14 @@ def check_access(kubectl: Kubectl, reference: str, caller: str, method: str, out
     service = resolve_service(kubectl, reference)
     principal = client_principal(caller, service.metadata.namespace) if caller in client_names(service) else caller
     full = full_method(service.kind, method)
-    is_unlisted = is_unlisted_client(principal, service.metadata.namespace, service.spec.clients)
-    if is_unlisted and is_admitted_from_elsewhere(kubectl, service, principal.partition(".")[0]):
+    client = principal.partition(".")[0]
+    # An exported client can be refused although it is listed, because of a conflict.
+    local = [each for each in service.spec.clients if each not in service.spec.exported_clients]
+    is_unlisted = is_unlisted_client(principal, service.metadata.namespace, local)
+    if is_unlisted and is_admitted(kubectl, service, client):
         is_unlisted = False
-        echo(OTHER_CLIENT_NOTE, err=True)
+        if client not in service.spec.clients:
+            echo(OTHER_CLIENT_NOTE, err=True)
     denial = denial_at(service, principal, full, is_unlisted=is_unlisted)
     limit = "" if denial else limit_at(service, principal, full)
     if output is Output.JSON:
@@ -94,12 +99,19 @@ def limit_at(service: Service, principal: str, method: str) -> str:
     return next((LIMITS[each] for each in allowed if WHOLE.get(each) == method), "")
 
 
-def is_admitted_from_elsewhere(kubectl: Kubectl, service: Service, client: str) -> bool:
-    """Return whether a service admits a client because another one lists it. Raises `KubectlError`."""
-    specs = [each.get("spec", {}) for each in kubectl.items(",".join(PLURALS[kind] for kind in SERVICES))]
-    exported = (name for spec in specs for name in spec.get("clientNamespaces", ()))
-    is_listed = any(client in spec.get("clients", ()) for spec in specs)
-    return is_listed and client not in refused_exports(service, exported)
+def is_admitted(kubectl: Kubectl, service: Service, client: str) -> bool:
+    """Return whether a service admits a client because it or another one lists it. Raises `KubectlError`."""
+    resources = [Resource(each) for each in kubectl.items(",".join(PLURALS[kind] for kind in SERVICES))]
+    is_listed = any(client in each.spec.get("clients", ()) for each in resources)
+    return is_listed and client not in refused_clients(service, resources)
+
+
+def refused_clients(service: Service, resources: Sequence[Resource]) -> frozenset[str]:
+    """Return the listed clients that a service refuses, given the resources of its namespace."""
+    exported = (client for each in resources for client in each.spec.get("clientNamespaces", ()))
+    own = (each for each in resources if (each.kind, each.name) == (service.kind, service.metadata.name))
+    reported = (client for each in own for client in each.status.get("refusedClients", ()))
+    return refused_exports(service, exported).union(reported)
 
 
 def denial_at(service: Service, principal: str, method: str, *, is_unlisted: bool = False) -> str:

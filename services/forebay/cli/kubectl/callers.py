@@ -4,12 +4,11 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from forebay.api.access.expansion import rules_of
-from forebay.api.access.exports import refused_exports
 from forebay.api.access.methods import PARTS
 from forebay.api.access.principals import KUBECTL, client_principal, resource_principal, server_principal
 from forebay.api.access.roles import ROLES
 from forebay.api.v1alpha1 import Service, Store
-from forebay.cli.kubectl.access import OPERATOR
+from forebay.cli.kubectl.access import OPERATOR, refused_clients
 from forebay.cli.kubectl.cluster import PLURALS, SERVICES, resolve_service
 from forebay.cli.kubectl.credentials import client_names
 from forebay.cli.kubectl.kubectl import Kubectl
@@ -96,10 +95,10 @@ def _identities(service: Service, resources: Sequence[Resource]) -> Iterator[tup
     namespace, own = service.metadata.namespace, client_names(service)
     sources = {client: f"spec.clients, in {target}" for client, target in service.spec.exported_clients.items()}
     sources[KUBECTL] = "the plugin"
+    refused = refused_clients(service, resources)
     for client in own:
-        yield client, sources.get(client, "spec.clients"), client_principal(client, namespace)
-    exported = (client for each in resources for client in each.spec.get("clientNamespaces", ()))
-    refused = refused_exports(service, exported)
+        if client not in refused:
+            yield client, sources.get(client, "spec.clients"), client_principal(client, namespace)
     for each in resources:
         for client in each.spec.get("clients", ()):
             if client not in own and client not in refused:

@@ -67,3 +67,9 @@ def test_exported_clients_show_their_namespace_and_only_at_their_own_services():
     sources = {each.name: each.source for each in callers(as_model(Store, shop), [shop, swarm])}
     assert sources["till"] == "spec.clients, in red"
     assert "viewer" not in sources
+
+
+def test_clients_that_the_status_reports_as_refused_are_no_callers():
+    shop = store(spec={"clients": ["till"]})
+    shop.body["status"] = {"refusedClients": ["till", "viewer"]}
+    assert {"till", "viewer"}.isdisjoint(each.name for each in callers(as_model(Store, shop), [shop, *OTHERS]))
