@@ -48,7 +48,11 @@ async function subscribe(node, client, ready) {
   };
   stream.once("metadata", () => ready(leave));
   try {
-    for await (const { deliveries } of stream) {
+    for await (const { deliveries, last } of stream) {
+      if (last) {
+        stream.cancel(); // This tells the node that all samples have arrived.
+        throw new TemporaryError("the node is stopping");
+      }
       for (const { uri, samples } of deliveries) {
         for (const sample of samples) console.log(uri, sample.toString());
       }

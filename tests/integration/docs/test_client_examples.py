@@ -5,9 +5,11 @@ import subprocess
 from contextlib import AsyncExitStack, contextmanager
 from ipaddress import ip_address
 
+import grpc
 import pytest
 from cryptography import x509
 
+from forebay.pb.conduit.v1 import conduit_pb2, conduit_pb2_grpc
 from support.announcer.server import AnnouncerServer
 from support.common.certificate_authority import CertificateAuthority
 from support.common.client_examples import (
@@ -190,6 +192,44 @@ async def test_go_job_runs_once_although_its_acknowledgement_is_cut_off(examples
             assert await asyncio.to_thread(running.wait, 120) == 0, running.tail()
     assert running.log.read_text().count("hello from Go") == 1
     await assert_queue_is_empty(server)
+
+
+class FakeStoppingNode(conduit_pb2_grpc.ConduitServiceServicer):
+    """Sends `last`, which a real node does only for a subscriber that is behind, and ends no call."""
+
+    cancelled = 0
+
+    async def Attach(self, request, context):  # noqa: N802
+        yield conduit_pb2.AttachResponse(client=b"client")
+        await asyncio.Event().wait()
+
+    async def DeclarePublisher(self, request, context):  # noqa: N802
+        await asyncio.Event().wait()
+
+    async def DeclareSubscriber(self, request, context):  # noqa: N802
+        return conduit_pb2.DeclareSubscriberResponse(declaration=1)
+
+    async def Subscribe(self, request, context):  # noqa: N802
+        await context.write(conduit_pb2.SubscribeResponse())
+        try:
+            await context.write(conduit_pb2.SubscribeResponse(last=True))
+            await asyncio.Event().wait()
+        finally:
+            self.cancelled += 1
+
+
+@each_language
+async def test_subscriber_cancels_after_the_last_response_and_subscribes_again(examples, language, tmp_path):
+    node = FakeStoppingNode()
+    server = grpc.aio.server()
+    conduit_pb2_grpc.add_ConduitServiceServicer_to_server(node, server)
+    port = server.add_insecure_port("127.0.0.1:0")
+    await server.start()
+    try:
+        with examples.started(language, "conduit", tmp_path / "output", "--loop", f"127.0.0.1:{port}") as running:
+            await until_output(running, lambda _: node.cancelled >= 2)
+    finally:
+        await server.stop(None)
 
 
 @pytest.mark.long("an outage in real time")

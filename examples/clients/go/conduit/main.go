@@ -119,6 +119,9 @@ func (a attachment) subscribe(stop context.Context, ready func()) error {
 		if err != nil {
 			return err
 		}
+		if response.Last { // Cancelling the call tells the node that all samples have arrived.
+			return connect.Temporary("the node is stopping")
+		}
 		ready()
 		for _, delivery := range response.Deliveries {
 			for _, sample := range delivery.Samples {
