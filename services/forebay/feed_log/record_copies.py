@@ -1,36 +1,71 @@
 """The format of the copies of new log records, which share the write and the sync of their articles' bodies.
 
     copy   = a record of the message store
-             ID:   "FBFLCOPY" | seq of its first log record (8)
+             ID:   "FBFLCOPY" | tag (6) | slot of its first log record (2)
              body: offset in the segment (4) | the record frames of one commit
-    marker = <GUARD>/<segment number>.marker, which consists of frames; body = number of a message file (8)
+    marker = <GUARD>/<segment number>-<tag in hex>.marker, made of frames; body = number of a message file (8)
 
-A segment's copies are valid only while it has a marker. All that the segment may lack is then in the last message file
-that the marker names, or in later ones.
+A copy is valid only while the marker with its tag exists. All that the segment may lack is then in the last message
+file that the marker names, or in later ones.
 """
 
+import os
+import re
 from collections.abc import Callable, Container, Iterable, Sequence
 from struct import Struct
+from typing import NamedTuple, Self
 
 from forebay.feed_log.frames import BODY_OFFSET, frame, scan
-from forebay.feed_log.log_segment import DIRECTORY, SEGMENT_BITS, SEGMENT_ENTRIES, entries
+from forebay.feed_log.log_segment import DIRECTORY, SEGMENT_ENTRIES, entries
 from forebay.feed_log.message_key import message_key
 
 GUARD = f"{DIRECTORY}/start-and-stop-a-release-after-0.8-first.new"
-"""The directory of the markers. Releases up to 0.8 know no copies, and begin their recovery by unlinking `log/*.new`.
+"""The directory of the marker. Releases up to 0.8 know no copies, and begin their recovery by unlinking `log/*.new`.
 That fails for a directory, so they stop with its name before they change any data. Backups omit `*.new`."""
 ID_PREFIX = b"FBFLCOPY"
 
 _NUMBER = Struct(">Q")
 _OFFSET = Struct(">I")
+_SLOT = Struct(">H")
+_TAG_BYTES = 6
+_MARKER_NAME = re.compile(r"(\d{10})-([0-9a-f]{12})\.marker")
 
 FindStored = Callable[[Sequence[bytes]], Container[bytes]]
 """Returns those of the keys that have a body."""
 
 
-def marker_name(number: int) -> str:
-    """Return the relative path of a segment's marker."""
-    return f"{GUARD}/{number:010d}.marker"
+class Marker(NamedTuple):
+    """Identifies the valid copies of a segment."""
+
+    segment: int
+    tag: bytes
+    """Random, because old copies stay on disk, and sequence numbers recur after a refusal or the loss of a segment."""
+
+    @classmethod
+    def new(cls, segment: int) -> Self:
+        """Return a marker to which no stored copy belongs."""
+        return cls(segment, os.urandom(_TAG_BYTES))
+
+    @property
+    def name(self) -> str:
+        """The relative path of its file."""
+        return f"{GUARD}/{self.segment:010d}-{self.tag.hex()}.marker"
+
+    def copy_id(self, first_slot: int) -> bytes:
+        """Return the ID of the copy of the commit that begins at a slot."""
+        return ID_PREFIX + self.tag + _SLOT.pack(first_slot)
+
+    def copy_ids(self) -> list[bytes]:
+        """Return all IDs that its copies can have."""
+        return list(map(self.copy_id, range(SEGMENT_ENTRIES)))
+
+
+def find_marker(names: Iterable[str]) -> Marker | None:
+    """Return the marker among the base names in the guard, which has at most one."""
+    for name in names:
+        if match := _MARKER_NAME.fullmatch(name):
+            return Marker(int(match[1]), bytes.fromhex(match[2]))
+    return None
 
 
 def marker_frame(message_file: int) -> bytes:
@@ -42,17 +77,6 @@ def first_message_file(marker: bytes) -> int:
     """Return the number of the first message file that can have a needed copy."""
     numbers: list[int] = [_NUMBER.unpack_from(marker, begin + BODY_OFFSET)[0] for begin, _ in scan(marker, [], 0)]
     return max(numbers, default=0)
-
-
-def copy_id(first_seq: int) -> bytes:
-    """Return the ID of the copy of the commit that begins at a sequence number."""
-    return ID_PREFIX + _NUMBER.pack(first_seq)
-
-
-def copy_ids(number: int) -> list[bytes]:
-    """Return all IDs that the copies of a segment can have."""
-    first = number << SEGMENT_BITS
-    return list(map(copy_id, range(first, first + SEGMENT_ENTRIES)))
 
 
 def encode_copy(offset: int, frames: bytes) -> bytes:

@@ -106,14 +106,17 @@ class _LogReader:
         """Read a segment as recovery would. After a power loss, and in a volume snapshot, it can lack its end."""
         segment = self._feed / log_segment.segment_name(number)
         try:
-            marker = (self._feed / record_copies.marker_name(number)).read_bytes()
+            marker = record_copies.find_marker(path.name for path in (self._feed / record_copies.GUARD).iterdir())
+            if marker is None or marker.segment != number:
+                return segment.read_bytes()
+            marker_content = (self._feed / marker.name).read_bytes()
         except FileNotFoundError:
             return segment.read_bytes()
-        files = MessageFiles(self._directory, record_copies.first_message_file(marker))
-        copies = dict(files.find(set(record_copies.copy_ids(number))))
+        files = MessageFiles(self._directory, record_copies.first_message_file(marker_content))
+        copies = dict(files.find(set(marker.copy_ids())))
         # Read last, so that it has the records whose copies a running service has deleted meanwhile.
         data = segment.read_bytes()
-        if not (self._feed / record_copies.marker_name(number)).exists():
+        if not (self._feed / marker.name).exists():
             return data
         return record_copies.completed(data, copies.values(), self._find_stored)
 

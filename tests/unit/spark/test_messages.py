@@ -8,7 +8,7 @@ import pytest
 from google_crc32c import value
 
 from forebay.feed_log.log_segment import segment_name
-from forebay.feed_log.record_copies import first_message_file, marker_name
+from forebay.feed_log.record_copies import GUARD, first_message_file
 from forebay.msgstore import FormatError, MessageStore, Put, StoreSettings
 from forebay.msgstore.disk import RealDisk
 from forebay.msgstore.queue_index.index import QueueIndex
@@ -65,8 +65,21 @@ async def test_references_in_a_volume_snapshot_include_the_unsynced_end_of_the_l
     log.abandon()
     store.close()
     os.truncate(segment, synced_size)
-    assert first_message_file((tmp_path / "feed" / marker_name(0)).read_bytes()) > 1
+    (marker,) = (tmp_path / "feed" / GUARD).iterdir()
+    assert first_message_file(marker.read_bytes()) > 1
     assert [row["id"] for row in rows(FeedReferences(DataDirectory(tmp_path)))] == list(map(key, range(12)))
+
+
+async def test_message_file_with_only_a_copy_of_log_records_has_no_rows(tmp_path):
+    store = MessageStore.open(RealDisk(tmp_path / "messages"), StoreSettings(file_size=400))
+    log = FeedLog.open(RealDisk(tmp_path / "feed"), SETTINGS, store=store)
+    for number in range(2):
+        await log.append([record(number)], [Put(key(number), (bytes(500),))])
+    await log.close()
+    store.close()
+    directory = DataDirectory(tmp_path)
+    assert len(directory.sizes()) == 3
+    assert [row["id"] for row in rows(MessageFiles(directory))] == [key(0), key(1)]
 
 
 def test_header_and_record_sizes_add_up_to_the_file_size(directory):

@@ -20,7 +20,7 @@ from forebay.feed_log.log_segment import (
     encode,
     segment_name,
 )
-from forebay.feed_log.record_copies import copy_id, encode_copy
+from forebay.feed_log.record_copies import encode_copy
 from forebay.msgstore import MessageStore, Put
 from forebay.msgstore.disk import Disk, File
 from forebay.msgstore.disk_health import DiskFault
@@ -46,8 +46,6 @@ class _OpenSegment:
     number: int
     file: File
     count: int = 0
-    allows_copies: bool = True
-    """False once a commit was refused after its sync. Its copy must never become valid again."""
 
 
 class _Chunk(NamedTuple):
@@ -165,10 +163,10 @@ class LogWriter:
     def _begin_copy(self, last: _Chunk) -> Put | None:
         """Return the copy for a commit that stays within the current segment, and ensure that recovery will use it."""
         current = self._current
-        if not (self._tail and current and current.allows_copies and current.number == last.number):
+        if not (self._tail and current and current.number == last.number):
             return None
-        self._tail.begin(current.number, current.file)
-        return Put(copy_id(last.first_seq), (encode_copy(last.offset, last.encoded.data),))
+        marker = self._tail.begin(current.number, current.file)
+        return Put(marker.copy_id(last.first_slot), (encode_copy(last.offset, last.encoded.data),))
 
     def _take_back(self, stored: list[Put], copy: Put | None) -> None:
         """Ensure that no recovery finds a refused commit, and release its bodies."""
@@ -176,8 +174,7 @@ class LogWriter:
             return
         copy_ids = [copy.id] if copy else []
         has_reached_disk = bool(stored) or any(self._store.read_blocking(copy_ids))
-        if self._current and has_reached_disk:
-            self._current.allows_copies = False
+        if has_reached_disk:
             self.end_copies()
         self._store.remove([put.id for put in stored for _ in range(put.refs)])
         self._store.remove_notes(copy_ids)

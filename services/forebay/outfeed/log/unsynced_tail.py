@@ -8,8 +8,8 @@ from itertools import compress
 from threading import Lock
 
 from forebay.feed_log.frames import scan
-from forebay.feed_log.log_segment import DIRECTORY, segment_name, segment_number
-from forebay.feed_log.record_copies import GUARD, completed, copy_ids, marker_frame, marker_name
+from forebay.feed_log.log_segment import DIRECTORY, segment_name
+from forebay.feed_log.record_copies import GUARD, Marker, completed, find_marker, marker_frame
 from forebay.msgstore import MessageStore
 from forebay.msgstore.disk import Disk, File, replace, settle
 from forebay.msgstore.disk_health import DiskFault
@@ -20,7 +20,7 @@ from forebay.outfeed.log.disk_files import disk_failure, sync_names
 @dataclass(slots=True)
 class _MarkedSegment:
     file: File
-    marker: str
+    marker: Marker
     first_message_file: int = 0
 
 
@@ -41,13 +41,15 @@ class UnsyncedTail:
         """Whether records await a sync of the segment."""
         return bool(self._copies)
 
-    def begin(self, number: int, file: File) -> None:
-        """Make the copies of a segment valid, unless they are. Raises `OSError` or `StoreFailedError`."""
+    def begin(self, number: int, file: File) -> Marker:
+        """Return the marker for a segment's copies, and create it if needed. Raises `OSError` or `StoreFailedError`."""
         if self._segment is None:
+            marker = Marker.new(number)
             self._disk.make_folder(GUARD)
-            self._disk.create(marker_name(number)).close()
+            self._disk.create(marker.name).close()
             sync_names(self._disk, GUARD)
-            self._segment = _MarkedSegment(file, marker_name(number))
+            self._segment = _MarkedSegment(file, marker)
+        return self._segment.marker
 
     def add(self, copy_id: bytes) -> None:
         """Record that the records of a copy have been appended to the segment."""
@@ -85,7 +87,7 @@ class UnsyncedTail:
         if message_file > segment.first_message_file:
             segment.first_message_file = message_file
             # It only shortens the search of readers that have no index.
-            with suppress(OSError), closing(self._disk.open(segment.marker)) as marker:
+            with suppress(OSError), closing(self._disk.open(segment.marker.name)) as marker:
                 marker.append([marker_frame(message_file)])
 
 
@@ -94,21 +96,21 @@ def restore_tail(disk: Disk, store: MessageStore, reserve: Reserve) -> None:
 
     Call it before the log is opened, and before the store's recount, which drops the copies.
     """
-    for number in map(segment_number, disk.names(DIRECTORY)):
-        if number is not None and disk.exists(marker_name(number)):
-            _restore_segment(disk, store, reserve, number)
+    marker = find_marker(disk.names(GUARD))
+    if marker and disk.exists(segment_name(marker.segment)):
+        _restore_segment(disk, store, reserve, marker)
     _remove_guard(disk)
 
 
-def _restore_segment(disk: Disk, store: MessageStore, reserve: Reserve, number: int) -> None:
+def _restore_segment(disk: Disk, store: MessageStore, reserve: Reserve, marker: Marker) -> None:
     def find_stored(keys: Sequence[bytes]) -> set[bytes]:
         return set(compress(keys, store.read_blocking(keys)))
 
-    with closing(disk.open(segment_name(number))) as file:
+    with closing(disk.open(segment_name(marker.segment))) as file:
         settle(file)
         disk.sync_folder(DIRECTORY)  # An earlier attempt may have replaced it.
         found = file.pread(file.size(), 0)
-        copies = filter(None, store.read_blocking(copy_ids(number)))
+        copies = filter(None, store.read_blocking(marker.copy_ids()))
         whole = completed(found, copies, find_stored)
         if whole == found:
             return

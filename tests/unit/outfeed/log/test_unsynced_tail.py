@@ -9,7 +9,7 @@ from unittest.mock import patch
 import pytest
 
 from forebay.feed_log.log_segment import SEGMENT_BITS, segment_name
-from forebay.feed_log.record_copies import GUARD, copy_id
+from forebay.feed_log.record_copies import GUARD, find_marker
 from forebay.msgstore import DiskFullError, MessageStore, Put, StoreFailedError, StoreSettings
 from forebay.msgstore.bodies.buffered_index import BufferedIndex
 from forebay.msgstore.bodies.garbage_collector import Collector
@@ -203,6 +203,24 @@ async def test_copy_of_a_refused_commit_is_never_restored():
     await volume.check(volume.disk.after_power_loss())
 
 
+async def test_copies_of_a_removed_log_never_overwrite_its_successor():
+    """The remedy for lost peer numbers removes the log, and the next one has the same sequence numbers."""
+    disk = PowerLossDisk()
+    async with Volume(disk, StoreSettings(reserve=0)).running() as volume:
+        for size in (1, 2, 2, 2):
+            await volume.append(size)
+        await volume.log.close()
+        volume.store.close()
+    for directory in ("log", "ownership"):
+        for name in disk.names(directory):
+            disk.unlink(f"{directory}/{name}")
+    volume.confirmed.clear()
+    async with volume.running():
+        for size in (1, 5):
+            await volume.append(size)
+    assert await volume.check(disk.after_power_loss()) == []
+
+
 async def with_unsynced_tail():
     async with Volume(PowerLossDisk()).running() as volume:
         for size in (1, 3, 3):
@@ -261,9 +279,10 @@ async def test_copies_never_count_as_articles_and_end_with_the_next_flush():
     async with Volume(PowerLossDisk()).running() as volume:
         await volume.append(1)
         await volume.append(2)
+        marker = find_marker(volume.disk.names(GUARD))
         for has_copy in (True, False):
             stats = volume.store.stats
             assert (stats.messages, stats.live_bytes) == (3, 3 * (HEAD_SIZE + len(body(0))))
             assert volume.store.size_bytes == stats.written_bytes
-            assert any(volume.store.read([copy_id(1)])) == has_copy
+            assert any(volume.store.read([marker.copy_id(1)])) == has_copy
             await volume.log.flush()
