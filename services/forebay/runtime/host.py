@@ -218,7 +218,7 @@ class Host:
         log.info("draining")
         grace = await self._quiesce(drain) if self._started else drain.calls
         self._health.end_watches()
-        await self._server.stop(grace)
+        await self._stop_server(grace)
         await self._calls.wait_idle()
         log.info("calls ended")
         if self._started:
@@ -234,12 +234,27 @@ class Host:
         await self.service.flush_streams(deadline)
         return max(0.0, deadline - loop.time())
 
+    async def _stop_server(self, grace: float) -> None:
+        """Stop gRPC, which does not tell whether it has cut off a client at the end of `grace`."""
+        warning = asyncio.get_running_loop().call_later(grace, _warn_of_open_connections)
+        try:
+            await self._server.stop(grace)
+        finally:
+            warning.cancel()
+
     async def _close(self) -> None:
         await self._server.stop(0)
         await self.tasks.close()
         await self._monitoring.stop()
         await asyncio.to_thread(self._tracing.close)
         log.info("stopped")
+
+
+def _warn_of_open_connections() -> None:
+    log.warning(
+        "the grace period has ended, so clients that are still connected may miss their last responses",
+        remedy="look for a stuck client or a slow link, or raise --drain-calls",
+    )
 
 
 async def run(
