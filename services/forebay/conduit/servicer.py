@@ -37,7 +37,7 @@ from forebay.protocols.conduit.errors import UnknownPeerError, UnknownPublisherE
 from forebay.runtime.ending import hand_over, until
 from forebay.runtime.errors import FailedPreconditionError, NotFoundError, UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
-from forebay.runtime.grpc.handlers import send_heartbeats
+from forebay.runtime.grpc.handlers import accepts_empty_responses, send_heartbeats
 from forebay.runtime.grpc.interceptor import caller_of, current_client
 from forebay.runtime.grpc.response_size import (
     batches,
@@ -97,7 +97,10 @@ class ConduitServicer(GeneratedServicer):
 
     async def flush_subscribers(self, deadline: float) -> None:
         """Wait briefly for the subscribers' streams. Those that are slower may stay open almost until `deadline`."""
-        margin = (deadline - asyncio.get_running_loop().time()) * FLUSH_SHARE
+        grace = deadline - asyncio.get_running_loop().time()
+        margin = grace * FLUSH_SHARE
+        # Streams go on while queries finish, and only their end shows which subscribers are behind.
+        await hand_over(self._ending.wait(), grace - 2 * margin)
         await hand_over(until(lambda: not self._unflushed()), margin)
         for stream in self._unflushed():
             stream.linger(deadline - margin)
@@ -223,7 +226,8 @@ class ConduitServicer(GeneratedServicer):
         try:
             with self._running(stream):
                 async for response in stream.run():
-                    yield response
+                    if not response.last or accepts_empty_responses(context):
+                        yield response
         finally:
             subscriber.stop_reading(stream.cut_off)
             if subscriber.queue.overrun:

@@ -119,8 +119,13 @@ class StreamContext:
 
 def send_heartbeats(context: Context, heartbeat: Callable[[], object]) -> None:
     """Send the response that `heartbeat` returns, if any, whenever a call has been silent for long."""
-    if isinstance(context, StreamContext) and dict(context.invocation_metadata() or ()).get(HEARTBEATS) != "off":
+    if isinstance(context, StreamContext) and accepts_empty_responses(context):
         context.responses.start(heartbeat)
+
+
+def accepts_empty_responses(context: Context) -> bool:
+    """Return False for a call that has turned heartbeats off, because it may take the first item of each response."""
+    return dict(context.invocation_metadata() or ()).get(HEARTBEATS) != "off"
 
 
 def shape_of(handler: Handler) -> str:
