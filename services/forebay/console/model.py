@@ -88,6 +88,11 @@ class Snapshot:
     problems: Sequence[Problem]
     """The worst first."""
 
+    def problems_of_children(self, service: Ref) -> list[Problem]:
+        """Return the problems of a service's queues, peers and other parts, the worst first."""
+        children = {each.ref for each in self.items.values() if each.owner == service}
+        return [each for each in self.problems if each.ref in children]
+
     def of(self, kind: str, owner: Ref | None = None) -> list[Item]:
         """Return the items of a kind, optionally only those of one service."""
         return [each for each in self.items.values() if each.ref.kind == kind and owner in (None, each.owner)]

@@ -26,6 +26,7 @@ OUTAGES = frozenset(
     {"SpillUnavailable", "NoPrimary", "DiskFull", "FeedLogFull", "DiskAlarm", "MemoryAlarm", "NotListening"}
     | {"LinkDown", "PeerMisconfigured", "QueueCrashed", "SubscriptionBlocked", "ReplicasAlarm"}
     | {"ForwarderDisabled", "ForwarderUnavailable", "NotReached", "LoginRefused", "PeerUnreachable"}
+    | {"SourceFailing", "DestinationFailing", "MessageUndeliverable"}
 )
 """Degradations that stop messages. The others are warnings."""
 REMEDIES = {

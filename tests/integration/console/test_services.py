@@ -97,6 +97,7 @@ async def test_a_router_link_shows_its_other_end_and_its_failure(deployment, sou
     await console.sees(page("Router", "east"), "Routes 1", "Neighbors 1")
     await west.stop()
     await console.sees(page("RouterLink", "to-west"), "to-west down", "LinkDown", "Check that the other router")
+    await console.sees(page("Router", "east"), "east degraded", "LinkDown RouterLink to-west")
     await console.sees("/", "LinkDown RouterLink to-west", "Unreachable Router west")
 
 

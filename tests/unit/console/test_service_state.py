@@ -29,6 +29,7 @@ PEER = {"kind": "Peerfeed", "name": "south"}
         ({"degradations": [{"reason": "CatalogUnsaved"}]}, "degraded", Health.WARNING),
         ({"degradations": [{"reason": "DiskFull"}]}, "degraded", Health.FAILED),
         ({"degradations": [{"reason": "PeerUnreachable", **PEER}]}, "degraded", Health.FAILED),
+        ({"degradations": [{"reason": "DestinationFailing"}]}, "degraded", Health.FAILED),
         ({"resources": [{"violations": [{"field": "spec"}], **PEER}]}, "degraded", Health.WARNING),
         ({"ready": False}, "not ready", Health.FAILED),
     ],
