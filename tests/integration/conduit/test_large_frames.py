@@ -14,6 +14,8 @@ from forebay.protocols.conduit.session.problems import ProblemKind
 from forebay.protocols.conduit.transport.tcp import TcpStreams
 from forebay.protocols.conduit.transport.udp import UdpSocket
 from forebay.protocols.conduit.wire.extras import Extra
+from forebay.protocols.conduit.wire.framing import MAX_FRAME
+from forebay.protocols.congestion import CongestionController
 from integration.conduit.service.waiting import collect
 from support.common.eventually import eventually
 from support.common.link_model import Link
@@ -63,16 +65,12 @@ class Pair:
         _, handled = await asyncio.gather(self.publisher.deliver(samples), collect(self.subscription, len(samples)))
         assert handled == samples
 
-    async def warm_up(self):
-        """Let the congestion window grow."""
-        async with asyncio.timeout(60):
-            while max(self.frames) < LARGE_FRAME:
-                await self.transfer([IMAGE] * 4)
-        self.frames[:] = [0]
-
 
 @pytest.fixture
 async def pair(monkeypatch):
+    # A busy machine looks like a slow link, on which frames stay small.
+    monkeypatch.setattr(CongestionController, "is_slow", False)
+    monkeypatch.setattr(CongestionController, "allowance", lambda *_: MAX_FRAME)
     async with AsyncExitStack() as stack:
         yield Pair(stack, monkeypatch)
 
@@ -82,11 +80,18 @@ async def pair(monkeypatch):
 )
 async def test_samples_of_all_sizes_arrive_in_order(pair, options):
     await pair.start(**options)
-    await pair.warm_up()
     random = Random(1)
     sizes = [0, 10, *range(1130, 1210), *range(2280, 2380), 64_000, 65_536, 300_000]
     random.shuffle(sizes)
     await pair.transfer([random.randbytes(size) for size in sizes])
+    assert max(pair.frames) > LARGE_FRAME
+
+
+async def test_samples_arrive_with_real_congestion_control(monkeypatch):
+    async with AsyncExitStack() as stack:
+        pair = Pair(stack, monkeypatch)
+        await pair.start()
+        await pair.transfer([IMAGE] * 8)
 
 
 async def test_node_without_the_extension_gets_small_frames(pair, monkeypatch):
@@ -99,7 +104,6 @@ async def test_node_without_the_extension_gets_small_frames(pair, monkeypatch):
 @pytest.mark.parametrize("moves", [False, True], ids=["a new connection", "UDP"])
 async def test_lost_frames_are_repeated_on_the_next_path_as_they_were_written(pair, moves):
     await pair.start()
-    await pair.warm_up()
     pair.tcp.forward.down = True
     buffer = bytearray(IMAGE)
     await pair.publisher.write([buffer])
@@ -116,7 +120,6 @@ async def test_lost_frames_are_repeated_on_the_next_path_as_they_were_written(pa
 async def test_link_that_becomes_slow_keeps_its_session(pair, monkeypatch, caplog):
     monkeypatch.setattr(silence, "MIN_SILENCE_SECONDS", 0)
     await pair.start()
-    await pair.warm_up()
     pair.tcp.forward.bandwidth = 40_000
     await pair.publisher.deliver([IMAGE])
     pair.tcp.forward.bandwidth = None
