@@ -169,6 +169,14 @@ async def test_exported_client_is_shown_with_its_copy_and_refused_by_other_servi
     assert read("access", "st/main", *options, "--check", f"bot.{namespace.name}.client.forebay", "Consume").status == 1
 
 
+async def test_access_check_refuses_the_clients_that_the_status_names(read, namespace):
+    spec = {"clients": ["till", "rival"], "clientNamespaces": {"till": "shop", "rival": "shop"}}
+    await namespace.resource("Store", "main", READY, spec=spec, refusedClients=["bot", "rival"])
+    await namespace.resource("Router", "chat", spec={"clients": ["bot"]})
+    for caller, status in (("till", 0), ("rival", 1), (f"bot.{namespace.name}.client.forebay", 1)):
+        assert read("access", "st/main", "-n", namespace.name, "--check", caller, "Consume").status == status
+
+
 async def test_clients_command_with_all_and_the_access_check_agree_on_roles(read, namespace):
     access = [{"principal": "@clients", "methods": ["role/sender"]}]
     await namespace.resource("Store", "main", spec={"clients": ["till"], "access": access})

@@ -104,3 +104,9 @@ async def test_both_containers_get_the_amounts_that_a_quota_may_require():
     pod = harness.kube.get(POD, "main-valkey-0")
     resources = [each["resources"] for each in pod["spec"]["containers"]]
     assert [(each["requests"]["cpu"], each["limits"].get("cpu")) for each in resources] == [("200m", "1")] * 2
+
+
+async def test_server_behind_tls_listens_only_on_loopback(harness):
+    await applied(harness, spill(managed={"tls": True}))
+    server, _ = harness.kube.get(POD, "main-valkey-0")["spec"]["containers"]
+    assert server["command"][-2:] == ["--bind", "127.0.0.1"]
