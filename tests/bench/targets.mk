@@ -16,7 +16,7 @@ bench: venv ## Install the rivals and measure the figures of docs/performance.md
 	$(BENCH) bench.outfeed_bench --rows relay varied relay-20 relay-check relay-far relay-cloud relay-large peers-20 grpc grpc-large backlog
 	$(BENCH) bench.announcer_bench --seconds 2 --rivals opentracker --rows announcer http-close udp-swarms
 	$(BENCH) bench.announcer_bench --seconds 1 --rounds 7 --rivals opentracker --rows grpc
-	$(BENCH) bench.router_bench --rows request grpc-request calls-request router grpc calls
+	$(BENCH) bench.router_bench --rows request tcp-request grpc-request calls-request router grpc calls calls-group calls-pool
 	$(BENCH) bench.conduit_bench --rows defaults large round-trip fleet
 	$(BENCH) bench.conduit_grpc_bench
 	$(BENCH) bench.spark_bench --sizes 150000
