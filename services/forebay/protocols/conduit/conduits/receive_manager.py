@@ -116,14 +116,14 @@ class ReceiveManager:
 
     def fragment_run(self, peer: Peer, run: FragmentRun, now: float) -> list[Acknowledgement]:
         """Like `numbered`, for the fragments of a run."""
-        conduit = self._conduit(peer, run.chunks.conduit)
+        conduit = self._conduit(peer, run.conduit)
         if conduit is None or not conduit.busy.acquire(blocking=False):
             return []
         try:
             self._receive_run(peer, conduit, run, now)
         finally:
             conduit.busy.release()
-        return self._answer_or_end(peer, run.chunks.conduit, conduit, now, asked=run.chunks.s)
+        return self._answer_or_end(peer, run.conduit, conduit, now, asked=run.s)
 
     def _answer_or_end(
         self, peer: Peer, number: int, conduit: ReceiveConduit, now: float, *, asked: bool

@@ -199,7 +199,7 @@ def _read_fragment(reader: Reader, head: int, conduit: int) -> Fragment | Fragme
     if not head & M:
         return Fragment(base, count, _read_chunk(reader, conduit))
     run = FragmentRun(base, count, reader.vle("the fragment size"), _read_chunk(reader, conduit))
-    if run.chunk_size < MIN_RUN_CHUNK_BYTES or run.length < 2 or not run.chunks.reliable:
+    if run.chunk_size < MIN_RUN_CHUNK_BYTES or run.length < 2 or not run.reliable:
         raise UnreadableError(f"a run needs two or more reliable fragments of at least {MIN_RUN_CHUNK_BYTES} bytes")
     return run
 

@@ -492,6 +492,26 @@ class FragmentRun(NamedTuple):
     """The sample's message, with the number of the run's first fragment, and the payloads of all."""
 
     @property
+    def conduit(self) -> int:
+        """The conduit that carries the run."""
+        return self.chunks.conduit
+
+    @property
+    def reliable(self) -> bool:
+        """Whether it is on the reliable channel, as a valid run is."""
+        return self.chunks.reliable
+
+    @property
+    def s(self) -> bool:
+        """Whether it requests an acknowledgement."""
+        return self.chunks.s
+
+    @property
+    def number(self) -> int:
+        """The sequence number of its first fragment."""
+        return self.chunks.number
+
+    @property
     def length(self) -> int:
         """The number of fragments in the run."""
         return -(-len(self.chunks.payload) // self.chunk_size)
@@ -500,7 +520,7 @@ class FragmentRun(NamedTuple):
         """Return one fragment of the run. Sequence numbers wrap at `mask`."""
         start = index * self.chunk_size
         payload = self.chunks.payload[start : start + self.chunk_size]
-        chunk = self.chunks._replace(number=(self.chunks.number + index) & mask, payload=payload)
+        chunk = self.chunks._replace(number=(self.number + index) & mask, payload=payload)
         return Fragment(self.base, self.total, chunk)
 
 
