@@ -12,7 +12,7 @@ from unit.store.mqtt.peers import FIRST, QOS_1, connect
 
 COUNT = 300
 STATE_FILES = ("store/mqtt/", "store/broker/table.py", "store/broker/internal_queue.py", "util/topics.py", "<string>")
-CACHE_FILES = ("store/mqtt/routes.py", "store/mqtt/message_log.py")
+CACHE_FILES = ("store/mqtt/connections/routes.py", "store/mqtt/backlogs/message_log.py")
 
 
 def is_state(filename):
