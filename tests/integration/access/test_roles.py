@@ -277,7 +277,8 @@ async def test_console_of_a_viewer_shows_every_service_and_changes_nothing(servi
         await console.sees("/r/StoreQueue/default/shown", "Ready 1")
         await console.sees("/r/Peerfeed/default/east", "east")
         for name, kind in KINDS.items():
-            text = await console.sees(f"/r/{kind}/default/{name}", "ready")
+            state = "degraded" if kind == "Outfeed" else "ready"  # Its peer is not running.
+            text = await console.sees(f"/r/{kind}/default/{name}", f"{name} {state}")
             assert "may not call" not in text
         assert "may not call" not in await console.text("/problems")
         assert (await console.submit("/r/StoreQueue/default/shown/purge", confirm="shown"))[0] == 403
