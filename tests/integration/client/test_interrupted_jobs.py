@@ -338,3 +338,18 @@ async def test_stopping_worker_settles_a_job_that_ends_during_an_outage(direct, 
             handler.finish.set()
             await eventually(lambda: not worker._jobs)
     assert not await remaining(direct)
+
+
+@pytest.mark.slow
+async def test_worker_that_ends_during_an_outage_counts_its_unreported_results(direct, proxy, proxied, caplog):
+    handler = LongJobs()
+    await fill(direct, 3)
+    async with proxied.worker("jobs", handler, concurrency=3, shutdown_timeout=0.1) as worker:
+        await eventually(lambda: worker._consumer._resumes_jobs and len(handler.jobs) == 3)
+        proxy.target = ("127.0.0.1", free_port())
+        proxy.cut()
+        await eventually(lambda: worker._consumer.connected_seconds is None)
+        handler.finish.set()
+        await eventually(lambda: not worker.running_jobs)
+    [warning] = [line for line in caplog.messages if "ended with unfinished work" in line]
+    assert "messages=3" in warning

@@ -8,9 +8,11 @@ import pytest
 from forebay.client import Store
 from forebay.client.channels import FastReconnectSettings
 from integration.client.test_interrupted_jobs import LongJobs
+from integration.client.test_worker import fill, remaining
 from support.common.eventually import eventually
 from support.common.forwarder import forwarder
 from support.common.ports import free_port
+from support.store.server import StoreServer
 
 pytestmark = pytest.mark.slow
 
@@ -81,3 +83,28 @@ async def test_job_is_lost_after_44_seconds_of_silence(proxy, job):
     proxy.flowing.clear()
     await eventually(lambda: job.lost)
     assert 30 < monotonic() - began < 55  # with room for a busy machine
+
+
+@pytest.fixture
+async def server(tmp_path):
+    server = StoreServer(tmp_path)
+    server.queue("jobs", orderingKey="address", deliveryLimit=2)
+    await server.start()
+    yield server
+    await server.close()
+
+
+async def test_short_shutdown_timeout_keeps_a_result_that_a_restarted_store_accepts_late(server, caplog):
+    handler = LongJobs()
+    async with Store.connect(server.address) as store:
+        await fill(store, 1)
+        async with store.worker("jobs", handler, shutdown_timeout=0.5) as worker:
+            await eventually(lambda: worker._consumer._resumes_jobs and handler.jobs)
+            await server.stop()
+            await eventually(lambda: worker._consumer.connected_seconds is None)
+            handler.finish.set()
+            await server.start()
+            await eventually(lambda: (worker._consumer.connected_seconds or 0) > 2)
+        assert not await remaining(store)
+    assert len(handler.jobs) == 1
+    assert "ended with unfinished work" not in caplog.text

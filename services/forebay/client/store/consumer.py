@@ -236,6 +236,15 @@ class Consumer(Closing):
             self._durable.clear()
             await self._durable.wait()
 
+    async def _wait_for_finished_jobs(self) -> None:
+        """Give a connected store time to return the finished jobs that it holds back after a restart."""
+        jobs = self._jobs
+        with suppress(TimeoutError):
+            async with asyncio.timeout(CLOSE_SECONDS):
+                while jobs and jobs.unreported_results and self._connected.is_set():
+                    self._durable.clear()
+                    await self._durable.wait()
+
     def unread(self, delivery: Delivery) -> None:
         """Put a delivery back into the buffer, so that closing requeues it without using up its delivery limit.
 
@@ -347,6 +356,13 @@ class Consumer(Closing):
             await asyncio.wait([running], timeout=CLOSE_SECONDS)
         running.cancel()
         await asyncio.gather(running, return_exceptions=True)
+        if self._jobs:
+            log_unfinished(
+                f"worker of {self._start.queue}",
+                self._jobs.unreported_results,
+                "the store has not confirmed the results of these jobs, so they can run again",
+                "stop workers while their store is available",
+            )
         if self._start.no_ack and not self._start.reply_key:
             log_unfinished(
                 f"consumer of {self._start.queue}",

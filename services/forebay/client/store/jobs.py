@@ -192,6 +192,13 @@ class JobTracker:
         return bool(self._incarnation and self._interrupted)
 
     @property
+    def unreported_results(self) -> int:
+        """The number of those jobs that are settled. A result cannot be sent until the Store has returned its job."""
+        if not self.expects_jobs:
+            return 0
+        return sum(job.outcome in (*_REMOVING, _REQUEUE) for job in self._interrupted.values())
+
+    @property
     def is_resuming(self) -> bool:
         """Between streams: whether a handler is still running. Even if its job is settled, others may wait for it."""
         return self.rules is not None and self.unfinished > 0

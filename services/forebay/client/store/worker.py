@@ -115,6 +115,7 @@ class Worker:
                 # Also after a `ForcedExit`, which a signal can raise at any line.
                 self._ended = True
                 await self._cancel_jobs()
+            await self._consumer._wait_for_finished_jobs()
         if self._exit is not None:
             raise self._exit
 
