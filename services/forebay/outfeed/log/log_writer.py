@@ -128,15 +128,19 @@ class LogWriter:
 
     def _encode(self, records: list[LogRecord]) -> list[_Chunk]:
         """Divide records among the segments that will take them."""
-        number, slot, offset = self._next_number, 0, HEADER_SIZE
-        if current := self._current:
-            number, slot, offset = current.number, current.count, current.file.size()
+        current = self._current
+        number = current.number if current else self._next_number
+        slot = current.count if current else 0
+        offset = current.file.size() if current else HEADER_SIZE
         chunks: list[_Chunk] = []
         while records:
             if some := records[: SEGMENT_ENTRIES - slot]:
-                chunks.append(_Chunk(number, slot, offset, encode(some, (number << SEGMENT_BITS) + slot)))
+                encoded = encode(some, (number << SEGMENT_BITS) + slot)
+                chunks.append(_Chunk(number, slot, offset, encoded))
             records = records[len(some) :]
-            number, slot, offset = number + 1, 0, HEADER_SIZE
+            number += 1
+            slot = 0
+            offset = HEADER_SIZE
         return chunks
 
     def _append(self, chunks: list[_Chunk], bodies: list[Put]) -> None:
