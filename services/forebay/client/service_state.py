@@ -2,7 +2,11 @@
 
 from forebay.pb.config.v1 import config_pb2 as pb
 
-READY, DEGRADED, NOT_READY, UNKNOWN, UNREACHABLE = "ready", "degraded", "not ready", "unknown", "unreachable"
+READY = "ready"
+DEGRADED = "degraded"
+NOT_READY = "not ready"
+UNKNOWN = "unknown"
+UNREACHABLE = "unreachable"
 
 
 def state_of(status: pb.GetStatusResponse) -> str:
