@@ -6,10 +6,11 @@ Unlike most tests, these shorten no timer: each runs `forebay serve`, and only p
 import asyncio
 from contextlib import AsyncExitStack
 from email.utils import formatdate
+from itertools import count
 
 import pytest
 
-from forebay.client import AnnouncerClient, OutfeedClient, Store
+from forebay.client import AnnouncerClient, NotStoredError, OutfeedClient, Store
 from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.client.conduitservice import ConduitClient
 from forebay.client.router import Dropped, Process
@@ -28,7 +29,10 @@ from support.peers.valkey import run_valkey
 pytestmark = pytest.mark.slow
 
 BODIES = [b"%d" % number for number in range(200)]
+MESSAGE_IDS = [b"<%s@example.com>" % body for body in BODIES]
 URI = "/plant/press"
+
+further_promise = pytest.mark.long("a promise that also has a quicker test, with overrides")
 
 
 class Served(ServiceHarness):
@@ -76,11 +80,11 @@ async def test_store_hands_confirmed_messages_to_a_worker_once_and_in_order(serv
     await server.start()
     messages = [Message(address="jobs", body=body) for body in BODIES]
 
-    async def publish(count):
+    async def publish(total):
         async with Store.connect(server.address) as store, store.publisher("loader", first=1) as publisher:
             await store.declare_queue("jobs")
             await store.bind("amq.topic", "jobs", "jobs")
-            await publisher.send(messages[:count])
+            await publisher.send(messages[:total])
 
     async def handle(job):
         handled.append(job.body)
@@ -117,6 +121,57 @@ async def test_store_repeats_a_failed_job_but_not_a_get_or_a_message_id(service)
     assert sorted(handled) == [b"job", b"job", b"last"]
 
 
+@further_promise
+async def test_store_reports_unrouted_messages_and_delivers_by_priority_at_most_once_without_acks(service):
+    server, handled = service("Store"), []
+    server.add("StoreQueue", "jobs", maxPriority=1)
+    await server.start()
+    async with Store.connect(server.address) as store:
+        with pytest.raises(NotStoredError):
+            await store.publish("nowhere", b"unrouted")
+        for number, body in enumerate(BODIES[:6]):
+            await store.publish("jobs", body, priority=number % 2)
+        async with store.consume("jobs", no_ack=True) as consumer:
+            while len(handled) < 6:
+                handled += await consumer.read()
+        await store.publish("jobs", b"last")
+    await server.crash()
+    async with Store.connect(server.address) as store, store.worker("jobs", handled.append):
+        await eventually(lambda: handled[-1].body == b"last")
+    assert [job.body for job in handled] == [b"1", b"3", b"5", b"0", b"2", b"4", b"last"]
+
+
+@further_promise
+async def test_worker_keeps_its_job_and_the_order_of_its_key_through_a_crash_of_the_store(service):
+    server, events, finish = service("Store"), [], asyncio.Event()
+    server.add("StoreQueue", "jobs", orderingKey="address")
+    await server.start()
+
+    async def handle(job):
+        events.append(("start", job.body))
+        await finish.wait()
+        await asyncio.sleep(0.01)
+        events.append(("end", job.body))
+
+    bodies = BODIES[:5]
+    async with Store.connect(server.address) as store:
+        for body in bodies:
+            await store.publish("jobs", body)
+        async with store.worker("jobs", handle, concurrency=3):
+            await eventually(lambda: events)
+            await server.crash()
+            finish.set()
+            await eventually(lambda: ("end", bodies[-1]) in events)
+    assert events == [(event, body) for body in bodies for event in ("start", "end")]
+
+
+async def offer_articles(server, message_ids):
+    headers = f"Path: a\r\nFrom: a@example.com\r\nNewsgroups: misc.test\r\nSubject: a\r\nDate: {formatdate()}\r\n"
+    articles = [b"%sMessage-ID: %s\r\n\r\ntext\r\n" % (headers.encode(), each) for each in message_ids]
+    async with OutfeedClient.connect(server.address) as client:
+        assert {verdict.outcome async for verdict in client.offer(articles)} == {OUTCOME_ACCEPTED}
+
+
 async def test_outfeed_feeds_unreachable_and_paused_peers_although_redis_lost_its_data(service, stack, redis):
     server, peers = service("Outfeed", redis.url, ["nntp"]), {"down": RecordingPeer(), "paused": RecordingPeer()}
     for name, peer in peers.items():
@@ -125,18 +180,37 @@ async def test_outfeed_feeds_unreachable_and_paused_peers_although_redis_lost_it
         server.add("Peerfeed", name, hosts=[HOST], port=peer.port, pause=name == "paused")
     await peers["down"].stop()
     await server.start()
-    ids = [b"<%s@example.com>" % body for body in BODIES]
-    headers = f"Path: a\r\nFrom: a@example.com\r\nNewsgroups: misc.test\r\nSubject: a\r\nDate: {formatdate()}\r\n"
-    articles = [b"%sMessage-ID: %s\r\n\r\ntext\r\n" % (headers.encode(), each) for each in ids]
-    async with OutfeedClient.connect(server.address) as client:
-        assert {verdict.outcome async for verdict in client.offer(articles)} == {OUTCOME_ACCEPTED}
+    await offer_articles(server, MESSAGE_IDS)
 
     await server.kill()
     await redis.command("FLUSHALL")
     await peers["down"].start()
     server.children["paused"]["pause"] = False
     await server.start()
-    await eventually(lambda: all(set(peer.articles) == set(ids) for peer in peers.values()))
+    await eventually(lambda: all(set(peer.articles) == set(MESSAGE_IDS) for peer in peers.values()))
+
+
+@further_promise
+async def test_outfeed_keeps_a_failing_article_through_a_crash_until_it_is_replayed(service, stack, redis):
+    server, peer = service("Outfeed", redis.url, ["nntp"]), RecordingPeer()
+    peer.check_reply = b"501"
+    await peer.start()
+    stack.push_async_callback(peer.stop)
+    server.add("Peerfeed", "east", hosts=[HOST], port=peer.port)
+    await server.start()
+
+    async def dead_letters():
+        async with OutfeedClient.connect(server.address) as client:
+            return [each async for each in client.dead_letters("east")]
+
+    await offer_articles(server, MESSAGE_IDS[:1])
+    await eventually(dead_letters, within=120)
+    await server.crash()
+    await eventually(dead_letters, within=120)
+    peer.check_reply = b""
+    async with OutfeedClient.connect(server.address) as client:
+        assert await client.replay("east") == 1
+    await eventually(lambda: list(peer.articles) == MESSAGE_IDS[:1])
 
 
 async def test_router_delivers_once_and_in_order_or_tells_the_sender(service):
@@ -165,6 +239,35 @@ async def test_router_delivers_once_and_in_order_or_tells_the_sender(service):
     assert handled == BODIES
 
 
+@further_promise
+async def test_router_repeats_no_broadcast_after_a_crash(service, stack):
+    server, handled = service("Router"), {"bob": [], "carol": []}
+    await server.start()
+
+    async def start_thread(name):
+        async def handle(_, message):
+            handled[name].append(message.body)
+
+        process = await stack.enter_async_context(Process.connect(server.address, name))
+        return await process.thread(name, handle)
+
+    for name in handled:
+        member = await start_thread(name)
+        member.join("news")
+    alice = await start_thread("alice")
+    numbers = count()
+
+    def reaches_all(phase):
+        alice.multicast("news", "m", b"%s %d" % (phase, next(numbers)))
+        return all(sum(body.startswith(phase) for body in bodies) >= 20 for bodies in handled.values())
+
+    await eventually(lambda: reaches_all(b"before"))
+    await server.crash()
+    await eventually(lambda: reaches_all(b"after"))
+    for bodies in handled.values():
+        assert len(set(bodies)) == len(bodies)
+
+
 async def test_conduit_keeps_samples_from_a_lossy_network_for_an_absent_application(service, stack, redis):
     server = service("ConduitNode", redis.url, ["udp"])
     await server.start()
@@ -178,6 +281,27 @@ async def test_conduit_keeps_samples_from_a_lossy_network_for_an_absent_applicat
     async with ConduitClient.connect(server.address) as client, asyncio.timeout(60):
         assert await consume(client, len(samples)) == samples
     assert path.lost
+
+
+@further_promise
+async def test_conduit_repeats_samples_whose_outcome_a_crash_left_unknown(service):
+    server, handled = service("ConduitNode", listeners=["udp"]), []
+    await server.start()
+    settings = ConduitNodeSettings(listen=f"udp/{HOST}:0", peers=(f"udp/{HOST}:{server.port}",))
+    async with (
+        Node(settings) as device,
+        ConduitClient.connect(server.address) as client,
+        client.attach("press") as press,
+    ):
+        subscription = device.subscribe(URI)
+        publisher = await press.publisher(URI)
+        await publisher.deliver(BODIES[:100])
+        server.freeze()
+        await asyncio.gather(publisher.deliver(BODIES[100:]), server.crash())
+        subscription.close()
+        async for delivery in subscription:
+            handled += delivery.payloads
+    assert list(dict.fromkeys(handled)) == BODIES
 
 
 async def test_announcer_retries_forwarding_and_keeps_its_snapshot(service, stack, redis):
