@@ -159,9 +159,10 @@ async def test_worker_keeps_its_job_and_the_order_of_its_key_through_a_crash_of_
             await store.publish("jobs", body)
         async with store.worker("jobs", handle, concurrency=3):
             await eventually(lambda: events)
-            await server.crash()
-            finish.set()
-            await eventually(lambda: ("end", bodies[-1]) in events)
+            async with store.worker("jobs", handle):
+                await server.crash()
+                finish.set()
+                await eventually(lambda: ("end", bodies[-1]) in events)
     assert events == [(event, body) for body in bodies for event in ("start", "end")]
 
 
@@ -295,13 +296,18 @@ async def test_conduit_repeats_samples_whose_outcome_a_crash_left_unknown(servic
     ):
         subscription = device.subscribe(URI)
         publisher = await press.publisher(URI)
-        await publisher.deliver(BODIES[:100])
-        server.freeze()
-        await asyncio.gather(publisher.deliver(BODIES[100:]), server.crash())
-        subscription.close()
+        # The device cannot queue them all, so the batch is unfinished until it reads on.
+        samples = [b"%d" % number for number in range(3 * settings.queue_samples)]
+        delivering = asyncio.ensure_future(publisher.deliver(samples))
+        delivering.add_done_callback(lambda _: subscription.close())
+        first = await anext(subscription)
+        handled += first.payloads
+        await server.crash()
         async for delivery in subscription:
             handled += delivery.payloads
-    assert list(dict.fromkeys(handled)) == BODIES
+        attempts = await delivering
+    assert attempts > 1
+    assert list(dict.fromkeys(handled)) == samples
 
 
 async def test_announcer_retries_forwarding_and_keeps_its_snapshot(service, stack, redis):
