@@ -16,7 +16,7 @@ ACK, REQUEUE, REJECT = (pb.DISPOSITION_ACK, 0), (pb.DISPOSITION_REQUEUE, 0), (pb
 
 
 class OneMessage:
-    """A consumer that delivers one message, and records what is settled until it is closed."""
+    """A fake consumer that delivers one message, and records what is settled until it is closed."""
 
     def __init__(self, deliveries=0, mode=pb.REQUEUE_MODE_UNSPECIFIED):
         self._requeue_mode = mode
@@ -41,6 +41,9 @@ class OneMessage:
         self._stopped.set()
 
     async def _settle_jobs(self):
+        pass
+
+    async def _wait_for_finished_jobs(self):
         pass
 
 
