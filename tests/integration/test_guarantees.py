@@ -20,7 +20,8 @@ from support.announcer.announce_requests import announce
 from support.announcer.trackers import GOOD, HttpTracker, Reply
 from support.common.eventually import eventually
 from support.common.harness import ServiceHarness
-from support.common.lossy_proxy import HOST, LossyProxy
+from support.common.link_model import Link
+from support.common.lossy_proxy import HOST, LossyProxy, TcpProxy
 from support.common.ports import free_port
 from support.conduit.readings import consume
 from support.peers.recording_peer import RecordingPeer
@@ -244,18 +245,19 @@ async def test_router_delivers_once_and_in_order_or_tells_the_sender(service):
 async def test_router_repeats_no_broadcast_after_a_crash(service, stack):
     server, handled = service("Router"), {"bob": [], "carol": []}
     await server.start()
+    proxy = await stack.enter_async_context(TcpProxy((HOST, server.grpc_port), forward=Link(), backward=Link()))
 
-    async def start_thread(name):
+    async def start_thread(name, address):
         async def handle(_, message):
             handled[name].append(message.body)
 
-        process = await stack.enter_async_context(Process.connect(server.address, name))
+        process = await stack.enter_async_context(Process.connect(address, name))
         return await process.thread(name, handle)
 
     for name in handled:
-        member = await start_thread(name)
+        member = await start_thread(name, proxy.address)
         member.join("news")
-    alice = await start_thread("alice")
+    alice = await start_thread("alice", server.address)
     numbers = count()
 
     def reaches_all(phase):
@@ -265,6 +267,9 @@ async def test_router_repeats_no_broadcast_after_a_crash(service, stack):
     await eventually(lambda: reaches_all(b"before"))
     await server.crash()
     await eventually(lambda: reaches_all(b"after"))
+    # A Router that is still recovering replays its broadcasts to each returning member, so these get copies.
+    proxy.cut()
+    await eventually(lambda: reaches_all(b"last"))
     for bodies in handled.values():
         assert len(set(bodies)) == len(bodies)
 
@@ -305,8 +310,8 @@ async def test_conduit_repeats_samples_whose_outcome_a_crash_left_unknown(servic
         await server.crash()
         async for delivery in subscription:
             handled += delivery.payloads
-        attempts = await delivering
-    assert attempts > 1
+        await delivering
+    assert handled.count(samples[0]) > 1
     assert list(dict.fromkeys(handled)) == samples
 
 
